@@ -13,8 +13,7 @@ using AddressRange = boost::asio::ip::network_v4;
 // Upstream's, too.
 inline constexpr const char* kDefaultServiceRange = "10.96.0.0/12";
 
-// InvalidArgument for what is no network, has less than 8 addresses or more than
-// 2^20.
+// InvalidArgument for what is no network, has less than 8 addresses or more than 2^20.
 base::Result<AddressRange> parse_range(const std::string& text);
 
 // How many services have room, and their addresses: all but the first and the last of a range.

@@ -46,6 +46,11 @@ bool matches_node(const core::NodeSelectorTerm& term, const core::Node& node) {
     return true;
 }
 
+bool matches_node(const core::NodeSelector& selector, const core::Node& node) {
+    return std::ranges::any_of(selector.nodeselectorterms(),
+                               [&](const auto& term) { return matches_node(term, node); });
+}
+
 bool wants_node(const core::PodSpec& pod, const core::Node& node) {
     const auto& labels = node.metadata().labels();
     for (const auto& [key, value] : pod.nodeselector()) {
@@ -53,11 +58,8 @@ bool wants_node(const core::PodSpec& pod, const core::Node& node) {
         if (it == labels.end() || it->second != value) return false;
     }
     const auto& affinity = pod.affinity().nodeaffinity();
-    if (!affinity.has_requiredduringschedulingignoredduringexecution()) return true;
-    const auto& terms =
-        affinity.requiredduringschedulingignoredduringexecution().nodeselectorterms();
-    return std::any_of(terms.begin(), terms.end(),
-                       [&](const auto& term) { return matches_node(term, node); });
+    return !affinity.has_requiredduringschedulingignoredduringexecution() ||
+           matches_node(affinity.requiredduringschedulingignoredduringexecution(), node);
 }
 
 }  // namespace api

@@ -8,6 +8,8 @@
 namespace api {
 
 bool matches_node(const core::NodeSelectorTerm& term, const core::Node& node);
+// Whether one of its terms does.
+bool matches_node(const core::NodeSelector& selector, const core::Node& node);
 // nodeSelector, and what the node affinity requires.
 bool wants_node(const core::PodSpec& pod, const core::Node& node);
 

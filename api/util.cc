@@ -4,6 +4,9 @@
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <google/protobuf/util/message_differencer.h>
 
+#include <algorithm>
+#include <charconv>
+
 #include "base/random.h"
 
 namespace api {
@@ -13,6 +16,18 @@ constexpr std::string_view kAlphabet = "bcdfghjklmnpqrstvwxz2456789";
 
 std::chrono::system_clock::time_point wall_now() {
     return std::chrono::system_clock::now();
+}
+
+std::int64_t version_of(const Message& object) {
+    const std::string& text = meta_of(object).resourceversion();
+    std::int64_t out = 0;
+    std::from_chars(text.data(), text.data() + text.size(), out);
+    return out;
+}
+
+void remove_finalizer(Message* object, std::string_view finalizer) {
+    auto* all = mutable_meta(object)->mutable_finalizers();
+    all->erase(std::remove(all->begin(), all->end(), finalizer), all->end());
 }
 
 bool same(const Message& a, const Message& b) {

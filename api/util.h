@@ -2,6 +2,7 @@
 // Small things that every user of the client needs.
 
 #include <chrono>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -17,6 +18,10 @@ bool same(const Message& a, const Message& b);
 // The same, but that an unset field and one set to its default are equal: whether a status that was
 // computed says anything new.
 bool equivalent(const Message& a, const Message& b);
+
+// As a number; 0 for an object that was never stored.
+std::int64_t version_of(const Message& object);
+void remove_finalizer(Message* object, std::string_view finalizer);
 
 // Bytes that are equal for equal messages in one build of the program: maps in the order of keys.
 std::string stable_bytes(const Message& message);

@@ -298,8 +298,7 @@ class GarbageCollector final : public api::Controller {
 
     base::Task<void> drop_finalizer(std::size_t kind, api::ObjectPtr object, std::string name) {
         auto next = api::clone(*object);
-        auto* all = api::mutable_meta(next.get())->mutable_finalizers();
-        all->erase(std::remove(all->begin(), all->end(), name), all->end());
+        api::remove_finalizer(next.get(), name);
         co_return co_await write(kind, std::move(next));
     }
 

@@ -11,7 +11,7 @@ OwnWrites::OwnWrites(api::Informer& informer) : informer_(informer) {
             auto& writes = of_owner->second;
             const auto write = writes.find(key);
             if (write != writes.end() &&
-                (now == nullptr || version_of(*now) >= write->second.version))
+                (now == nullptr || api::version_of(*now) >= write->second.version))
                 writes.erase(write);
             of_owner = writes.empty() ? unseen_.erase(of_owner) : std::next(of_owner);
         }
@@ -20,10 +20,10 @@ OwnWrites::OwnWrites(api::Informer& informer) : informer_(informer) {
 
 void OwnWrites::note(const std::string& owner, const api::Message& written) {
     const std::string key = api::key_of(written);
-    const std::int64_t version = version_of(written);
+    const std::int64_t version = api::version_of(written);
     // The informer may have been faster than the answer.
     const auto cached = informer_.get(key);
-    if (cached != nullptr && version_of(*cached) >= version) return;
+    if (cached != nullptr && api::version_of(*cached) >= version) return;
     unseen_[owner][key] = {version, std::chrono::steady_clock::now()};
 }
 

@@ -4,6 +4,7 @@
 
 #include "api/conditions.h"
 #include "api/status.h"
+#include "api/util.h"
 
 namespace controllers {
 
@@ -65,8 +66,7 @@ bool is_ending_namespace(const base::Error& error) {
 std::shared_ptr<api::core::Pod> without_finalizer(const api::core::Pod& pod,
                                                   std::string_view finalizer) {
     auto out = api::copy(pod);
-    auto* all = out->mutable_metadata()->mutable_finalizers();
-    all->erase(std::remove(all->begin(), all->end(), finalizer), all->end());
+    api::remove_finalizer(out.get(), finalizer);
     return out;
 }
 

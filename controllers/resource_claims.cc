@@ -225,8 +225,7 @@ class ResourceClaims final : public api::Controller {
         }
         if (ends && is_ours && !now->status().has_allocation()) {
             auto free = api::copy(*now);
-            auto* all = free->mutable_metadata()->mutable_finalizers();
-            all->erase(std::find(all->begin(), all->end(), kFinalizer));
+            api::remove_finalizer(free.get(), kFinalizer);
             CO_TRY_VOID(co_await client_->update<ResourceClaim>(std::move(free)));
         }
         if (now->status().reservedfor().empty()) co_return co_await drop_unused(now);

@@ -77,9 +77,7 @@ class ServiceRanges final : public api::Controller {
             co_return base::Status();
         }
         auto next = api::copy(*range);
-        auto* finalizers = next->mutable_metadata()->mutable_finalizers();
-        finalizers->erase(std::remove(finalizers->begin(), finalizers->end(), kFinalizer),
-                          finalizers->end());
+        api::remove_finalizer(next.get(), kFinalizer);
         CO_TRY_VOID(co_await client_->update<ServiceRange>(std::move(next)));
         co_return base::Status();
     }
@@ -99,21 +97,14 @@ bool is_dispensable(const ServiceRange& range, const std::vector<api::Ptr<Servic
         if (other->metadata().name() != range.metadata().name() && !api::is_deleting(*other))
             for (const auto& network : networks_of(*other))
                 others.push_back(network);
-    const auto held_elsewhere = [&](const kinds::Address& address, int length) {
-        return std::ranges::any_of(others, [&](const auto& network) {
-            return network.length <= length && network.holds(address);
-        });
+    const auto hold = [](const std::vector<WrittenNetwork>& networks, const kinds::Address& ip) {
+        return std::ranges::any_of(networks, [&](const auto& one) { return one.holds(ip); });
     };
     const auto own = networks_of(range);
-    const auto is_missed = [&](const WrittenNetwork& network) {
-        if (held_elsewhere(network.address, network.length)) return false;
-        return std::ranges::any_of(addresses, [&](const auto& one) {
-            const auto ip = kinds::read_ip(one->metadata().name());
-            return ip && network.holds(ip->address) &&
-                   !held_elsewhere(ip->address, ip->address.bits());
-        });
-    };
-    return std::ranges::none_of(own, is_missed);
+    return std::ranges::none_of(addresses, [&](const auto& one) {
+        const auto ip = kinds::read_ip(one->metadata().name());
+        return ip && hold(own, ip->address) && !hold(others, ip->address);
+    });
 }
 
 std::unique_ptr<api::Controller> make_service_ranges(base::Loop& loop,

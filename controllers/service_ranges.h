@@ -12,12 +12,13 @@ namespace controllers {
 
 using ServiceRange = api::networking::ServiceCIDR;
 
-// Whether nothing would miss `range`: others hold all of it, or nobody has an address of it that
-// no other one holds. `all`: those that stay, too.
+// Whether each address that `range` holds is held by another one, too. `all`: with those that are
+// deleted, which do not count.
 bool is_dispensable(const ServiceRange& range, const std::vector<api::Ptr<ServiceRange>>& all,
                     const std::vector<api::Ptr<api::networking::IPAddress>>& addresses);
 
-// `grace`: so long an API server may still give addresses of a range that it does not know to end.
+// `grace`: how long a deleted range stays at least. An API server that has not heard of its end may
+// still give an address of it.
 std::unique_ptr<api::Controller> make_service_ranges(base::Loop& loop,
                                                      std::shared_ptr<api::Client> client,
                                                      api::Informers& informers,

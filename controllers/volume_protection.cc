@@ -128,11 +128,10 @@ class VolumeProtection final : public api::Controller {
         if (api::is_deleting(*object) != api::has_finalizer(*object, finalizer))
             co_return base::Status();
         auto next = api::copy(*object);
-        auto* all = next->mutable_metadata()->mutable_finalizers();
         if (api::is_deleting(*object))
-            all->erase(std::find(all->begin(), all->end(), finalizer));
+            api::remove_finalizer(next.get(), finalizer);
         else
-            *all->Add() = finalizer;
+            next->mutable_metadata()->add_finalizers(finalizer);
         CO_TRY_VOID(co_await client_->update<T>(std::move(next)));
         co_return base::Status();
     }

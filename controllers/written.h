@@ -3,20 +3,12 @@
 // older. Who counts must not begin from a state that it has left behind. Used on the controller's
 // loop.
 
-#include <charconv>
 #include <map>
 #include <string>
 
-#include "api/object.h"
+#include "api/util.h"
 
 namespace controllers {
-
-inline std::int64_t version_of(const api::Message& object) {
-    const std::string& text = api::meta_of(object).resourceversion();
-    std::int64_t out = 0;
-    std::from_chars(text.data(), text.data() + text.size(), out);
-    return out;
-}
 
 class Written {
   public:
@@ -31,7 +23,7 @@ class Written {
         const auto it = last_.find(api::key_of(*cached));
         if (it == last_.end()) return cached;
         const bool same = api::meta_of(*cached).uid() == api::meta_of(*it->second).uid();
-        if (same && version_of(*cached) < version_of(*it->second)) return it->second;
+        if (same && api::version_of(*cached) < api::version_of(*it->second)) return it->second;
         last_.erase(it);
         return cached;
     }

@@ -2,14 +2,15 @@
 // of their own.
 
 #include "kinds/apps.h"
-#include "api/quantity.h"
 
 #include "api/proto/apps_v1.pb.h"
+#include "api/quantity.h"
 #include "api/util.h"
 #include "kinds/apps_status.h"
 #include "kinds/cells.h"
 #include "kinds/go_json.h"
 #include "kinds/groups.h"
+#include "kinds/text.h"
 #include "kinds/workloads.h"
 
 namespace kinds {
@@ -120,10 +121,7 @@ Cells controller_revision_cells(const api::apps::ControllerRevision& r, const Ce
         const auto slash = owner->apiversion().find('/');
         const std::string group =
             slash == std::string::npos ? "" : "." + owner->apiversion().substr(0, slash);
-        std::string kind = owner->kind();
-        for (auto& ch : kind)
-            ch = static_cast<char>(std::tolower(ch));
-        name = kind + group + "/" + owner->name();
+        name = lowered(owner->kind()) + group + "/" + owner->name();
     }
     return {r.metadata().name(), name, r.revision(), age_of(r, c)};
 }

@@ -185,7 +185,6 @@ void check_managed_by(const std::string& name, const Place& at) {
     if (name.size() > kMaxName) at.too_long(kMaxName);
 }
 
-// All that is said of a job, wherever its spec stands.
 }  // namespace
 
 void check_job_spec(const JobSpec& spec, const Place& at) {

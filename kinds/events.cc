@@ -54,6 +54,7 @@ void check_event_update(const Event& now, const Event& old, const Place& at) {
     stands(now.firsttimestamp(), old.firsttimestamp(), at / "firstTimestamp");
     stands(now.lasttimestamp(), old.lasttimestamp(), at / "lastTimestamp");
     if (now.count() != old.count()) (at / "count").invalid_number(now.count(), kStands);
+    // Upstream tells of it twice, too.
     stands(now.reason(), old.reason(), at / "reason");
     stands(now.type(), old.type(), at / "type");
     stands(now.eventtime(), old.eventtime(), at / "eventTime");

@@ -104,8 +104,7 @@ Warnings policy_warnings(const NetworkPolicy& policy, const NetworkPolicy* /*old
 }
 
 Cells network_policy_cells(const api::networking::NetworkPolicy& object, const CellContext& c) {
-    const auto selector = api::LabelSelector::from(object.spec().podselector());
-    return {object.metadata().name(), selector ? or_none(selector->to_string()) : "<error>",
+    return {object.metadata().name(), selector_text(object.spec().podselector()),
             age_of(object, c)};
 }
 

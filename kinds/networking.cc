@@ -2,13 +2,13 @@
 // network policies have files of their own.
 
 #include "kinds/networking.h"
-#include "kinds/cells.h"
 
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/networking_v1.pb.h"
 #include "api/util.h"
 #include "kinds/addresses.h"
+#include "kinds/cells.h"
 #include "kinds/go_json.h"
 #include "kinds/groups.h"
 #include "kinds/hosts.h"

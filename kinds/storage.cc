@@ -2,7 +2,6 @@
 // attached. Classes have a file of their own.
 
 #include "kinds/storage.h"
-#include "kinds/cells.h"
 
 #include <algorithm>
 #include <cctype>
@@ -14,6 +13,7 @@
 #include "api/proto/storage_v1.pb.h"
 #include "api/quantity.h"
 #include "api/util.h"
+#include "kinds/cells.h"
 #include "kinds/conditions.h"
 #include "kinds/go_json.h"
 #include "kinds/groups.h"

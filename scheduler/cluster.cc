@@ -1,10 +1,10 @@
 #include "scheduler/cluster.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/storage_v1.pb.h"
+#include "api/util.h"
 
 namespace scheduler {
 namespace {
@@ -25,15 +25,9 @@ std::string zone_of(const NodeInfo& node) {
     return out;
 }
 
-std::int64_t version_of(const api::Message& object) {
-    const std::string& text = api::meta_of(object).resourceversion();
-    std::int64_t out = 0;
-    std::from_chars(text.data(), text.data() + text.size(), out);
-    return out;
-}
-
 bool is_older(const api::Message& a, const api::Message& b) {
-    return api::meta_of(a).uid() == api::meta_of(b).uid() && version_of(a) < version_of(b);
+    return api::meta_of(a).uid() == api::meta_of(b).uid() &&
+           api::version_of(a) < api::version_of(b);
 }
 
 }  // namespace

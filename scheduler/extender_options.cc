@@ -4,22 +4,18 @@
 
 #include <algorithm>
 
+#include "api/codec/scalars.h"
 #include "scheduler/configuration.pb.h"
-#include "schema/cel/convert.h"
 
 namespace scheduler {
 namespace {
 
-net::PemSource pem(const std::string& file, const std::string& data) {
-    return {file, data};
-}
-
 base::Result<net::ClientTls> read_tls(const file::Extender& from, const std::string& at) {
     const auto& tls = from.tlsconfig();
     net::ClientTls out;
-    out.ca = pem(tls.cafile(), tls.cadata());
-    out.certificate = pem(tls.certfile(), tls.certdata());
-    out.key = pem(tls.keyfile(), tls.keydata());
+    out.ca = {tls.cafile(), tls.cadata()};
+    out.certificate = {tls.certfile(), tls.certdata()};
+    out.key = {tls.keyfile(), tls.keydata()};
     out.server_name = tls.servername();
     if (tls.insecure() && !out.ca.empty())
         return base::invalid_argument(at +
@@ -79,12 +75,12 @@ base::Result<ExtenderOptions> read(const file::Extender& from, const std::string
     if (!out.prioritize.empty() && out.weight <= 0)
         return base::invalid_argument(at + ".weight: must be greater than 0");
     if (from.httptimeout().empty()) return out;
-    const auto timeout = api::cel::parse_duration(from.httptimeout());
-    if (!timeout || timeout->nanos < 0)
+    const auto timeout = api::codec::parse_go_duration(from.httptimeout());
+    if (!timeout || *timeout < 0)
         return base::invalid_argument(at + ".httpTimeout: must be a duration such as 5s");
-    if (timeout->nanos > 0)
+    if (*timeout > 0)
         out.timeout =
-            std::chrono::ceil<std::chrono::milliseconds>(std::chrono::nanoseconds(timeout->nanos));
+            std::chrono::ceil<std::chrono::milliseconds>(std::chrono::nanoseconds(*timeout));
     return out;
 }
 

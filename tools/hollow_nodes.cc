@@ -25,8 +25,7 @@ using api::core::Pod;
 constexpr std::chrono::minutes kStatusPeriod{5};
 // From one start of a container that fails to the next, at least.
 constexpr base::Millis kRestartPause{1000};
-// Of a container that is told to stop and does not.
-constexpr int kKilled = 137;
+constexpr std::string_view kByNode = "node";
 
 }  // namespace
 
@@ -44,6 +43,9 @@ struct HollowNodes::Impl {
             nodes[static_cast<std::size_t>(i)].name = options.prefix + std::to_string(i);
             by_name[nodes[static_cast<std::size_t>(i)].name] = i;
         }
+        pods.add_index(kByNode, [](const api::Message& pod) -> std::vector<std::string> {
+            return {api::as<Pod>(pod).spec().nodename()};
+        });
         pods.on_change([this](const auto& before, const auto& now) { on_pod(before, now); });
     }
 
@@ -62,9 +64,7 @@ struct HollowNodes::Impl {
             return pod != nullptr && is_ours(*pod) ? pod : nullptr;
         };
         out.on_node = [this](const std::string& node) {
-            auto all = api::Informer::all_as<Pod>(pods.list());
-            std::erase_if(all, [&](const auto& pod) { return pod->spec().nodename() != node; });
-            return all;
+            return api::Informer::all_as<Pod>(pods.by_index(kByNode, node));
         };
         return out;
     }
@@ -195,18 +195,12 @@ struct HollowNodes::Impl {
 
     void on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) {
         if (now == nullptr) {
-            const auto& gone = api::as<Pod>(*before);
-            used_ips.erase(gone.status().podip());
-            if (const auto there = with_ports.find(gone.spec().nodename());
-                there != with_ports.end())
-                there->second.erase(api::key_of(gone));
+            used_ips.erase(api::as<Pod>(*before).status().podip());
             return;
         }
         const auto& pod = api::as<Pod>(*now);
         if (!pod.status().podip().empty()) used_ips.insert(pod.status().podip());
         if (!is_ours(pod) || options.leave_pods) return;
-        if (!scheduler::host_ports_of(pod).empty())
-            with_ports[pod.spec().nodename()].insert(api::key_of(pod));
         if (api::is_deleting(pod))
             queue.add(api::key_of(pod));
         else if (!runs(pod) && !finished(pod))
@@ -219,12 +213,14 @@ struct HollowNodes::Impl {
     // Who binds pods himself may choose a node whose ports others have.
     bool are_ports_taken(const Pod& pod) const {
         const auto wanted = scheduler::host_ports_of(pod);
-        const auto there = with_ports.find(pod.spec().nodename());
-        if (wanted.empty() || there == with_ports.end()) return false;
-        for (const auto& key : there->second) {
-            const auto other = pods.get_as<Pod>(key);
-            if (other == nullptr || key == api::key_of(pod) || !runs(*other)) continue;
-            for (const auto& taken : scheduler::host_ports_of(*other))
+        if (wanted.empty()) return false;
+        for (const auto& object : pods.by_index(kByNode, pod.spec().nodename())) {
+            const auto& other = api::as<Pod>(*object);
+            if (other.metadata().name() == pod.metadata().name() &&
+                other.metadata().namespace_() == pod.metadata().namespace_())
+                continue;
+            if (!runs(other)) continue;
+            for (const auto& taken : scheduler::host_ports_of(other))
                 for (const auto& port : wanted)
                     if (scheduler::conflict(taken, port)) return true;
         }
@@ -356,8 +352,6 @@ struct HollowNodes::Impl {
     std::vector<HollowNode> nodes;
     std::unordered_map<std::string, int> by_name;
     std::set<std::string> used_ips;
-    // By node, the keys of pods that use ports of their host.
-    std::unordered_map<std::string, std::set<std::string>> with_ports;
     std::uint32_t next_ip = 0;
     int registered = 0;
 };

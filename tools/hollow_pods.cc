@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "api/codec/scalars.h"
+#include "api/conditions.h"
 #include "api/util.h"
 
 namespace tools {
@@ -15,23 +16,13 @@ using api::core::ContainerStatus;
 using api::core::Pod;
 using Statuses = google::protobuf::RepeatedPtrField<ContainerStatus>;
 
-// Of a container that is told to stop and does not.
-constexpr int kKilled = 137;
-
 void set_condition(Pod* pod, const char* type, const char* status, const char* reason,
                    const std::string& message, WallTime now) {
     auto* all = pod->mutable_status()->mutable_conditions();
-    const auto it =
-        std::find_if(all->begin(), all->end(), [&](const auto& c) { return c.type() == type; });
-    auto* c = it == all->end() ? all->Add() : &*it;
-    if (c->status() != status) *c->mutable_lasttransitiontime() = api::to_time(now);
-    c->set_type(type);
-    c->set_status(status);
-    c->clear_reason();
-    c->clear_message();
-    if (*reason != '\0') c->set_reason(reason);
-    if (!message.empty()) c->set_message(message);
-    if (pod->metadata().generation() > 0) c->set_observedgeneration(pod->metadata().generation());
+    api::set_condition(all, type, status, reason, message, now);
+    for (auto& condition : *all)
+        if (condition.type() == type && pod->metadata().generation() > 0)
+            condition.set_observedgeneration(pod->metadata().generation());
 }
 
 void note_generation(Pod* pod) {
@@ -103,6 +94,7 @@ void report_containers(const Pod& pod,
             s->mutable_state()->Clear();
             *s->mutable_state()->mutable_running()->mutable_startedat() = api::to_time(now);
         }
+        // Also when it is 0.
         s->set_restartcount(s->restartcount());
         s->set_ready(true);
         s->set_started(!done);

@@ -11,6 +11,9 @@ namespace tools {
 
 using WallTime = std::chrono::system_clock::time_point;
 
+// How a container exits that is told to stop and does not.
+inline constexpr int kKilled = 137;
+
 // Running and ready, with this address unless the pod has one. Of a pod that runs already: what
 // became of its spec, whose containers begin anew where their image is another one.
 void set_running(api::core::Pod* pod, const std::string& pod_ip, const std::string& host_ip,

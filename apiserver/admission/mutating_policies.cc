@@ -66,7 +66,7 @@ base::Task<bool> MutatingPolicies::mutate(AdmittedWrite write, Round* round,
     const bool first = !std::exchange(round->is_second, true);
     // Those that were asked before the last change see it in a second round.
     round->left_as = again ? "" : api::stable_bytes(*write.object);
-    co_return again&& first;
+    co_return (again && first);
 }
 
 }  // namespace apiserver

@@ -17,8 +17,6 @@ namespace json = boost::json;
 namespace {
 
 constexpr std::int64_t kCostLimit = 1'000'000;
-// The place of a policy's own variables among what expressions may speak of.
-constexpr std::size_t kOwnVariables = 7;
 
 cel::TypePtr any() {
     return cel::make_type(cel::Type::Kind::kDyn);
@@ -104,18 +102,18 @@ std::string Policy::broken(const std::string& expression, const std::string& why
 }
 
 // Each may use those before it. One that breaks is an error to whoever uses it.
-cel::Value Policy::own_variables(Values* values) const {
+void Policy::set_own_variables(const Values& values, cel::Value* own) const {
     std::vector<std::pair<cel::Value, cel::Value>> known;
     for (const auto& variable : variables_) {
         cel::Value value =
             cel::Value::error(variable.program ? "" : variable.program.error().message);
         if (variable.program) {
-            (*values)[kOwnVariables] = cel::Value::map(known);
-            value = variable.program->run(*values, kCostLimit).value;
+            *own = cel::Value::map(known);
+            value = variable.program->run(values, kCostLimit).value;
         }
         known.emplace_back(variable.name, std::move(value));
     }
-    return cel::Value::map(std::move(known));
+    *own = cel::Value::map(std::move(known));
 }
 
 Policy::Values Policy::values_of(const PolicyInput& input) const {
@@ -125,9 +123,10 @@ Policy::Values Policy::values_of(const PolicyInput& input) const {
     out.insert(out.end(), {input.access.authorizer, input.access.request_resource});
     for (const auto* document : {&input.params, &input.namespace_object})
         out.push_back(cel::Value::from_json(*document, any()));
+    const std::size_t own = out.size();
     // Types have no values.
     out.resize(known_.size());
-    out[kOwnVariables] = own_variables(&out);
+    set_own_variables(out, &out[own]);
     return out;
 }
 

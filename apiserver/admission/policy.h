@@ -42,7 +42,7 @@ class Policy {
     using Compiled = base::Result<api::cel::Program>;
     using Values = std::vector<api::cel::Value>;
 
-    // `variables`: what its expressions may speak of, the policy's own as the sixth.
+    // `variables`: what its expressions may speak of, the policy's own and types last.
     template <class PolicyObject>
     Policy(const PolicyObject& from, std::vector<api::cel::Variable> variables);
 
@@ -58,7 +58,8 @@ class Policy {
         std::string name;
         Compiled program;
     };
-    api::cel::Value own_variables(Values* values) const;
+    // `own`: their place among the values.
+    void set_own_variables(const Values& values, api::cel::Value* own) const;
 
     std::string name_;
     WriteFilter filter_;

@@ -199,9 +199,7 @@ base::Task<void> Definitions::remove_objects(DefinitionPtr definition) {
     Registry::Transform release =
         [](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
         auto out = api::clone(current);
-        auto* all = api::mutable_meta(out.get())->mutable_finalizers();
-        all->erase(std::remove(all->begin(), all->end(), kinds::kCustomResourceCleanup),
-                   all->end());
+        api::remove_finalizer(out.get(), kinds::kCustomResourceCleanup);
         api::mutable_meta(out.get())->clear_resourceversion();
         return out;
     };

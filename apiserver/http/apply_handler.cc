@@ -28,7 +28,7 @@ base::Result<ApplyRequest> read_configuration(const RequestContext& context,
 
 base::Task<void> handle_apply(ApiServer& server, std::shared_ptr<RequestContext> context) {
     CO_TRY(std::string body, co_await read_write(context));
-    // YAML's have been found; JSON is YAML, too.
+    // Those of a YAML body were found when it was read. Here are those of a JSON body.
     api::JsonProblems duplicates = context->body_problems;
     api::find_duplicates(body, &duplicates);
     CO_TRY_VOID(judge_unknown(*context, duplicates));

@@ -2,13 +2,15 @@
 
 #include "api/codec/types.h"
 #include "apiserver/admission/admission.h"
-#include "apiserver/proxy/headers.h"
 #include "apiserver/server.h"
 
 namespace apiserver {
 
+namespace {
+
 using google::protobuf::FieldDescriptor;
 
+// The options of such a connection, as the query says them: a PodExecOptions, …
 std::unique_ptr<api::Message> connection_options(const api::ResourceInfo& resource,
                                                  const RequestInfo& info, std::string_view path) {
     const auto* part = resource.subresource(info.subresource);
@@ -31,6 +33,8 @@ std::unique_ptr<api::Message> connection_options(const api::ResourceInfo& resour
     }
     return out;
 }
+
+}  // namespace
 
 base::Task<void> admit_connection(ApiServer& server, std::shared_ptr<RequestContext> context,
                                   std::string_view path) {

@@ -15,8 +15,4 @@ class ApiServer;
 base::Task<void> admit_connection(ApiServer& server, std::shared_ptr<RequestContext> context,
                                   std::string_view path = "");
 
-// The options of such a connection, as the query says them: a PodExecOptions, …
-std::unique_ptr<api::Message> connection_options(const api::ResourceInfo& resource,
-                                                 const RequestInfo& info, std::string_view path);
-
 }  // namespace apiserver

@@ -1,7 +1,6 @@
 // The core group: its smaller kinds. The others have a file each (core.h).
 
 #include "kinds/core/core.h"
-#include "kinds/cells.h"
 
 #include <fmt/format.h>
 
@@ -13,6 +12,7 @@
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/core_v1_replicationcontroller.pb.h"
 #include "api/selector.h"
+#include "kinds/cells.h"
 #include "kinds/core/pod_spec.h"
 #include "kinds/groups.h"
 #include "kinds/workloads.h"
@@ -176,13 +176,7 @@ Cells service_account_cells(const api::core::ServiceAccount& object, const CellC
 
 Cells pod_template_cells(const api::core::PodTemplate& object, const CellContext&) {
     const auto& t = object.template_();
-    std::vector<std::string> names;
-    std::vector<std::string> images;
-    for (const auto& c : t.spec().containers()) {
-        names.push_back(c.name());
-        images.push_back(c.image());
-    }
-    return {object.metadata().name(), joined(names), joined(images),
+    return {object.metadata().name(), container_names(t.spec()), container_images(t.spec()),
             selector_text(t.metadata().labels())};
 }
 

@@ -4,6 +4,7 @@
 #include "api/proto/core_v1_event.pb.h"
 #include "kinds/cells.h"
 #include "kinds/core/core.h"
+#include "kinds/text.h"
 
 namespace kinds {
 
@@ -52,9 +53,7 @@ Cells event_cells(const api::core::Event& e, const CellContext& c) {
                    ? c.age(api::to_time(api::from_time(e.eventtime())))
                    : "<unknown>";
     };
-    std::string kind = e.involvedobject().kind();
-    for (auto& ch : kind)
-        ch = static_cast<char>(std::tolower(ch));
+    std::string kind = lowered(e.involvedobject().kind());
     std::string source =
         e.source().component().empty() ? e.reportingcomponent() : e.source().component();
     if (!e.source().host().empty()) source += ", " + e.source().host();

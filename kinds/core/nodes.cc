@@ -196,18 +196,13 @@ Cells node_cells(const api::core::Node& node, const CellContext& c) {
             if (a.type() == type) return a.address();
         return std::string("<none>");
     };
-    auto unknown = [](const std::string& t) { return t.empty() ? std::string("<unknown>") : t; };
+    auto unknown = [](const std::string& t) { return or_else(t, "<unknown>"); };
     const auto& info = node.status().nodeinfo();
-    return {node.metadata().name(),
-            status,
-            or_none(joined(roles, [](const auto& r) { return r; })),
-            age_of(node, c),
-            info.kubeletversion(),
-            address("InternalIP"),
-            address("ExternalIP"),
-            unknown(info.osimage()),
-            unknown(info.kernelversion()),
-            unknown(info.containerruntimeversion())};
+    return {node.metadata().name(),        status,
+            or_none(joined(roles)),        age_of(node, c),
+            info.kubeletversion(),         address("InternalIP"),
+            address("ExternalIP"),         unknown(info.osimage()),
+            unknown(info.kernelversion()), unknown(info.containerruntimeversion())};
 }
 
 void complete_status(api::core::NodeStatus* status) {

@@ -320,7 +320,7 @@ Warnings service_warnings(const Service& service, const Service* /*old*/) {
 }
 
 std::string external_ip(const api::core::Service& s) {
-    const auto external = joined(s.spec().externalips(), [](const auto& ip) { return ip; });
+    const auto external = joined(s.spec().externalips());
     if (s.spec().type() == "ExternalName") return or_none(s.spec().externalname());
     if (s.spec().type() != "LoadBalancer") return or_none(external);
     auto out = joined(s.status().loadbalancer().ingress(),

@@ -143,14 +143,14 @@ bool Combining::is_free(std::size_t claim, const Wish& wish, const Offer& offer)
 
 bool Combining::keeps_constraints(std::size_t claim, const Wish& wish, const Offer& offer) const {
     for (const auto& constraint : claims_[claim].claim->spec().devices().constraints()) {
-        if (!concerns(constraint, wish)) continue;
+        if (!concerns(constraint.requests(), wish)) continue;
         const bool same = constraint.has_matchattribute();
         const std::string& name =
             same ? constraint.matchattribute() : constraint.distinctattribute();
         const auto* own = find(offer, name);
         if (own == nullptr) return false;
         for (const auto& other : chosen_[claim])
-            if (concerns(constraint, *other.wish) &&
+            if (concerns(constraint.requests(), *other.wish) &&
                 api::same(*find(*other.offer, name), *own) != same)
                 return false;
     }

@@ -12,17 +12,11 @@ using devices::DeviceTaintRule;
 using devices::ResourceClaim;
 using devices::ResourceSlice;
 
-bool selects(const api::core::NodeSelector& selector, const api::core::Node& node) {
-    const auto& terms = selector.nodeselectorterms();
-    return std::any_of(terms.begin(), terms.end(),
-                       [&](const auto& term) { return api::matches_node(term, node); });
-}
-
 // `where`: a slice or a device; both have these fields.
 template <class T>
 bool reaches(const T& where, const api::core::Node& node) {
     if (!where.nodename().empty()) return where.nodename() == node.metadata().name();
-    return where.allnodes() || (where.has_nodeselector() && selects(where.nodeselector(), node));
+    return where.allnodes() || api::matches_node(where.nodeselector(), node);
 }
 
 bool has_names_once(const DevicePool& pool) {

@@ -58,9 +58,8 @@ base::Result<WantedClaim> read_claim(api::Ptr<devices::ResourceClaim> claim,
     return out;
 }
 
-bool concerns(const devices::DeviceConstraint& constraint, const Wish& wish) {
-    const auto& names = constraint.requests();
-    return names.empty() || std::any_of(names.begin(), names.end(), [&](const auto& name) {
+bool concerns(const google::protobuf::RepeatedPtrField<std::string>& requests, const Wish& wish) {
+    return requests.empty() || std::ranges::any_of(requests, [&](const auto& name) {
                return name == wish.request || name == wish.name;
            });
 }

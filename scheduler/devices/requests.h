@@ -30,7 +30,7 @@ struct WantedClaim {
 base::Result<WantedClaim> read_claim(api::Ptr<devices::ResourceClaim> claim,
                                      const Objects& objects);
 
-// Whether the constraint is about what is chosen for the wish.
-bool concerns(const devices::DeviceConstraint& constraint, const Wish& wish);
+// Whether a constraint or a configuration for `requests` is about what is chosen for the wish.
+bool concerns(const google::protobuf::RepeatedPtrField<std::string>& requests, const Wish& wish);
 
 }  // namespace scheduler

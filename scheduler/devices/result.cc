@@ -75,12 +75,9 @@ void add_configuration(const WantedClaim& claim, const std::vector<Chosen>& chos
     }
     for (const auto& config : claim.claim->spec().devices().config()) {
         const auto& names = config.requests();
-        const bool is_used =
-            names.empty() || std::any_of(wishes.begin(), wishes.end(), [&](const Wish* wish) {
-                return std::find(names.begin(), names.end(), wish->request) != names.end() ||
-                       std::find(names.begin(), names.end(), wish->name) != names.end();
-            });
-        if (!is_used) continue;
+        if (!names.empty() &&
+            std::ranges::none_of(wishes, [&](const Wish* wish) { return concerns(names, *wish); }))
+            continue;
         auto* one = out->add_config();
         one->set_source("FromClaim");
         *one->mutable_requests() = names;

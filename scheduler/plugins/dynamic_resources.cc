@@ -22,10 +22,8 @@ using ClaimPtr = api::Ptr<ResourceClaim>;
 constexpr int kMostConsumers = 256;
 
 bool is_within_reach(const ResourceClaim& claim, const api::core::Node& node) {
-    if (!claim.status().allocation().has_nodeselector()) return true;
-    const auto& terms = claim.status().allocation().nodeselector().nodeselectorterms();
-    return std::any_of(terms.begin(), terms.end(),
-                       [&](const auto& term) { return api::matches_node(term, node); });
+    const auto& allocation = claim.status().allocation();
+    return !allocation.has_nodeselector() || api::matches_node(allocation.nodeselector(), node);
 }
 
 class Filter final : public NodeFilter {

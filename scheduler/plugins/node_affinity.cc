@@ -87,11 +87,8 @@ class NodeAffinity final : public FilterPlugin, public ScorePlugin {
 
   private:
     Verdict check(const PodInfo& pod, const api::core::Node& node) const {
-        const auto& terms =
-            added_.requiredduringschedulingignoredduringexecution().nodeselectorterms();
         if (added_.has_requiredduringschedulingignoredduringexecution() &&
-            std::none_of(terms.begin(), terms.end(),
-                         [&](const auto& term) { return api::matches_node(term, node); }))
+            !api::matches_node(added_.requiredduringschedulingignoredduringexecution(), node))
             return Verdict::never("node(s) didn't match scheduler-enforced node affinity");
         if (api::wants_node(pod.pod->spec(), node)) return {};
         return Verdict::never("node(s) didn't match Pod's node affinity/selector");

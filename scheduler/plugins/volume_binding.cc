@@ -27,13 +27,9 @@ class VolumeBinding final : public FilterPlugin {
         });
         if (volumes.empty()) return {};
         return filter_by([volumes = std::move(volumes)](const NodeInfo& node) {
-            for (const auto& volume : volumes) {
-                const auto& terms = volume->spec().nodeaffinity().required().nodeselectorterms();
-                if (std::none_of(terms.begin(), terms.end(), [&](const auto& term) {
-                        return api::matches_node(term, node.node());
-                    }))
+            for (const auto& volume : volumes)
+                if (!api::matches_node(volume->spec().nodeaffinity().required(), node.node()))
                     return Verdict::never("node(s) didn't match PersistentVolume's node affinity");
-            }
             return Verdict();
         });
     }

@@ -3,11 +3,11 @@
 #include <gtest/gtest.h>
 
 #include <boost/json.hpp>
-#include <fstream>
 
 #include "api/codec/json.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/status.h"
+#include "test/api/cases.h"
 
 namespace {
 
@@ -23,21 +23,11 @@ base::Result<json::value> apply(const std::string& kind, const json::value& docu
     return api::strategic_merge_patch(document, patch, type);
 }
 
-int run_file(const std::string& name) {
-    std::ifstream in(std::string(SOURCE_ROOT) + "/test/data/patch/" + name);
-    std::string line;
-    int cases = 0;
-    while (std::getline(in, line)) {
-        if (!line.starts_with("== ")) continue;
-        ++cases;
-        SCOPED_TRACE(line);
-        const std::string kind = line.substr(3, line.find(':') - 3);
-        std::string document;
-        std::string patch;
-        std::string wanted;
-        std::getline(in, document);
-        std::getline(in, patch);
-        std::getline(in, wanted);
+std::size_t run_file(const std::string& name) {
+    const auto cases = api_test::read_cases<3>("patch/" + name);
+    for (const auto& [title, kind, lines] : cases) {
+        SCOPED_TRACE(title);
+        const auto& [document, patch, wanted] = lines;
         const auto result = apply(kind, json::parse(document), json::parse(patch));
         if (wanted.starts_with("! ")) {
             EXPECT_FALSE(result.has_value()) << "gave " << (result ? api::json_text(*result) : "");
@@ -53,14 +43,14 @@ int run_file(const std::string& name) {
             EXPECT_EQ(*result, json::parse(wanted)) << api::json_text(*result);
         }
     }
-    return cases;
+    return cases.size();
 }
 
 TEST(Patch, JsonAndMerge) {
-    EXPECT_GT(run_file("json_merge.txt"), 10);
+    EXPECT_GT(run_file("json_merge.txt"), 10U);
 }
 TEST(Patch, Strategic) {
-    EXPECT_GT(run_file("strategic.txt"), 20);
+    EXPECT_GT(run_file("strategic.txt"), 20U);
 }
 
 // As many pairs of equal lists as these have would outlast the test's limit.

@@ -17,6 +17,8 @@ from harness import SOURCE, Cluster, Failure
 NAMES = SOURCE / "test/data/behaviours.tsv"
 # Most of them wait for something.
 WORKERS = int(os.environ.get("BEHAVIOURS_AT_A_TIME", "16"))
+# Nodes that take all pods, and those that only take who asks for them.
+SHARED, ALONE = 4, 4
 found = []
 # Much happens at the same time, and not only here.
 eventually = functools.partial(harness.eventually, seconds=90, pause=0.1)
@@ -98,7 +100,6 @@ def start():
     return cluster, api
 
 
-SHARED, ALONE = 4, 4
 locks = {}
 
 

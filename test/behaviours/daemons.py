@@ -1,7 +1,7 @@
 """DaemonSets."""
 from behaviour import SHARED, behaviour, eventually, true
 from harness import equal
-from objects import has_status, lives, owned, settled, workload
+from objects import has_status, image, lives, owned, settled, workload
 
 
 def everywhere(p, name, **numbers):
@@ -12,10 +12,6 @@ def everywhere(p, name, **numbers):
         pods = owned(p.things("pods"), thing)
         return sorted(x["spec"].get("nodeName", "") for x in pods if x["status"]["phase"] == "Running") == [f"hollow-node-{i}" for i in range(SHARED)] and pods
     return eventually("each node has one", so)
-
-
-def image(name, **spec):
-    return {"spec": {"template": {"spec": {"containers": [{"name": "main", "image": name, **spec}]}}}}
 
 
 @behaviour("DaemonSet, list and delete a collection of DaemonSets")

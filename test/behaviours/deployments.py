@@ -1,13 +1,9 @@
 """Deployments."""
 from behaviour import behaviour, condition, eventually, refused, true
 from harness import equal
-from objects import has_status, lives, owned, running, settled, template, workload
+from objects import has_status, image, lives, owned, running, settled, workload
 
 REVISION = "deployment.kubernetes.io/revision"
-
-
-def image(name):
-    return {"spec": {"template": {"spec": {"containers": [{"name": "main", "image": name}]}}}}
 
 
 def never_runs(name):

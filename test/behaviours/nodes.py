@@ -165,7 +165,6 @@ def preemption_by_sets(p):
         sets.delete(f"rs-{number}")
 
 
-
 @behaviour("CRUD operations for deviceclasses")
 def device_classes(p):
     lives(p, "deviceclasses", lambda name: {"spec": {"selectors": [{"cel": {"expression": 'device.driver == "a.example.com"'}}]}},

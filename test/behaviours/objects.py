@@ -24,6 +24,11 @@ def workload(name, replicas=None, labels=None, **spec):
             "spec": {"selector": {"matchLabels": labels}, "template": template(labels), **({} if replicas is None else {"replicas": replicas}), **spec}}
 
 
+def image(name, **container):
+    """A change of a template: its container has this image."""
+    return {"spec": {"template": {"spec": {"containers": [{"name": "main", "image": name, **container}]}}}}
+
+
 def controller(name, replicas=1, **kw):
     """A ReplicationController."""
     return {"metadata": {"name": name, "labels": {"app": name}}, "spec": {"replicas": replicas, "selector": {"app": name}, "template": template({"app": name}, **kw)}}

@@ -4,7 +4,6 @@ from harness import equal
 from objects import lives, pod, workload
 
 
-
 def hard(p, limits, name="q", scopes=None):
     """Makes a quota, and waits until it counts."""
     p.things("resourcequotas").create({"metadata": {"name": name}, "spec": {"hard": limits, **({"scopes": scopes} if scopes else {})}})

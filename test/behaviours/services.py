@@ -206,7 +206,7 @@ def services(p):
 
 @behaviour("Service endpoint latency, thresholds")
 def latency(p):
-    """Timings are not judged; each of many services gets its endpoints, and soon compared with the test's patience."""
+    """Each of many services gets its endpoints. The limit is upstream's, and part of what is promised."""
     p.things("replicationcontrollers").create({"metadata": {"name": "web"}, "spec": {"replicas": 1, "selector": {"app": "web"}, "template": workload("web")["spec"]["template"]}})
     address = running(p.things("pods"), 1)[0]["status"]["podIP"]
     services_, endpoints, count, took = p.things("services"), p.things("endpoints"), 100, {}

@@ -1,7 +1,7 @@
 """StatefulSets, and the ControllerRevisions that they and DaemonSets keep."""
 from behaviour import behaviour, eventually, refused, true
 from harness import equal
-from objects import has_status, lives, owned, pod, running, settled, workload
+from objects import has_status, image, lives, owned, pod, running, settled, workload
 
 
 def stateful(name, replicas=1, **spec):
@@ -64,7 +64,7 @@ def partition(p):
     images = lambda: [x["spec"]["containers"][0]["image"] for x in sorted(pods.items(), key=lambda x: x["metadata"]["name"])]
     revisions = lambda: [x["metadata"]["labels"]["controller-revision-hash"] for x in sorted(pods.items(), key=lambda x: x["metadata"]["name"])]
     at = lambda n: sets.patch("db", {"spec": {"updateStrategy": {"rollingUpdate": {"partition": n}}}})
-    sets.patch("db", {"spec": {"template": {"spec": {"containers": [{"name": "main", "image": "b"}]}}}}, "strategic")
+    sets.patch("db", image("b"), "strategic")
     second = eventually("there is a new revision", lambda: sets.get("db")["status"]["updateRevision"] not in (first, "") and sets.get("db")["status"]["updateRevision"])
     equal((images(), revisions()), (["example.test/a"] * 3, [first] * 3), "none is changed before the partition says so")
     at(2)
@@ -102,7 +102,7 @@ def revisions(p):
     equal(kept.names(labelSelector="by-hand=updated"), ["by-hand"])
     kept.delete("by-hand")
     eventually("it is gone", lambda: kept.gone("by-hand"))
-    sets.patch("agent", {"spec": {"template": {"spec": {"containers": [{"name": "main", "image": "b"}]}}}}, "strategic")
+    sets.patch("agent", image("b"), "strategic")
     eventually("a change is another one", lambda: sorted(r["revision"] for r in owned(kept, made)) in ([1, 2], [2, 3]))
     kept.delete_all(labelSelector=f"{name}=patched")
     eventually("they go together, too", lambda: name not in kept.names())

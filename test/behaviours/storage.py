@@ -122,7 +122,7 @@ def volume_status(p):
 
 
 def mounted(p, count, resource):
-    """Pods with all of these as volumes run."""
+    """Volumes of so many objects, which it makes."""
     kind = {"configmaps": lambda n: {"configMap": {"name": n}}, "secrets": lambda n: {"secret": {"secretName": n}}}
     for i in range(count):
         p.things(resource).create({"metadata": {"name": f"v{i}"}})

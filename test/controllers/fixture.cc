@@ -33,6 +33,27 @@ base::Awaitable<void> Cluster::start(std::vector<std::unique_ptr<api::Controller
         controller->start();
 }
 
+base::Awaitable<void> Cluster::start(std::unique_ptr<api::Controller> controller) {
+    std::vector<std::unique_ptr<api::Controller>> all;
+    all.push_back(std::move(controller));
+    co_await start(std::move(all));
+}
+
+std::shared_ptr<api::core::Pod> pod(const std::string& name, const std::string& node) {
+    auto out = std::make_shared<api::core::Pod>();
+    out->mutable_metadata()->set_namespace_("default");
+    out->mutable_metadata()->set_name(name);
+    (*out->mutable_metadata()->mutable_labels())["app"] = "web";
+    auto* container = out->mutable_spec()->add_containers();
+    container->set_name("main");
+    auto* port = container->add_ports();
+    port->set_name("http");
+    port->set_containerport(8080);
+    out->mutable_spec()->set_nodename(node);
+    out->mutable_status()->set_phase("Pending");
+    return out;
+}
+
 base::Awaitable<void> Cluster::stop() {
     for (auto& controller : controllers_)
         co_await controller->stop();

@@ -14,6 +14,9 @@
 
 namespace test {
 
+// Pending, with the label app=web and the port http.
+std::shared_ptr<api::core::Pod> pod(const std::string& name, const std::string& node = "");
+
 class Cluster : public ::testing::Test {
   protected:
     Cluster();
@@ -21,6 +24,7 @@ class Cluster : public ::testing::Test {
 
     // Starts what was made with informers_ and waits for the caches.
     base::Awaitable<void> start(std::vector<std::unique_ptr<api::Controller>> controllers);
+    base::Awaitable<void> start(std::unique_ptr<api::Controller> controller);
     // Pods come to Running and Ready, and those that are deleted go, from now on.
     void run_kubelet();
     base::Awaitable<void> stop();

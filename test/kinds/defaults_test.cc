@@ -3,11 +3,11 @@
 #include <gtest/gtest.h>
 
 #include <boost/json.hpp>
-#include <fstream>
 
 #include "api/codec/json.h"
 #include "api/patch/patch.h"
 #include "test/api/all_messages.h"
+#include "test/api/cases.h"
 
 namespace api_test {
 namespace {
@@ -30,18 +30,10 @@ json::value difference(const json::value& before, const json::value& after) {
 }
 
 TEST(Defaults, AreUpstreams) {
-    std::ifstream in(std::string(SOURCE_ROOT) + "/test/data/defaults.txt");
-    std::string line;
-    int cases = 0;
-    while (std::getline(in, line)) {
-        if (!line.starts_with("== ")) continue;
-        SCOPED_TRACE(line);
-        const std::string type = line.substr(3, line.find(':') - 3);
-        std::string object;
-        std::string wanted;
-        std::getline(in, object);
-        std::getline(in, wanted);
-        ++cases;
+    const auto cases = read_cases<2>("defaults.txt");
+    for (const auto& [title, type, lines] : cases) {
+        SCOPED_TRACE(title);
+        const auto& [object, wanted] = lines;
         const auto* d = google::protobuf::DescriptorPool::generated_pool()->FindMessageTypeByName(
             type.starts_with("k8s.") ? type : "k8s.io.api." + type);
         ASSERT_NE(d, nullptr);
@@ -62,7 +54,7 @@ TEST(Defaults, AreUpstreams) {
         ASSERT_TRUE(api::from_value(after, back.get()).has_value());
         EXPECT_EQ(back->SerializeAsString().size(), m->SerializeAsString().size());
     }
-    EXPECT_GT(cases, 30);
+    EXPECT_GT(cases.size(), 30U);
 }
 
 TEST(Defaults, EveryTypeCanBeDefaulted) {

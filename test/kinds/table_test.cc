@@ -3,12 +3,12 @@
 #include <gtest/gtest.h>
 
 #include <boost/json.hpp>
-#include <fstream>
 
 #include "api/codec/json.h"
 #include "api/human_duration.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "test/api/all_messages.h"
+#include "test/api/cases.h"
 
 namespace api_test {
 namespace {
@@ -36,17 +36,10 @@ json::object table(const api::ResourceInfo& resource, std::vector<api::ObjectPtr
 }
 
 TEST(Table, CellsAreUpstreams) {
-    std::ifstream in(std::string(SOURCE_ROOT) + "/test/data/table.txt");
-    std::string line;
-    int cases = 0;
-    while (std::getline(in, line)) {
-        if (!line.starts_with("== ")) continue;
-        SCOPED_TRACE(line);
-        const std::string type = line.substr(3, line.find(':') - 3);
-        std::string object;
-        std::string cells;
-        std::getline(in, object);
-        std::getline(in, cells);
+    const auto cases = read_cases<2>("table.txt");
+    for (const auto& [title, type, lines] : cases) {
+        SCOPED_TRACE(title);
+        const auto& [object, cells] = lines;
         const auto space = type.find(' ');
         const auto* resource = api::find_kind(type.substr(0, space), type.substr(space + 1));
         ASSERT_NE(resource, nullptr);
@@ -58,9 +51,8 @@ TEST(Table, CellsAreUpstreams) {
         const auto t = table(*resource, {m});
         EXPECT_EQ(t.at("rows").at(0).at("cells"), json::parse(cells))
             << json::serialize(t.at("rows").at(0).at("cells"));
-        ++cases;
     }
-    EXPECT_GT(cases, 30);
+    EXPECT_GT(cases.size(), 30U);
 }
 
 TEST(Table, EveryKindHasAsManyCellsAsColumns) {

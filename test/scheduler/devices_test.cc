@@ -3,30 +3,17 @@
 #include "api/codec/yaml.h"
 #include "api/proto/resource_v1.pb.h"
 #include "api/status.h"
-#include "scheduler/scheduler.h"
-#include "test/client/on_loop.h"
-#include "test/scheduler/objects.h"
-#include "test/support/fake_client.h"
+#include "test/scheduler/fixture.h"
 
 namespace {
 
 using api::core::Pod;
-using std::chrono::milliseconds;
 using test::node;
 using test::pod;
 namespace devices = ::k8s::io::api::resource::v1;
 
-class DevicesTest : public ::testing::Test {
+class DevicesTest : public test::SchedulerFixture {
   protected:
-    DevicesTest() { loop.start(); }
-
-    std::unique_ptr<scheduler::Scheduler> make() {
-        scheduler::SchedulerOptions options;
-        options.identity = "me";
-        options.configuration.first_backoff = milliseconds(20);
-        options.configuration.max_backoff = milliseconds(50);
-        return std::make_unique<scheduler::Scheduler>(loop, fake, options);
-    }
     template <class T>
     void put(const std::string& name, const std::string& yaml, bool namespaced = false) {
         auto object = std::make_shared<T>();
@@ -60,9 +47,6 @@ class DevicesTest : public ::testing::Test {
         use->set_resourceclaimname(claim);
         return out;
     }
-    std::string node_of(const std::string& name) const {
-        return fake->find<Pod>("default/" + name)->spec().nodename();
-    }
     devices::ResourceClaimStatus status_of(const std::string& claim) const {
         return fake->find<devices::ResourceClaim>("default/" + claim)->status();
     }
@@ -70,10 +54,6 @@ class DevicesTest : public ::testing::Test {
         const auto& conditions = fake->find<Pod>("default/" + name)->status().conditions();
         return !conditions.empty() && conditions[0].message().find(text) != std::string::npos;
     }
-
-    base::Loop loop{"test"};
-    std::shared_ptr<api::FakeClient> fake = std::make_shared<api::FakeClient>();
-    std::shared_ptr<api::Client> client = fake;
 };
 
 TEST_F(DevicesTest, AClaimHasItsDeviceAndItsPodBeforeThePodHasItsNode) {
@@ -184,9 +164,8 @@ TEST_F(DevicesTest, APodWaitsInSilenceForClaimsThatAreBeingMade) {
         (void)co_await base::sleep_for(base::Millis(50));
         EXPECT_EQ(fake->count("create", "events"), 0);
         EXPECT_TRUE(fake->find<Pod>("default/p")->status().conditions().empty());
-        auto claim = std::make_shared<devices::ResourceClaim>();
         put_claim("p-gpu-x");
-        claim = api::copy(*fake->find<devices::ResourceClaim>("default/p-gpu-x"));
+        auto claim = api::copy(*fake->find<devices::ResourceClaim>("default/p-gpu-x"));
         *claim->mutable_metadata()->add_ownerreferences() = api::controller_ref(**made);
         fake->put(claim);
         auto named = api::copy(*fake->find<Pod>("default/p"));

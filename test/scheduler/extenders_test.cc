@@ -8,15 +8,11 @@
 #include "base/bytes.h"
 #include "net/pki.h"
 #include "net/server.h"
-#include "scheduler/scheduler.h"
-#include "test/client/on_loop.h"
-#include "test/scheduler/objects.h"
-#include "test/support/fake_client.h"
+#include "test/scheduler/fixture.h"
 
 namespace {
 
 using api::core::Pod;
-using std::chrono::milliseconds;
 using test::node;
 using test::pod;
 namespace json = boost::json;
@@ -49,10 +45,8 @@ struct OtherServer {
     std::map<std::string, std::function<std::string(const json::value&)>> answers;
 };
 
-class ExtendersTest : public ::testing::Test {
+class ExtendersTest : public test::SchedulerFixture {
   protected:
-    ExtendersTest() { loop.start(); }
-
     // `extender`: its fields, but for the URL, in YAML.
     void start(const std::string& extender, std::optional<net::ServerTls> tls = {}) {
         const std::string scheme = tls ? "https" : "http";
@@ -62,12 +56,7 @@ class ExtendersTest : public ::testing::Test {
             "extenders: [{{urlPrefix: '{}://localhost:{}/x/', {}}}]}}",
             scheme, other->port, extender));
         ASSERT_TRUE(read) << read.error().message;
-        scheduler::SchedulerOptions options;
-        options.identity = "me";
-        options.configuration = *read;
-        options.configuration.first_backoff = milliseconds(20);
-        options.configuration.max_backoff = milliseconds(50);
-        running = std::make_unique<scheduler::Scheduler>(loop, fake, std::move(options));
+        running = make(*read);
         running->start();
     }
     base::Awaitable<void> stop() {
@@ -75,9 +64,6 @@ class ExtendersTest : public ::testing::Test {
         co_await other->server->stop(base::Millis(0));
         running.reset();
         other.reset();
-    }
-    std::string node_of(const std::string& name) const {
-        return fake->find<Pod>("default/" + name)->spec().nodename();
     }
     // Of why it has no node.
     std::string said(const std::string& name) const {
@@ -87,9 +73,6 @@ class ExtendersTest : public ::testing::Test {
         return condition.reason() + ": " + condition.message();
     }
 
-    base::Loop loop{"test"};
-    std::shared_ptr<api::FakeClient> fake = std::make_shared<api::FakeClient>();
-    std::shared_ptr<api::Client> client = fake;
     std::unique_ptr<OtherServer> other;
     std::unique_ptr<scheduler::Scheduler> running;
 };

@@ -3,35 +3,15 @@
 #include "api/proto/core_v1_event.pb.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/storage_v1.pb.h"
-#include "test/client/on_loop.h"
-#include "test/scheduler/objects.h"
-#include "test/support/fake_client.h"
+#include "test/scheduler/fixture.h"
 
 namespace {
 
 using api::core::Pod;
-using std::chrono::milliseconds;
 using test::node;
 using test::pod;
 
-class SchedulerTest : public ::testing::Test {
-  protected:
-    SchedulerTest() { loop.start(); }
-    std::unique_ptr<scheduler::Scheduler> make() {
-        scheduler::SchedulerOptions options;
-        options.identity = "me";
-        options.configuration.first_backoff = milliseconds(20);
-        options.configuration.max_backoff = milliseconds(50);
-        return std::make_unique<scheduler::Scheduler>(loop, fake, options);
-    }
-    std::string node_of(const std::string& name) const {
-        const auto p = fake->find<Pod>("default/" + name);
-        return p == nullptr ? "?" : p->spec().nodename();
-    }
-    base::Loop loop{"test"};
-    std::shared_ptr<api::FakeClient> fake = std::make_shared<api::FakeClient>();
-    std::shared_ptr<api::Client> client = fake;
-};
+class SchedulerTest : public test::SchedulerFixture {};
 
 TEST_F(SchedulerTest, BindsWhenThereIsRoomAndSaysWhenThereIsNone) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {

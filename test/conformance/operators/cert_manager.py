@@ -8,6 +8,7 @@ from cert_manager_parts import NAMESPACE, helm, install, prepare, start
 from programs import apart
 from harness import Cluster, contains, equal, eventually, main, run, scratch
 
+
 def apply(*things):
     c.kubectl("apply", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": things}))
 

@@ -108,12 +108,3 @@ def changes_of(thing, path, service, port, bundle):
             yield {"op": "add", "path": path.removesuffix("service") + "caBundle", "value": bundle}
     for key, value in thing.items() if isinstance(thing, dict) else enumerate(thing) if isinstance(thing, list) else ():
         yield from changes_of(value, f"{path}/{str(key).replace('~', '~0').replace('/', '~1')}", service, port, bundle)
-
-
-def mount(cluster, namespace, secret):
-    """Its files in a directory, as a kubelet would keep them for a pod: once they are there."""
-    directory = pathlib.Path(scratch()) / f"{namespace}-{secret}"
-    directory.mkdir(exist_ok=True)
-    for name, value in eventually("the secret has files", lambda: cluster.kubectl_json("get", "secret", secret, "-n", namespace)["data"], seconds=120).items():
-        (directory / name).write_bytes(base64.b64decode(value))
-    return directory

@@ -1,0 +1,213 @@
+// Endpoints and their slices: of pods that services select, and of those that users wrote.
+
+#include "controllers/endpoints.h"
+
+#include "api/proto/core_v1_service.pb.h"
+#include "api/proto/discovery_v1.pb.h"
+#include "api/quantity.h"
+#include "api/status.h"
+#include "controllers/endpoint_mirroring.h"
+#include "test/controllers/fixture.h"
+
+namespace {
+
+using api::core::Endpoints;
+using api::core::Pod;
+using api::core::Service;
+using api::discovery::EndpointSlice;
+using test::pod;
+
+class EndpointsTest : public test::Cluster {
+  protected:
+    std::shared_ptr<Service> service() const {
+        auto out = std::make_shared<Service>();
+        out->mutable_metadata()->set_namespace_("default");
+        out->mutable_metadata()->set_name("web");
+        (*out->mutable_spec()->mutable_selector())["app"] = "web";
+        auto* port = out->mutable_spec()->add_ports();
+        port->set_name("web");
+        port->set_port(80);
+        *port->mutable_targetport() = api::IntOrString();
+        port->mutable_targetport()->set_type(1);
+        port->mutable_targetport()->set_strval("http");
+        return out;
+    }
+};
+
+TEST_F(EndpointsTest, EndpointsFollowThePodsOfAService) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        std::vector<std::unique_ptr<api::Controller>> all;
+        all.push_back(controllers::make_endpoints(loop_, client_, *informers_));
+        all.push_back(controllers::make_endpointslice(loop_, client_, *informers_));
+        co_await start(std::move(all));
+        fake_->put(service());
+        auto slice_made = [this] { return fake_->all<EndpointSlice>().size() == 1; };
+        EXPECT_TRUE(co_await test::eventually(slice_made));
+        fake_->put(pod("a"));
+        fake_->put(pod("b"));
+        set_ready(*fake_->find<Pod>("default/a"));
+        set_ready(*fake_->find<Pod>("default/b"), false);
+        auto there = [this] {
+            const auto e = fake_->find<Endpoints>("default/web");
+            return e != nullptr && e->subsets_size() == 1 && e->subsets(0).addresses_size() == 1 &&
+                   e->subsets(0).notreadyaddresses_size() == 1 &&
+                   e->subsets(0).ports(0).port() == 8080 && e->subsets(0).ports(0).name() == "web";
+        };
+        EXPECT_TRUE(co_await test::eventually(there));
+        auto sliced = [this] {
+            const auto slices = fake_->all<EndpointSlice>();
+            return slices.size() == 1 && slices[0]->endpoints_size() == 2 &&
+                   slices[0]->endpoints(0).conditions().ready() &&
+                   !slices[0]->endpoints(1).conditions().ready() &&
+                   slices[0]->ports(0).port() == 8080 &&
+                   api::label(*slices[0], "kubernetes.io/service-name") == "web";
+        };
+        EXPECT_TRUE(co_await test::eventually(sliced));
+        fake_->erase(api::resource_of<Pod>(), "default/a");
+        auto fewer = [this] {
+            return fake_->find<Endpoints>("default/web")->subsets(0).addresses().empty() &&
+                   fake_->all<EndpointSlice>()[0]->endpoints_size() == 1;
+        };
+        EXPECT_TRUE(co_await test::eventually(fewer));
+        fake_->erase(api::resource_of<Service>(), "default/web");
+        auto gone = [this] {
+            return fake_->all<Endpoints>().empty() && fake_->all<EndpointSlice>().empty();
+        };
+        EXPECT_TRUE(co_await test::eventually(gone));
+        co_await stop();
+    });
+}
+
+std::set<std::string> members(const EndpointSlice& slice) {
+    std::set<std::string> out;
+    for (const auto& endpoint : slice.endpoints())
+        out.insert(endpoint.targetref().name());
+    return out;
+}
+
+TEST_F(EndpointsTest, SlicesHoldAHundredEachAndKeepTheirMembers) {
+    const auto zone_of = [](const std::string& node) { return "zone of " + node; };
+    const auto ready = [this](const std::string& name) {
+        auto one = pod(name, "n1");
+        one->mutable_status()->set_podip("10.0.0.1");
+        return one;
+    };
+    controllers::PodList pods;
+    for (int i = 0; i < 250; ++i)
+        pods.push_back(ready("p" + std::to_string(i)));
+    const auto first = controllers::slices_of(*service(), pods, {}, zone_of);
+    ASSERT_EQ(first.size(), 3U);
+    EXPECT_EQ(first[2].endpoints_size(), 50);
+    EXPECT_EQ(first[0].ports(0).port(), 8080);
+    EXPECT_EQ(first[0].endpoints(0).zone(), "zone of n1");
+    controllers::SliceList current;
+    for (const auto& slice : first)
+        current.push_back(api::copy(slice));
+    // One that comes first in the order of names, and one that goes.
+    pods.insert(pods.begin(), ready("a"));
+    pods.pop_back();
+    auto moved = service();  // all get another port, where they are
+    moved->mutable_spec()->mutable_ports(0)->set_name("other");
+    for (const auto& service_now : {service(), moved}) {
+        const auto next = controllers::slices_of(*service_now, pods, current, zone_of);
+        ASSERT_EQ(next.size(), 3U);
+        for (std::size_t i = 0; i < 3; ++i)
+            for (const auto& name : members(first[i]))
+                EXPECT_TRUE(members(next[i]).count(name) == 1 || name == "p249") << name;
+        EXPECT_EQ(next[1].ports(0).name(), service_now->spec().ports(0).name());
+    }
+    // What is empty is there to be removed.
+    const auto none = controllers::slices_of(*service(), {}, current, zone_of);
+    EXPECT_EQ(none.size(), 3U);
+    EXPECT_TRUE(none[0].endpoints().empty());
+}
+
+TEST_F(EndpointsTest, EndpointsHoldAThousandReadyOnesFirst) {
+    controllers::PodList pods;
+    for (int i = 0; i < 1200; ++i) {
+        auto one = pod("p" + std::to_string(i));
+        one->mutable_status()->set_podip("10.0.0.1");
+        auto* ready = one->mutable_status()->add_conditions();
+        ready->set_type("Ready");
+        ready->set_status(i >= 300 ? "True" : "False");
+        pods.push_back(one);
+    }
+    const auto found = controllers::subsets_of(*service(), pods);
+    EXPECT_TRUE(found.truncated);
+    EXPECT_EQ(found.subsets[0].addresses_size(), 900);
+    EXPECT_EQ(found.subsets[0].notreadyaddresses_size(), 100);
+}
+
+TEST_F(EndpointsTest, EndpointsThatAUserWroteGoWithTheirService) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        co_await start(controllers::make_endpoints(loop_, client_, *informers_));
+        const auto by_hand = [](const char* name) {
+            auto out = std::make_shared<Endpoints>();
+            out->mutable_metadata()->set_namespace_("default");
+            out->mutable_metadata()->set_name(name);
+            return out;
+        };
+        auto plain = service();
+        plain->mutable_spec()->clear_selector();
+        fake_->put(by_hand("lock"));
+        fake_->put(by_hand("web"));
+        fake_->put(plain);
+        auto seen = [this] {
+            return informers_->of<Service>().size() == 1 && informers_->of<Endpoints>().size() == 2;
+        };
+        EXPECT_TRUE(co_await test::eventually(seen));
+        fake_->erase(api::resource_of<Service>(), "default/web");
+        auto gone = [this] { return fake_->find<Endpoints>("default/web") == nullptr; };
+        EXPECT_TRUE(co_await test::eventually(gone));
+        EXPECT_NE(fake_->find<Endpoints>("default/lock"), nullptr);
+        co_await stop();
+    });
+}
+
+TEST_F(EndpointsTest, EndpointsOfAServiceWithoutSelectorAreMirrored) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        co_await start(controllers::make_endpoint_mirroring(loop_, client_, *informers_));
+        auto plain = service();
+        plain->mutable_spec()->clear_selector();
+        fake_->put(plain);
+        Endpoints by_hand;
+        by_hand.mutable_metadata()->set_namespace_("default");
+        by_hand.mutable_metadata()->set_name("web");
+        (*by_hand.mutable_metadata()->mutable_labels())["team"] = "a";
+        auto* subset = by_hand.add_subsets();
+        subset->add_addresses()->set_ip("192.0.2.1");
+        subset->add_notreadyaddresses()->set_ip("192.0.2.2");
+        subset->add_addresses()->set_ip("2001:db8::1");
+        subset->add_ports()->set_port(5432);
+        fake_->put(api::copy(by_hand));
+        const auto slice = [this](const char* type) {
+            for (const auto& one : fake_->all<EndpointSlice>())
+                if (one->addresstype() == type) return one;
+            return api::Ptr<EndpointSlice>();
+        };
+        auto both = [&slice] { return slice("IPv4") && slice("IPv6"); };
+        EXPECT_TRUE(co_await test::eventually(both));
+        const auto made = slice("IPv4");
+        EXPECT_EQ(made->endpoints_size(), 2);
+        EXPECT_TRUE(made->endpoints(0).conditions().ready());
+        EXPECT_FALSE(made->endpoints(1).conditions().ready());
+        EXPECT_EQ(made->ports(0).port(), 5432);
+        EXPECT_EQ(api::label(*made, "kubernetes.io/service-name"), "web");
+        EXPECT_EQ(api::label(*made, "team"), "a");
+        EXPECT_EQ(api::controller_of(*made)->kind(), "Endpoints");
+
+        by_hand.mutable_subsets(0)->mutable_addresses()->RemoveLast();
+        fake_->put(api::copy(by_hand));
+        auto one_left = [this] { return fake_->all<EndpointSlice>().size() == 1; };
+        EXPECT_TRUE(co_await test::eventually(one_left));
+        EXPECT_EQ(slice("IPv4")->metadata().uid(), made->metadata().uid());
+        (*by_hand.mutable_metadata()->mutable_labels())["endpointslice.kubernetes.io/skip-mirror"] =
+            "true";
+        fake_->put(api::copy(by_hand));
+        auto none = [this] { return fake_->all<EndpointSlice>().empty(); };
+        EXPECT_TRUE(co_await test::eventually(none));
+        co_await stop();
+    });
+}
+
+}  // namespace

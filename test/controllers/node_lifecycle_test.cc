@@ -1,0 +1,250 @@
+// Nodes that fall silent, and what becomes of their pods.
+
+#include "controllers/node_lifecycle.h"
+
+#include "api/proto/coordination_v1.pb.h"
+#include "api/status.h"
+#include "controllers/pod_gc.h"
+#include "test/controllers/fixture.h"
+
+namespace {
+
+using api::coordination::Lease;
+using api::core::Node;
+using api::core::Pod;
+using test::pod;
+
+class NodeLifecycleTest : public test::Cluster {
+  protected:
+    std::shared_ptr<Lease> lease(const std::string& node, int renewals = 0) const {
+        auto out = std::make_shared<Lease>();
+        out->mutable_metadata()->set_namespace_("kube-node-lease");
+        out->mutable_metadata()->set_name(node);
+        out->mutable_spec()->set_leasetransitions(renewals);
+        return out;
+    }
+    // What a node that lives does, until the group stops.
+    base::Awaitable<void> renew(base::TaskGroup* group, std::string node) {
+        for (int i = 1; !group->stopping(); ++i) {
+            fake_->put(lease(node, i));
+            (void)co_await base::sleep_for(base::Millis(20));
+        }
+    }
+};
+
+bool tainted(const Node& node, const std::string& key) {
+    for (const auto& taint : node.spec().taints())
+        if (taint.key() == key) return true;
+    return false;
+}
+
+TEST_F(NodeLifecycleTest, ASilentNodeIsTaintedItsPodsGoAndItComesBack) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        fake_->put(node("n1"));
+        fake_->put(node("n2"));
+        fake_->put(lease("n1"));
+        base::TaskGroup others(loop_);
+        others.spawn("n2", renew(&others, "n2"));
+        auto patient = pod("patient", "n1");
+        auto* toleration = patient->mutable_spec()->add_tolerations();
+        toleration->set_operator_("Exists");
+        toleration->set_tolerationseconds(3600);
+        fake_->put(patient);
+        fake_->put(pod("plain", "n1"));
+        set_ready(*fake_->find<Pod>("default/patient"));
+        std::vector<std::unique_ptr<api::Controller>> all;
+        all.push_back(controllers::make_node_lifecycle(loop_, client_, *informers_, *events_,
+                                                       base::Millis(400)));
+        all.push_back(controllers::make_taint_eviction(loop_, client_, *informers_, *events_));
+        co_await start(std::move(all));
+        for (int i = 0; i < 8; ++i) {  // it reports: nothing happens
+            fake_->put(lease("n1", i + 1));
+            (void)co_await base::sleep_for(base::Millis(100));
+            EXPECT_FALSE(tainted(*fake_->find<Node>("n1"), "node.kubernetes.io/unreachable"));
+        }
+        auto lost = [this] {
+            const auto n = fake_->find<Node>("n1");
+            return n->status().conditions(0).status() == "Unknown" &&
+                   tainted(*n, "node.kubernetes.io/unreachable");
+        };
+        EXPECT_TRUE(co_await test::eventually(lost));
+        auto evicted = [this] {
+            return api::is_deleting(*fake_->find<Pod>("default/plain")) &&
+                   !controllers::is_ready(*fake_->find<Pod>("default/patient"));
+        };
+        EXPECT_TRUE(co_await test::eventually(evicted));
+        EXPECT_FALSE(api::is_deleting(*fake_->find<Pod>("default/patient")));
+        auto back = api::copy(*fake_->find<Node>("n1"));
+        back->mutable_status()->mutable_conditions(0)->set_status("True");
+        back->mutable_status()->mutable_conditions(0)->mutable_lastheartbeattime()->set_seconds(9);
+        fake_->put(back);
+        auto clean = [this] { return fake_->find<Node>("n1")->spec().taints().empty(); };
+        EXPECT_TRUE(co_await test::eventually(clean));
+        co_await others.stop();
+        co_await stop();
+    });
+}
+
+TEST_F(NodeLifecycleTest, WhenAllNodesAreSilentNoPodIsEvicted) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        fake_->put(node("n1"));
+        fake_->put(node("n2"));
+        co_await start(controllers::make_node_lifecycle(loop_, client_, *informers_, *events_,
+                                                        base::Millis(400)));
+        auto evicts = [this](const char* name) {
+            for (const auto& taint : fake_->find<Node>(name)->spec().taints())
+                if (taint.effect() == "NoExecute") return true;
+            return false;
+        };
+        auto kept_out_only = [&] {
+            return tainted(*fake_->find<Node>("n1"), "node.kubernetes.io/unreachable") &&
+                   tainted(*fake_->find<Node>("n2"), "node.kubernetes.io/unreachable") &&
+                   !evicts("n1") && !evicts("n2");
+        };
+        EXPECT_TRUE(co_await test::eventually(kept_out_only));
+        // One comes back: then it is the other that is broken.
+        base::TaskGroup others(loop_);
+        others.spawn("n2", renew(&others, "n2"));
+        auto back = api::copy(*fake_->find<Node>("n2"));
+        back->mutable_status()->mutable_conditions(0)->set_status("True");
+        back->mutable_status()->mutable_conditions(0)->mutable_lastheartbeattime()->set_seconds(9);
+        fake_->put(back);
+        EXPECT_TRUE(co_await test::eventually([&] { return evicts("n1"); }));
+        EXPECT_FALSE(evicts("n2"));
+        co_await others.stop();
+        co_await stop();
+    });
+}
+
+TEST(EvictionPause, GrowsWithThePartOfTheNodesThatIsLost) {
+    using std::chrono::seconds;
+    EXPECT_EQ(controllers::eviction_pause(3, 2), seconds(10));
+    EXPECT_EQ(controllers::eviction_pause(10, 5), seconds(10));
+    EXPECT_EQ(controllers::eviction_pause(10, 6), std::nullopt);
+    EXPECT_EQ(controllers::eviction_pause(100, 60), seconds(100));
+}
+
+TEST_F(NodeLifecycleTest, PodsOfANodeThatIsGoneAreFailedAndDeleted) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        fake_->put(node("stays"));
+        fake_->put(node("goes"));
+        fake_->put(node("comes-back"));
+        fake_->put(pod("a", "stays"));
+        fake_->put(pod("b", "goes"));
+        fake_->put(pod("c", "comes-back"));
+        fake_->put(pod("d", "never-was"));
+        fake_->put(pod("unbound"));
+        bool failed_first = false;
+        auto on_pod = [&failed_first](const api::ObjectPtr& before, const api::ObjectPtr& now) {
+            if (now == nullptr && api::meta_of(*before).name() == "b")
+                failed_first = api::as<Pod>(*before).status().phase() == "Failed";
+        };
+        informers_->of<Pod>().on_change(on_pod);
+        co_await start(controllers::make_pod_gc(loop_, client_, *informers_, base::Millis(300)));
+        fake_->erase(api::resource_of<Node>(), "goes");
+        fake_->erase(api::resource_of<Node>(), "comes-back");
+        (void)co_await base::sleep_for(base::Millis(100));
+        fake_->put(node("comes-back"));
+        auto gone = [this] {
+            return fake_->find<Pod>("default/b") == nullptr &&
+                   fake_->find<Pod>("default/d") == nullptr;
+        };
+        EXPECT_TRUE(co_await test::eventually(gone));
+        EXPECT_TRUE(co_await test::eventually([&] { return failed_first; }));
+        (void)co_await base::sleep_for(base::Millis(300));
+        for (const char* name : {"default/a", "default/c", "default/unbound"})
+            EXPECT_NE(fake_->find<Pod>(name), nullptr) << name;
+        co_await stop();
+    });
+}
+
+TEST_F(NodeLifecycleTest, PodsThatShouldEndOnANodeOutOfServiceAreGone) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        fake_->put(node("off", false));
+        fake_->put(pod("ending", "off"));
+        fake_->put(pod("stays", "off"));
+        co_await start(controllers::make_pod_gc(loop_, client_, *informers_, base::Millis(300)));
+        (void)co_await client_->remove<Pod>("default", "ending");
+        EXPECT_TRUE(api::is_deleting(*fake_->find<Pod>("default/ending")));
+        auto marked = api::copy(*fake_->find<Node>("off"));
+        marked->mutable_spec()->add_taints()->set_key("node.kubernetes.io/out-of-service");
+        fake_->put(marked);
+        auto fresh = node("new", false);
+        *fresh->mutable_spec() = marked->spec();
+        fake_->put(fresh);
+        auto gone = [this] { return fake_->find<Pod>("default/ending") == nullptr; };
+        EXPECT_TRUE(co_await test::eventually(gone));
+        EXPECT_NE(fake_->find<Pod>("default/stays"), nullptr);
+        co_await stop();
+    });
+}
+
+TEST_F(NodeLifecycleTest, OfTooManyFinishedPodsTheOldestGo) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        fake_->put(node("n1"));
+        for (std::size_t i = 0; i < controllers::kMaxFinishedPods + 2; ++i) {
+            auto done = pod("p" + std::to_string(i), "n1");
+            done->mutable_status()->set_phase("Succeeded");
+            done->mutable_metadata()->mutable_creationtimestamp()->set_seconds(
+                static_cast<std::int64_t>(i) + 1);
+            fake_->put(done);
+        }
+        co_await start(controllers::make_pod_gc(loop_, client_, *informers_, base::Millis(300)));
+        auto fewer = [this] {
+            return fake_->find<Pod>("default/p0") == nullptr &&
+                   fake_->find<Pod>("default/p1") == nullptr;
+        };
+        EXPECT_TRUE(co_await test::eventually(fewer));
+        EXPECT_EQ(fake_->all<Pod>().size(), controllers::kMaxFinishedPods);
+        co_await stop();
+    });
+}
+
+TEST_F(NodeLifecycleTest, EvictionTimesFollowTheTolerations) {
+    const auto now = api::wall_now();
+    Node n = *node("n1", false);
+    EXPECT_TRUE(controllers::set_condition_taints(&n, now));
+    EXPECT_FALSE(controllers::set_condition_taints(&n, now));
+    EXPECT_TRUE(tainted(n, "node.kubernetes.io/not-ready"));
+    auto p = pod("p", "n1");
+    EXPECT_EQ(controllers::eviction_time(*p, n, now), now);
+    auto* toleration = p->mutable_spec()->add_tolerations();
+    toleration->set_key("node.kubernetes.io/not-ready");
+    toleration->set_operator_("Exists");
+    EXPECT_EQ(controllers::eviction_time(*p, n, now), std::nullopt);
+    toleration->set_tolerationseconds(300);
+    EXPECT_GE(*controllers::eviction_time(*p, n, now), now + std::chrono::seconds(299));
+    // A pod that came long after the taint stays as long.
+    const auto later = now + std::chrono::hours(1);
+    *p->mutable_metadata()->mutable_creationtimestamp() = api::to_time(later);
+    EXPECT_GE(*controllers::eviction_time(*p, n, later), later + std::chrono::seconds(299));
+}
+
+TEST_F(NodeLifecycleTest, ATolerationOfAUsersTaintEnds) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        auto n = node("n1");
+        auto* taint = n->mutable_spec()->add_taints();  // as kubectl taint makes it: without a time
+        taint->set_key("broken");
+        taint->set_effect("NoExecute");
+        fake_->put(n);
+        auto p = pod("p", "n1");
+        auto* toleration = p->mutable_spec()->add_tolerations();
+        toleration->set_key("broken");
+        toleration->set_operator_("Exists");
+        toleration->set_tolerationseconds(1);
+        fake_->put(p);
+        std::vector<std::unique_ptr<api::Controller>> all;
+        all.push_back(controllers::make_node_lifecycle(loop_, client_, *informers_, *events_,
+                                                       base::Millis(40 * 1000)));
+        all.push_back(controllers::make_taint_eviction(loop_, client_, *informers_, *events_));
+        co_await start(std::move(all));
+        auto evicted = [this] { return api::is_deleting(*fake_->find<Pod>("default/p")); };
+        EXPECT_TRUE(co_await test::eventually(evicted));
+        const auto* why =
+            controllers::pod_condition(*fake_->find<Pod>("default/p"), "DisruptionTarget");
+        EXPECT_TRUE(why != nullptr && why->reason() == "DeletionByTaintManager");
+        co_await stop();
+    });
+}
+
+}  // namespace
