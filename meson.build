@@ -31,6 +31,8 @@ add_project_arguments(
 if cpp.get_id() == 'clang'
   # For ccache, too: a precompiled header says nothing of when its headers were written.
   add_project_arguments('-Xclang', '-fno-pch-timestamp', language: 'cpp')
+  # Templates that it uses are instantiated once, and not again in each file.
+  add_project_arguments('-fpch-instantiate-templates', language: 'cpp')
 endif
 
 # What the simulator and the fuzzers run for minutes is optimized where the rest is not (the sanitized build).

@@ -1,6 +1,6 @@
 #include "controllers/bootstrap_tokens.h"
 
-#include "api/codec/scalars.h"
+#include "api/bootstrap_token.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "base/jws.h"
@@ -15,11 +15,6 @@ using api::core::Secret;
 constexpr const char* kInfo = "cluster-info";
 constexpr const char* kKubeconfig = "kubeconfig";
 constexpr std::string_view kSignature = "jws-kubeconfig-";
-
-std::string value(const Secret& token, const char* key) {
-    const auto it = token.data().find(key);
-    return it == token.data().end() ? "" : it->second;
-}
 
 // Without the text that is signed, which stands beside it.
 base::Result<std::string> signature(const std::string& id, const std::string& secret,
@@ -89,7 +84,7 @@ class BootstrapTokens final : public api::Controller {
 
     base::Task<void> end(std::string key) {
         const auto token = tokens_.get_as<Secret>(key);
-        const auto at = token == nullptr ? std::nullopt : token_end(*token);
+        const auto at = token == nullptr ? std::nullopt : api::bootstrap_token_end(*token);
         if (!at) co_return base::Status();
         const auto left = std::chrono::ceil<base::Millis>(*at - api::wall_now());
         if (left > base::Millis(0)) {
@@ -111,28 +106,17 @@ class BootstrapTokens final : public api::Controller {
 
 }  // namespace
 
-std::optional<WallTime> token_end(const Secret& token) {
-    const std::string text = value(token, "expiration");
-    if (text.empty()) return std::nullopt;
-    const auto at = api::codec::parse_rfc3339(text, false);
-    return at ? WallTime(std::chrono::seconds(at->seconds)) : WallTime();
-}
-
 std::map<std::string, std::string> signed_info(const ConfigMap& info,
                                                const std::vector<api::Ptr<Secret>>& all,
                                                WallTime now) {
     std::map<std::string, std::string> out;
     for (const auto& [name, text] : info.data())
         if (!name.starts_with(kSignature)) out[name] = text;
-    for (const auto& token : all) {
-        const std::string id = value(*token, "token-id");
-        const std::string secret = value(*token, "token-secret");
-        const auto end = token_end(*token);
-        if (id.empty() || secret.empty() || value(*token, "usage-bootstrap-signing") != "true" ||
-            token->metadata().name() != "bootstrap-token-" + id || (end && *end <= now))
-            continue;
-        if (auto made = signature(id, secret, out[kKubeconfig]))
-            out[std::string(kSignature) + id] = std::move(*made);
+    for (const auto& secret : all) {
+        const auto token = api::read_bootstrap_token(*secret, now);
+        if (!token || !token->signs) continue;
+        if (auto made = signature(token->id, token->secret, out[kKubeconfig]))
+            out[std::string(kSignature) + token->id] = std::move(*made);
     }
     return out;
 }

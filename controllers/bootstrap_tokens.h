@@ -5,7 +5,6 @@
 
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 
 #include "api/proto/core_v1_config.pb.h"
@@ -14,8 +13,6 @@
 
 namespace controllers {
 
-// Pure. When the token ends; one that cannot be read has ended; nullopt: never.
-std::optional<WallTime> token_end(const api::core::Secret& token);
 // What `info` should hold: its kubeconfig signed with each token that may sign and has not ended.
 std::map<std::string, std::string> signed_info(const api::core::ConfigMap& info,
                                                const std::vector<api::Ptr<api::core::Secret>>& all,

@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "api/util.h"
 #include "base/log.h"
 #include "client/controller.h"
 #include "client/elected.h"
@@ -11,11 +12,13 @@
 #include "controllers/cronjob.h"
 #include "controllers/daemonset.h"
 #include "controllers/deployment.h"
+#include "controllers/device_eviction.h"
 #include "controllers/disruption.h"
 #include "controllers/endpoint_mirroring.h"
 #include "controllers/endpoints.h"
 #include "controllers/garbage_collector.h"
 #include "controllers/job.h"
+#include "controllers/legacy_tokens.h"
 #include "controllers/namespace.h"
 #include "controllers/node_lifecycle.h"
 #include "controllers/node_ranges.h"
@@ -28,6 +31,7 @@
 #include "controllers/service_account.h"
 #include "controllers/service_ranges.h"
 #include "controllers/statefulset.h"
+#include "controllers/storage_migration.h"
 #include "controllers/token_secrets.h"
 #include "controllers/trust_bundles.h"
 #include "controllers/volumes.h"
@@ -85,6 +89,9 @@ class Term {
         add(make_attach_detach(loop, client, in, recorder("attachdetach-controller")));
         add(make_volume_expansion(loop, in, recorder("volume_expand")));
         add(make_resource_claims(loop, client, in, recorder("resource_claim")));
+        add(make_device_eviction(loop, client, in, recorder("device-taint-eviction-controller")));
+        add(make_storage_migration(loop, client, in));
+        add(make_legacy_tokens(loop, client, in, api::wall_now));
         add(make_certificates(loop, client, in, options.sign_certificate));
         add(make_bootstrap_tokens(loop, client));
         add(make_pod_certificate_cleaner(loop, client, in));

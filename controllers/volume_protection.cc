@@ -1,8 +1,11 @@
-// What is in use stays: claims while a pod uses them, volumes while a claim is bound to them.
-// Claims say since when nobody does.
+// What is in use stays: claims while a pod uses them, volumes while a claim is bound to them,
+// classes of attributes while either names them. Claims say since when nobody does.
+
+#include <set>
 
 #include "api/conditions.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/proto/storage_v1.pb.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "controllers/pod_util.h"
@@ -13,11 +16,29 @@ namespace controllers {
 namespace {
 
 using api::core::Pod;
+using AttributesClass = api::storage::VolumeAttributesClass;
 
 constexpr int kWorkers = 2;
 constexpr const char* kOfClaims = "kubernetes.io/pvc-protection";
 constexpr const char* kUnused = "Unused";
 constexpr const char* kOfVolumes = "kubernetes.io/pv-protection";
+constexpr const char* kOfClasses = "kubernetes.io/vac-protection";
+constexpr const char* kByClass = "attributes";
+
+// Of a claim or a volume.
+std::vector<std::string> classes_of(const api::Message& user) {
+    std::set<std::string> out;
+    if (user.GetDescriptor() == Volume::descriptor()) {
+        out = {api::as<Volume>(user).spec().volumeattributesclassname()};
+    } else {
+        const auto& claim = api::as<Claim>(user);
+        out = {claim.spec().volumeattributesclassname(),
+               claim.status().currentvolumeattributesclassname(),
+               claim.status().modifyvolumestatus().targetvolumeattributesclassname()};
+    }
+    out.erase("");
+    return {out.begin(), out.end()};
+}
 
 class VolumeProtection final : public api::Controller {
   public:
@@ -27,6 +48,7 @@ class VolumeProtection final : public api::Controller {
           client_(std::move(client)),
           claims_(informers.of<Claim>()),
           volumes_(informers.of<Volume>()),
+          classes_(informers.of<AttributesClass>()),
           pods_(informers.of<Pod>()) {
         index_by_claim(pods_);
         const auto follow = [this](api::Informer& informer, const char* finalizer,
@@ -38,6 +60,15 @@ class VolumeProtection final : public api::Controller {
         };
         follow(claims_, kOfClaims, "c|");
         follow(volumes_, kOfVolumes, "v|");
+        follow(classes_, kOfClasses, "a|");
+        for (auto* users : {&claims_, &volumes_}) {
+            users->add_index(kByClass, classes_of);
+            users->on_change([this](const auto& before, const auto&) {
+                if (before == nullptr) return;
+                for (const auto& name : classes_of(*before))
+                    queue().add("a|" + name);
+            });
+        }
         claims_.on_change([this](const auto&, const auto& now) {
             if (now != nullptr && !says_its_use(api::as<Claim>(*now)))
                 queue().add("c|" + api::key_of(*now));
@@ -71,6 +102,14 @@ class VolumeProtection final : public api::Controller {
             if (api::is_deleting(*claim) == api::has_finalizer(*claim, kOfClaims))
                 co_return co_await protect(claim, kOfClaims);
             co_return co_await say_use(claim);
+        }
+        if (key[0] == 'a') {
+            const auto found = classes_.get_as<AttributesClass>(name);
+            const auto users =
+                claims_.count_by_index(kByClass, name) + volumes_.count_by_index(kByClass, name);
+            if (found == nullptr || (api::is_deleting(*found) && users > 0))
+                co_return base::Status();
+            co_return co_await protect(found, kOfClasses);
         }
         const auto volume = volumes_.get_as<Volume>(name);
         if (volume == nullptr || (api::is_deleting(*volume) && volume->status().phase() == "Bound"))
@@ -139,6 +178,7 @@ class VolumeProtection final : public api::Controller {
     std::shared_ptr<api::Client> client_;
     api::Informer& claims_;
     api::Informer& volumes_;
+    api::Informer& classes_;
     api::Informer& pods_;
 };
 

@@ -85,6 +85,12 @@ base::Result<std::string> HostFiles::keyring() const {
     return base::read_file(path("keyring"));
 }
 
+base::Result<Keyring> HostFiles::open_keyring() const {
+    TRY(const std::string key, cluster_key());
+    TRY(const std::string sealed, keyring());
+    return hosts::open_keyring(sealed, key);
+}
+
 base::Status HostFiles::write_keyring(std::string_view sealed) const {
     return base::write_file_atomic(path("keyring"), sealed, kSecret);
 }

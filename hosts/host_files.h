@@ -40,6 +40,7 @@ class HostFiles {
     base::Status write_cluster_key(std::string_view key) const;
     // Sealed. NotFound before the host has one.
     base::Result<std::string> keyring() const;
+    base::Result<Keyring> open_keyring() const;
     base::Status write_keyring(std::string_view sealed) const;
 
     // Makes the other files what the keyring says: certificates only when they are due, or all with

@@ -33,9 +33,7 @@ base::Status refresh_from(const Keyring& keyring, const KeeperOptions& options) 
 }  // namespace
 
 base::Status refresh(const KeeperOptions& options) {
-    TRY(const std::string key, options.files.cluster_key());
-    TRY(const std::string sealed, options.files.keyring());
-    TRY(const Keyring keyring, open_keyring(sealed, key));
+    TRY(const Keyring keyring, options.files.open_keyring());
     return refresh_from(keyring, options);
 }
 

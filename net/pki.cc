@@ -34,14 +34,14 @@ std::string bio_text(BIO* bio) {
 }
 
 template <class Write>
-base::Result<std::string> to_pem(Write write) {
+base::Result<std::string> written_by(Write write) {
     BioPtr bio(BIO_new(BIO_s_mem()));
-    if (!bio || write(bio.get()) != 1) return tls_error("cannot write PEM");
+    if (!bio || write(bio.get()) != 1) return tls_error("cannot encode it");
     return bio_text(bio.get());
 }
 
 base::Result<std::string> key_pem(EVP_PKEY* key) {
-    return to_pem([&](BIO* b) {
+    return written_by([&](BIO* b) {
         return PEM_write_bio_PKCS8PrivateKey(b, key, nullptr, nullptr, 0, nullptr, nullptr);
     });
 }
@@ -97,7 +97,7 @@ base::Result<CertPtr> blank_certificate(EVP_PKEY* key, std::chrono::seconds vali
 
 base::Result<std::string> sign(X509* cert, EVP_PKEY* signer) {
     if (X509_sign(cert, signer, EVP_sha256()) == 0) return tls_error("cannot sign");
-    return to_pem([&](BIO* b) { return PEM_write_bio_X509(b, cert); });
+    return written_by([&](BIO* b) { return PEM_write_bio_X509(b, cert); });
 }
 
 base::Result<KeyPtr> read_key(const KeyPair& ca) {
@@ -210,7 +210,7 @@ base::Result<CertificateRequest> make_request(const std::string& common_name) {
         X509_REQ_sign(request.get(), key.get(), EVP_sha256()) == 0)
         return tls_error("cannot sign the request");
     CertificateRequest out;
-    TRY(out.request, to_pem([&](BIO* b) { return PEM_write_bio_X509_REQ(b, request.get()); }));
+    TRY(out.request, written_by([&](BIO* b) { return PEM_write_bio_X509_REQ(b, request.get()); }));
     TRY(out.key, key_pem(key.get()));
     return out;
 }
@@ -231,7 +231,7 @@ base::Result<SigningKey> make_signing_key() {
     TRY(KeyPtr key, new_key());
     SigningKey out;
     TRY(out.private_pem, key_pem(key.get()));
-    TRY(out.public_pem, to_pem([&](BIO* b) { return PEM_write_bio_PUBKEY(b, key.get()); }));
+    TRY(out.public_pem, written_by([&](BIO* b) { return PEM_write_bio_PUBKEY(b, key.get()); }));
     return out;
 }
 
@@ -259,6 +259,8 @@ base::Result<CertificateInfo> parse_certificate(std::string_view pem) {
     info.organizations = identity.organizations;
     info.dns_names = identity.dns_names;
     info.ip_addresses = identity.ip_addresses;
+    TRY(info.public_key,
+        written_by([&](BIO* bio) { return i2d_PUBKEY_bio(bio, X509_get0_pubkey(cert.get())); }));
     info.is_ca = X509_check_ca(cert.get()) == 1;
     const auto time_of = [](const ASN1_TIME* t) {
         std::tm parts{};

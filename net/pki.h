@@ -67,6 +67,7 @@ struct CertificateInfo {
     std::vector<std::string> organizations;
     std::vector<std::string> dns_names;
     std::vector<std::string> ip_addresses;
+    std::string public_key;  // SubjectPublicKeyInfo in DER
     bool is_ca = false;
     std::chrono::system_clock::time_point not_before;
     std::chrono::system_clock::time_point not_after;

@@ -17,7 +17,7 @@ scheduler_lib = static_library('scheduler',
   'plugins/node_unschedulable.cc', 'plugins/node_volume_limits.cc', 'plugins/owners.cc', 'plugins/plugins.cc', 'plugins/pod_affinity.cc', 'plugins/taint_toleration.cc',
   'plugins/topology_spread.cc', 'plugins/volume_binding.cc', 'plugins/volume_restrictions.cc', 'plugins/volume_zone.cc',
   scheduler_configuration[1],
-  cpp_pch: '../client/pch/client_pch.h',
+  cpp_pch: 'pch/scheduler_pch.h',
   link_with: scheduler_proto_lib,
   dependencies: [client_dep, schema_dep])
 scheduler_dep = declare_dependency(link_with: scheduler_lib, dependencies: [client_dep, schema_dep])

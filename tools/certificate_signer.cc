@@ -36,9 +36,7 @@ controllers::SignCertificate certificate_signer(const Config& config) {
     if (!config.host_dir.empty())
         return [files = hosts::HostFiles(config.host_dir)](
                    const controllers::CertificateOrder& order) -> base::Result<std::string> {
-            TRY(const std::string key, files.cluster_key());
-            TRY(const std::string sealed, files.keyring());
-            TRY(const hosts::Keyring keyring, hosts::open_keyring(sealed, key));
+            TRY(const hosts::Keyring keyring, files.open_keyring());
             return hosts::issue_for(keyring.users, spec_of(order), order.request);
         };
     return nullptr;

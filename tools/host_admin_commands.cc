@@ -15,6 +15,7 @@
 #include "tools/host_commands.h"
 #include "tools/host_store.h"
 #include "tools/http_call.h"
+#include "tools/node_token.h"
 #include "tools/runbook.h"
 
 namespace tools {
@@ -32,6 +33,7 @@ struct Flags {
     std::vector<std::string> names;
     std::string replaces;
     bool standby = false;
+    bool node = false;
     std::string page;
 } flags;
 
@@ -47,7 +49,8 @@ base::Status create_token() {
     if (host.is_standby())
         return base::invalid_argument("this host is a standby: run it on a master's");
     TRY(const std::string line,
-        make_join_line(host, flags.uses, seconds, flags.standby ? "standby" : "join"));
+        flags.node ? make_node_join_line(host, seconds)
+                   : make_join_line(host, flags.uses, seconds, flags.standby ? "standby" : "join"));
     fmt::print("{}{}\n", line, flags.replaces.empty() ? "" : " --replace " + flags.replaces);
     return {};
 }
@@ -81,9 +84,7 @@ base::Result<std::vector<Row>> certificates(const MasterHost& host) {
     } catch (const YAML::Exception& e) {
         return base::data_loss(files.kubeconfig() + ": " + e.what());
     }
-    TRY(const std::string key, files.cluster_key());
-    TRY(const std::string sealed, files.keyring());
-    TRY(const hosts::Keyring keyring, hosts::open_keyring(sealed, key));
+    TRY(const hosts::Keyring keyring, files.open_keyring());
     for (const auto& a : keyring.masters)
         TRY_VOID(add("authority of masters", files.authority(), a.pair.certificate));
     for (const auto& a : keyring.users)
@@ -151,9 +152,7 @@ base::Status certs_renew() {
     if (for_all) {
         TRY(keyring, change_keyring(host, change));
     } else {
-        TRY(const std::string key, host.files().cluster_key());
-        TRY(const std::string sealed, host.files().keyring());
-        TRY(keyring, hosts::open_keyring(sealed, key));
+        TRY(keyring, host.files().open_keyring());
     }
     TRY(const auto written, host.files().refresh(keyring, host.identity(keyring), host.lifetimes(),
                                                  hosts::Clock::now(), true));
@@ -223,7 +222,8 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
                                      base::Status (*run)()) {
         return host_command(parent, exit_code, name, help, run, &flags.directory);
     };
-    auto* token = app.add_subcommand("token", "what admits hosts that want to become masters");
+    auto* token =
+        app.add_subcommand("token", "what admits hosts that want to become masters or nodes");
     token->require_subcommand(1);
     auto* create = command(*token, "create", "make one, and print what to run there", create_token);
     create->add_option("--uses", flags.uses, "how many hosts it admits")
@@ -235,6 +235,8 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
                        "the master that is gone, whose place the host takes");
     create->add_flag("--standby", flags.standby, "for a host that is to follow without a vote")
         ->excludes("--replace");
+    create->add_flag("--node", flags.node, "for any number of nodes, which join by kubeadm")
+        ->excludes("--replace", "--standby", "--uses");
 
     auto* certs = app.add_subcommand("certs", "the certificates of this host's master");
     certs->require_subcommand(1);

@@ -20,9 +20,7 @@ namespace {
 // By which a new host knows the cluster: the oldest authority that does not end before the token.
 // What newer ones sign leads to it, and all masters know it.
 base::Result<std::string> lasting_authority(const MasterHost& host, std::chrono::seconds life) {
-    TRY(const std::string key, host.files().cluster_key());
-    TRY(const std::string sealed, host.files().keyring());
-    TRY(const hosts::Keyring keyring, hosts::open_keyring(sealed, key));
+    TRY(const hosts::Keyring keyring, host.files().open_keyring());
     // Whoever believes an older one believes what the newer ones sign, too.
     for (auto a = keyring.masters.rbegin(); a != keyring.masters.rend(); ++a) {
         TRY(const auto info, net::parse_certificate(a->pair.certificate));

@@ -270,9 +270,7 @@ base::Status MasterHost::set_lines(
 base::Status MasterHost::set_address(const std::string& address) {
     options_.address = address;
     TRY_VOID(set_lines(address_lines()));
-    TRY(const std::string key, files_.cluster_key());
-    TRY(const std::string sealed, files_.keyring());
-    TRY(const hosts::Keyring keyring, hosts::open_keyring(sealed, key));
+    TRY(const hosts::Keyring keyring, files_.open_keyring());
     const auto written =
         files_.refresh(keyring, identity(keyring), options_.lifetimes, hosts::Clock::now(), true);
     return written ? base::Status() : written.error();

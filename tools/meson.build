@@ -38,16 +38,16 @@ configure_file(output: 'version.h', configuration: {'COXSWAIN_VERSION': '"@0@"'.
 describe_lib = static_library('describe', 'describe.cc', include_directories: inc_root, dependencies: [base_dep, dep_cli])
 describe_dep = declare_dependency(link_with: describe_lib)
 
-# coxctl's command that asks the scheduler's plugins.
-explain_lib = static_library('explain', 'explain_command.cc', 'kubeconfig.cc',
+# coxctl's commands that ask the Kubernetes API.
+api_commands_lib = static_library('api_commands', 'explain_command.cc', 'kubeconfig.cc', 'node_token.cc',
   cpp_pch: '../client/pch/client_pch.h',
   dependencies: [dep_cli, dep_yaml, dep_json, scheduler_dep])
-explain_dep = declare_dependency(link_with: explain_lib)
+api_commands_dep = declare_dependency(link_with: api_commands_lib)
 
 coxswain_exe = executable('coxswain', 'coxswain.cc', install: true, dependencies: [dep_jemalloc, tools_store_dep, tools_host_dep, tools_api_dep, tools_control_dep, tools_envtest_dep, describe_dep])
 coxctl_exe = executable('coxctl', 'admin_commands.cc', 'balancer_commands.cc', 'cluster.cc', 'snapshot_source.cc', 'cluster_commands.cc', 'coxctl.cc', 'daemon.cc',
   'haproxy.cc', 'host_admin_commands.cc', 'host_commands.cc', 'host_store.cc', 'http_call.cc', 'import.cc', 'join_host.cc', 'master_host.cc',
   'import_commands.cc', 'key_commands.cc', 'member_commands.cc', 'recovery_commands.cc', 'runbook.cc', 'snapshot_commands.cc', 'snapshots.cc', 'standby.cc', 'standby_commands.cc', 'store_client.cc', 'store_session.cc', 'wake_clients.cc',
   cpp_pch: 'pch/coxctl_pch.h', install: true, override_options: 'optimization=1',
-  dependencies: [tools_call_dep, kv_password_dep, kv_proto_dep, kv_restore_dep, dep_json, describe_dep, explain_dep])
+  dependencies: [tools_call_dep, kv_password_dep, kv_proto_dep, kv_restore_dep, dep_json, describe_dep, api_commands_dep])
 alias_target('bin', coxswain_exe, coxctl_exe)

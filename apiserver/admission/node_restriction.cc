@@ -13,11 +13,11 @@
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/resource_v1.pb.h"
 #include "api/proto/storage_v1.pb.h"
+#include "api/references.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/auth/node_authorizer.h"
-#include "apiserver/auth/references.h"
 
 namespace apiserver {
 
@@ -62,7 +62,7 @@ std::string against_new_pod(CacheSet& caches, const std::string& node, const cor
         return fmt::format("node \"{}\" can not create pods that reference {}", node, what);
     };
     if (!spec.serviceaccountname().empty()) return refuse("a service account");
-    const auto references = references_of(spec);
+    const auto references = api::references_of(spec);
     if (!references.secrets.empty()) return refuse("secrets");
     if (!references.config_maps.empty()) return refuse("configmaps");
     if (std::any_of(spec.volumes().begin(), spec.volumes().end(), [](const auto& volume) {

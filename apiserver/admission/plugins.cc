@@ -8,6 +8,7 @@
 #include "api/proto/networking_v1.pb.h"
 #include "api/proto/resource_v1.pb.h"
 #include "api/proto/scheduling_v1.pb.h"
+#include "api/proto/storage_v1.pb.h"
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/plugin.h"
@@ -104,6 +105,9 @@ std::vector<Plugin> make() {
          .admit = protect_in_use},
         {.name = "StorageObjectInUseProtection",
          .of = of<core::PersistentVolume>(),
+         .admit = protect_in_use},
+        {.name = "StorageObjectInUseProtection",
+         .of = of<api::storage::VolumeAttributesClass>(),
          .admit = protect_in_use},
         {.name = "PersistentVolumeClaimResize",
          .of = of<core::PersistentVolumeClaim>(),

@@ -1,7 +1,11 @@
 // Who a request comes from: ApiServer's part of authentication, which may have to look into the
 // store.
 
+#include <openssl/crypto.h>
+
+#include "api/bootstrap_token.h"
 #include "api/proto/core_v1_config.pb.h"
+#include "api/status.h"
 #include "api/util.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/server.h"
@@ -44,6 +48,27 @@ base::Awaitable<void> label_as_used(Registry* registry, std::string namespace_na
     if (!done)
         LOG_WARN("apiserver", "the secret {}/{} was not labelled as used: {}", namespace_name, name,
                  done.error().message);
+}
+
+// `text` has the form of a bootstrap token.
+base::Task<User> bootstrapper(Registry& registry, std::string text) {
+    const auto found = co_await registry.get(api::resource_of<api::core::Secret>(), "kube-system",
+                                             api::bootstrap_secret_name(text));
+    if (!found && !api::is_not_found(found.error())) co_return found.error();
+    std::optional<api::BootstrapToken> token;
+    if (found)
+        token = api::read_bootstrap_token(*api::as<api::core::Secret>((*found)->object()),
+                                          api::wall_now());
+    if (!token || !token->authenticates ||
+        CRYPTO_memcmp(token->text().data(), text.data(), text.size()) != 0)
+        co_return base::Error(base::Code::kUnauthenticated, "invalid bearer token");
+    std::set<std::string> groups(token->groups.begin(), token->groups.end());
+    groups.insert("system:bootstrappers");
+    User out;
+    out.name = "system:bootstrap:" + token->id;
+    out.groups.assign(groups.begin(), groups.end());
+    out.groups.emplace_back(kAuthenticatedGroup);
+    co_return out;
 }
 
 }  // namespace
@@ -97,8 +122,12 @@ base::Task<Authenticated> ApiServer::authenticate_service_account(
 base::Task<Authenticated> ApiServer::authenticate_token(std::string token,
                                                         std::vector<std::string> audiences) {
     auto known = authenticator_.authenticate(nullptr, "Bearer " + token);
-    if (!known) co_return co_await authenticate_service_account(std::move(token), audiences);
-    // Of a file: good for this API alone.
+    if (!known && api::bootstrap_secret_name(token).empty())
+        co_return co_await authenticate_service_account(std::move(token), audiences);
+    if (!known) {
+        CO_TRY(known, co_await bootstrapper(registry_, std::move(token)));
+    }
+    // These are good for this API alone.
     const auto& own = tokens_.settings().audiences;
     Authenticated out;
     out.user = std::move(*known);
@@ -120,7 +149,7 @@ base::Task<User> ApiServer::authenticate(std::shared_ptr<net::Exchange> exchange
     const std::string token(bearer_token(authorization));
     if (known || token.empty()) co_return known;
     std::vector<std::string> own;
-    auto found = co_await authenticate_service_account(token, std::move(own));
+    auto found = co_await authenticate_token(token, std::move(own));
     if (found) co_return std::move(found->user);
     // A store that does not answer says nothing of the token.
     if (found.error().code == base::Code::kUnavailable) co_return found.error();

@@ -9,8 +9,8 @@
 #include "api/proto/rbac_v1.pb.h"
 #include "api/proto/resource_v1.pb.h"
 #include "api/proto/storage_v1.pb.h"
+#include "api/references.h"
 #include "api/selector.h"
-#include "apiserver/auth/references.h"
 #include "apiserver/registry/policy.h"
 
 namespace apiserver {
@@ -120,7 +120,7 @@ bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) 
     };
     if (object.resource == "configmaps")
         return by_pod(object.namespace_name, [&](const core::Pod& pod) {
-            return references_of(pod.spec()).config_maps.contains(name);
+            return api::references_of(pod.spec()).config_maps.contains(name);
         });
     if (object.resource == "persistentvolumeclaims")
         return by_pod(object.namespace_name,
@@ -140,7 +140,7 @@ bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) 
                api::as<api::storage::VolumeAttachment>(*found->object()).spec().nodename() == node;
     }
     if (by_pod(object.namespace_name, [&](const core::Pod& pod) {
-            return references_of(pod.spec()).secrets.contains({"", name});
+            return api::references_of(pod.spec()).secrets.contains({"", name});
         }))
         return true;
     // A secret may also be needed to mount a volume.
@@ -149,7 +149,7 @@ bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) 
                            [&](const auto& mounted) {
                                const auto volume = volume_of(pod, mounted);
                                if (!volume) return false;
-                               const auto secrets = references_of(volume->spec()).secrets;
+                               const auto secrets = api::references_of(volume->spec()).secrets;
                                return secrets.contains({object.namespace_name, name}) ||
                                       (pod.metadata().namespace_() == object.namespace_name &&
                                        secrets.contains({"", name}));

@@ -9,6 +9,7 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/status.h"
+#include "apiserver/http/answer.h"
 #include "apiserver/http/pretty.h"
 #include "apiserver/registry/field_managers.h"
 #include "schema/custom_resource.h"
@@ -27,25 +28,6 @@ WriteContext RequestContext::write_context() {
 }
 
 namespace {
-
-net::Headers headers_of(RequestContext& context, std::string_view content_type) {
-    net::Headers headers{{"content-type", content_type}, {"cache-control", "no-cache, private"}};
-    // Code 299 with "-" for the agent, as the API's warnings are sent. Clients take only so many
-    // headers (Python's 100), and so long ones.
-    constexpr std::size_t kMost = 50;
-    std::size_t left = 4096;
-    for (std::size_t i = 0; i < context.warnings.size() && i < kMost && left > 0; ++i) {
-        const auto warning = std::string_view(context.warnings[i]).substr(0, left);
-        left -= warning.size();
-        std::string quoted;
-        for (char c : warning) {
-            if (c == '"' || c == '\\') quoted += '\\';
-            if (static_cast<unsigned char>(c) >= 0x20) quoted += c;
-        }
-        headers.add("warning", fmt::format("299 - \"{}\"", quoted));
-    }
-    return headers;
-}
 
 void respond(RequestContext& context, int status, std::string_view content_type,
              net::SharedBytes body) {

@@ -8,6 +8,7 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/status.h"
+#include "apiserver/http/answer.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/http/pretty.h"
 #include "apiserver/operations/read.h"
@@ -36,22 +37,19 @@ std::string list_meta_json(const ListPage& page, bool always = false) {
 // its keys in order, and leaves as a whole.
 base::Task<void> respond_json_list(std::shared_ptr<RequestContext> context, ListPage page,
                                    api::TypeMeta type) {
-    auto& exchange = *context->exchange;
     const bool yaml = context->accepted.format == Format::kYaml;
     const bool pretty = !yaml && is_pretty(*context);
     const bool plain = context->resource->custom != nullptr && context->accepted.as.empty();
+    LongAnswer answer(context, yaml ? context->accepted.content_type() : "application/json");
     Indenter indenter;
     std::string out = "{\"kind\":\"" + type.kind + "\",\"apiVersion\":\"" + type.api_version +
                       "\",\"metadata\":" + list_meta_json(page, plain) + ",\"items\":[";
     const char* separator = "";
     for (const auto& item : page.items) {
         if (out.size() >= kPiece && !yaml) {
-            if (!exchange.started())
-                exchange.start(200, {{"content-type", "application/json"},
-                                     {"cache-control", "no-cache, private"}});
             if (pretty) out = indenter.add(out);
-            CO_TRY_VOID(exchange.write(std::exchange(out, {})));
-            CO_TRY_VOID(co_await exchange.drained(kPiece));
+            CO_TRY_VOID(co_await answer.add(std::move(out)));
+            out.clear();
         }
         out += std::exchange(separator, ",");
         if (context->accepted.as.empty())
@@ -62,18 +60,11 @@ base::Task<void> respond_json_list(std::shared_ptr<RequestContext> context, List
     out += "]}";
     if (yaml) {
         CO_TRY(const auto value, api::parse_json(out, 2 * api::kMaxJsonDepth));
-        respond_json(*context, 200, api::to_yaml(value), context->accepted.content_type());
-        co_return base::Status();
+        co_return co_await answer.finish(api::to_yaml(value));
     }
     if (pretty) out = indenter.add(out);
     out += '\n';
-    if (!exchange.started()) {
-        respond_json(*context, 200, std::move(out));
-        co_return base::Status();
-    }
-    CO_TRY_VOID(exchange.write(std::move(out)));
-    exchange.finish();
-    co_return base::Status();
+    co_return co_await answer.finish(std::move(out));
 }
 
 void append_field(std::string* out, std::uint32_t number, std::string_view bytes) {
@@ -102,9 +93,8 @@ base::Task<void> respond_protobuf_list(std::shared_ptr<RequestContext> context, 
         CO_TRY(const auto envelope, api::decode_envelope(*encoded));
         append_field(&raw, 2, envelope.raw);
     }
-    respond_json(*context, 200, api::encode_envelope_raw(type, raw),
-                 context->accepted.content_type());
-    co_return base::Status();
+    LongAnswer answer(context, context->accepted.content_type());
+    co_return co_await answer.finish(api::encode_envelope_raw(type, raw));
 }
 
 }  // namespace
@@ -114,10 +104,10 @@ base::Task<void> respond_list(std::shared_ptr<RequestContext> context, ListPage 
         std::vector<api::ObjectPtr> objects;
         for (const auto& item : page.items)
             objects.push_back(item->object());
-        respond_json(*context, 200,
-                     kinds::table_json(*context->resource, objects, list_meta_json(page),
-                                       table_options(*context)));
-        co_return base::Status();
+        LongAnswer answer(context, "application/json");
+        std::string table = kinds::table_json(*context->resource, objects, list_meta_json(page),
+                                              table_options(*context));
+        co_return co_await answer.finish(std::move(table));
     }
     api::TypeMeta type{context->resource->api_version(), context->resource->list_kind()};
     if (!context->accepted.as.empty()) type = {"meta.k8s.io/v1", "PartialObjectMetadataList"};

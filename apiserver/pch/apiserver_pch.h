@@ -1,10 +1,14 @@
-// What nearly every file of the room includes.
+// What most files of the room include, compiled once.
+#include <fmt/format.h>
+#include <algorithm>
 #include <boost/json.hpp>
-#include <map>
-#include <string>
-#include <vector>
-
-#include "api/object.h"
-#include "base/coro.h"
-#include "kvstore/proto/rpc.pb.h"
-#include "net/server.h"
+#include "api/proto/admissionregistration_v1.pb.h"
+#include "api/proto/core_v1_config.pb.h"
+#include "api/proto/core_v1_node.pb.h"
+#include "api/proto/core_v1_pod.pb.h"
+#include "api/proto/core_v1_service.pb.h"
+#include "api/proto/rbac_v1.pb.h"
+#include "api/status.h"
+#include "apiserver/server.h"
+#include "base/log.h"
+#include "schema/custom_resource.h"

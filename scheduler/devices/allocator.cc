@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "api/device_taints.h"
 #include "api/util.h"
 #include "scheduler/devices/counters.h"
 
@@ -19,12 +20,8 @@ constexpr std::size_t kMostResults = 32;
 constexpr int kMostSteps = 20'000;
 
 bool tolerates(const Wish& wish, const devices::DeviceTaint& taint) {
-    return std::any_of(wish.tolerations.begin(), wish.tolerations.end(), [&](const auto& t) {
-        const bool exists = t.operator_() == "Exists";
-        return (t.effect().empty() || t.effect() == taint.effect()) &&
-               (t.key().empty() ? exists : t.key() == taint.key()) &&
-               (exists || t.value() == taint.value());
-    });
+    return std::ranges::any_of(wish.tolerations,
+                               [&](const auto& t) { return api::tolerates(t, taint); });
 }
 
 bool keeps_away(const devices::DeviceTaint& taint, const Wish& wish) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/device_taints.h"
 #include "api/node_affinity.h"
 
 namespace scheduler {
@@ -45,15 +46,6 @@ void keep(const api::ObjectPtr& before, const api::ObjectPtr& now,
         (*all)[api::meta_of(*now).name()] = api::as<T>(now);
     else
         all->erase(api::meta_of(*before).name());
-}
-
-// A rule without a selector is for no device, one with an empty selector for all.
-bool is_for(const DeviceTaintRule& rule, const DeviceId& device) {
-    const auto& selector = rule.spec().deviceselector();
-    return rule.spec().has_deviceselector() &&
-           (!selector.has_driver() || selector.driver() == device.driver) &&
-           (!selector.has_pool() || selector.pool() == device.pool) &&
-           (!selector.has_device() || selector.device() == device.name);
 }
 
 }  // namespace
@@ -129,8 +121,9 @@ std::vector<const devices::DeviceTaint*> Inventory::taints_of(const Offer& offer
     std::vector<const devices::DeviceTaint*> out;
     for (const auto& taint : offer.device->taints())
         out.push_back(&taint);
+    const DeviceId& id = offer.id;
     for (const auto& [name, rule] : rules_)
-        if (is_for(*rule, offer.id)) out.push_back(&rule->spec().taint());
+        if (api::is_for(*rule, id.driver, id.pool, id.name)) out.push_back(&rule->spec().taint());
     return out;
 }
 

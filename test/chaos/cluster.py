@@ -52,9 +52,9 @@ class Balancer(Host):
     def __init__(self, name, number):
         super().__init__(name, number, 1)
 
-    def begin(self, master):
+    def begin(self, master, flags=()):
         haproxy, keepalived = self.disk / "haproxy.cfg", self.disk / "keepalived.conf"
-        haproxy.write_text(master.coxctl("haproxy-config", "--bind", f"{FLOATING}:6443", "--balancers", ",".join(f"{name}={NETWORK}.{number}" for name, number in BALANCERS.items())))
+        haproxy.write_text(master.coxctl("haproxy-config", *flags, "--bind", f"{FLOATING}:6443", "--balancers", ",".join(f"{name}={NETWORK}.{number}" for name, number in BALANCERS.items())))
         keepalived.write_text(master.coxctl("keepalived-config", "--address", f"{FLOATING}/24", "--interface", "eth0"))
         self.commands = {"haproxy": ("haproxy", "-W", "-db", "-f", haproxy), "keepalived": ("keepalived", "--dont-fork", "--log-console", "-f", keepalived)}
         self.start_again()
@@ -76,7 +76,8 @@ class Balancer(Host):
 
 
 class Cluster:
-    def __init__(self, nodes=4):
+    def __init__(self, nodes=4, settings=(), haproxy=()):
+        """`nodes`: hollow ones; `settings`: "flag: value" for the masters; `haproxy`: flags of coxctl haproxy-config."""
         # What is built meanwhile changes nothing, and keepalived runs only what nobody else may write.
         PROGRAMS.mkdir()
         for program in (COXCTL, COXSWAIN):
@@ -85,15 +86,16 @@ class Cluster:
         self.balancers = [Balancer(name, number) for name, number in BALANCERS.items()]
         self.nodes, self.clients = Host("nodes", 31), Host("clients", 41)
         first, *rest = self.masters
-        line = re.search(r"^coxctl (join .*)$", first.begin("init", "--api-address", f"{FLOATING}:6443"), re.M).group(1)
+        line = re.search(r"^coxctl (join .*)$", first.begin("init", "--api-address", f"{FLOATING}:6443", *(f"--set={s}" for s in settings)), re.M).group(1)
         for master in rest:
             master.begin(*line.split())
         for balancer in self.balancers:
-            balancer.begin(first)
+            balancer.begin(first, haproxy)
         self.kubeconfig = first.dir / "admin.kubeconfig"
         through = Api(Credentials(self.kubeconfig), timeout=2)
         eventually("the API answers through the floating address", lambda: self._answers(through))
-        self._start_nodes(nodes)
+        if nodes:
+            self._start_nodes(nodes)
 
     @staticmethod
     def _answers(api):

@@ -8,7 +8,8 @@ import time
 
 from definitions import DEFINITIONS, Definitions
 from differences import Differences
-from servers import SOURCE, Servers, ask_and_wait, serves
+from servers import Servers, ask_and_wait, serves
+from harness import SOURCE
 from traffic import Traffic
 
 # Requests that found something, with upstream's answers, a line each: test/integration/upstream_answers_test.py asks them again.
@@ -92,17 +93,12 @@ def main():
     servers, differences = Servers(), Differences()
     if options.record:
         return record(servers.upstream)
-    asked, began = 0, time.monotonic()
+    asked = 0
     for seed in range(first, first + count):
         session = Session(servers, differences, seed, options.log)
         session.run()
         asked += session.asked
-    differences.print()
-    for reason, count in differences.meant.most_common():
-        print(f"\nmeant, {count} times: {reason}")
-    total = sum(map(len, differences.kinds.values()))
-    print(f"\n{asked} requests in {time.monotonic() - began:.0f} s: {total} answers differ, in {len(differences.kinds)} ways")
-    sys.exit(1 if total else 0)
+    sys.exit(differences.report(asked))
 
 
 main()

@@ -95,3 +95,11 @@ class Differences:
                 print("  ", json.dumps(request.get("body"), ensure_ascii=False)[:1500])
                 for where, upstream, ours in example["found"][:6]:
                     print(f"   {where}\n      upstream: {json.dumps(upstream, ensure_ascii=False)[:700]}\n      ours:     {json.dumps(ours, ensure_ascii=False)[:700]}")
+
+    def report(self, asked):
+        """Prints all; whether an answer differs."""
+        self.print()
+        for why, count in self.meant.most_common():
+            print(f"meant, {count} times: {why}")
+        print(f"{asked} requests: {sum(map(len, self.kinds.values()))} answers differ, in {len(self.kinds)} ways")
+        return bool(self.kinds)

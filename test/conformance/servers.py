@@ -1,5 +1,4 @@
-"""The two servers that are compared, and how they are asked: a master of ours, and beside it upstream's server of custom resources, which has a store of its
-own and asks ours who somebody is and what namespaces there are."""
+"""The servers that are compared, ours and upstream's, and how they are asked."""
 import http.client
 import json
 import os
@@ -7,13 +6,13 @@ import pathlib
 import re
 import ssl
 import sys
+import tempfile
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
-from harness import SOURCE, Cluster, Failure, eventually, free_port  # noqa: E402
+import upstream  # noqa: E402
+from harness import Cluster, eventually, free_port, run  # noqa: E402
 from stores import Store, root, spawn  # noqa: E402
-
-PROGRAM = os.environ.get("UPSTREAM_SERVER", str(SOURCE / ".cache/conformance/apiextensions-apiserver"))
 
 # What each server makes up itself. That it is there is compared, what it is is not.
 OWN = {"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "time", "lastTransitionTime", "continue"}
@@ -36,8 +35,8 @@ def comparable(thing, key=""):
 
 def object_of(path):
     """What stands for an object in every version and subresource: ("plural", "namespace", "name")."""
-    words = urllib.parse.urlsplit(path).path.split("/")[4:]
-    namespace = words[1] if words[0] == "namespaces" and len(words) > 2 else ""
+    words = urllib.parse.urlsplit(path).path.split("/")[3 if path.startswith("/api/") else 4:]
+    namespace = words[1] if len(words) > 2 and words[0] == "namespaces" and words[2] not in ("status", "finalize") else ""
     plural, name = (words[2 if namespace else 0:] + ["", ""])[:2]
     return plural, namespace, name
 
@@ -91,7 +90,7 @@ class Api:
 
     def remember(self, path, said):
         m = said.get("metadata") if isinstance(said, dict) else None
-        if not m or said.get("kind") == "Status":
+        if not isinstance(m, dict) or said.get("kind") == "Status":
             return
         if "uid" in m and "name" in m:
             plural, namespace, _ = object_of(path)
@@ -128,32 +127,57 @@ def ask_and_wait(api, request):
     return answer
 
 
+def key_pair(path, subject):
+    """An authority, a server's and a client's at once."""
+    run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", subject, "-addext", "subjectAltName=IP:127.0.0.1", "-out", path + ".crt", "-keyout", path + ".key")
+    return path + ".crt", path + ".key"
+
+
+class LoneApi(Api):
+    """A kube-apiserver without controllers, upstream's or ours by that name, on a store of its own."""
+
+    def __init__(self, name, program):
+        directory = f"{root}/{name}"
+        os.mkdir(directory)
+        os.symlink(program, directory + "/kube-apiserver")
+        cert, key = key_pair(directory + "/admin", "/CN=admin/O=system:masters")
+        super().__init__(name, free_port(), {"ca": cert, "cert": cert, "key": key})
+        self.store = Store(name + "-store").start()
+        self.store.ready()
+        flags = {"etcd-servers": "http://" + self.store.client, "bind-address": "127.0.0.1", "secure-port": self.port, "advertise-address": "127.0.0.1",
+                 "endpoint-reconciler-type": "none", "tls-cert-file": cert, "tls-private-key-file": key, "client-ca-file": cert, "authorization-mode": "RBAC",
+                 "service-account-issuer": "https://example.test", "service-account-key-file": cert, "service-account-signing-key-file": key,
+                 "service-cluster-ip-range": "10.96.0.0/12", "allow-privileged": "true", "disable-admission-plugins": "ServiceAccount,DefaultTolerationSeconds"}
+        spawn([directory + "/kube-apiserver", *(f"--{flag}={value}" for flag, value in flags.items())], name + ".log")
+        eventually(f"{name} is ready", lambda: self.answers("/readyz") and self.answers("/api/v1/namespaces/default/services/kubernetes"), seconds=120, pause=0.2)
+
+
+class CustomApi(Api):
+    """Upstream's server of custom resources on `store`. It asks `cluster` who somebody is, and what namespaces there are."""
+
+    def __init__(self, cluster, store):
+        told, directory = cluster.status(), tempfile.mkdtemp(dir=root)
+        super().__init__("upstream", free_port(), told)
+        cert, key = key_pair(directory + "/own", "/CN=upstream")
+        self.context.load_verify_locations(cert)
+        os.symlink(upstream.program("apiextensions-apiserver"), directory + "/kube-apiserver")  # who writes is called as the program is
+        self.command = [directory + "/kube-apiserver", "--bind-address", "127.0.0.1", "--secure-port", self.port, "--tls-cert-file", cert, "--tls-private-key-file", key,
+                        "--etcd-servers", "http://" + store.client, "--client-ca-file", told["ca"], "--authentication-skip-lookup",
+                        *(f"--{flag}kubeconfig={cluster.kubeconfig}" for flag in ("", "authentication-", "authorization-"))]
+
+    def start(self):
+        self.process = spawn(self.command, "upstream.log")
+        eventually("upstream's server answers", lambda: self.answers("/apis/apiextensions.k8s.io/v1/customresourcedefinitions"), seconds=90, pause=0.01)
+        return self
+
+
 class Servers:
     """Both."""
 
     def __init__(self):
-        if not os.access(PROGRAM, os.X_OK):
-            raise Failure(f"{PROGRAM} is not there: tools/dev conformance builds it")
-        self.cluster = Cluster("--members", "1")
-        self.told = self.cluster.status()
-        self.ours = api_of(self.cluster)
-        self.store = Store("upstream-store").start()
-        self.store.ready()
-        self.upstream = Api("upstream", free_port(), self.told)
-        self.start_upstream()
-        eventually("both serve", lambda: all(a.answers("/apis/apiextensions.k8s.io/v1/customresourcedefinitions") for a in self.both()), seconds=90, pause=0.3)
+        cluster, store = Cluster("--members", "1"), Store("upstream-store").start()
+        store.ready()
+        self.ours, self.upstream = api_of(cluster), CustomApi(cluster, store).start()
 
     def both(self):
         return self.upstream, self.ours
-
-    def start_upstream(self):
-        kubeconfig = self.cluster.kubeconfig
-        program = root + "/kube-apiserver"  # who writes is called as the program is
-        os.symlink(PROGRAM, program)
-        self.process = spawn([program, "--bind-address", "127.0.0.1", "--secure-port", self.upstream.port, "--cert-dir", root + "/upstream",
-                              "--etcd-servers", "http://" + self.store.client, "--etcd-prefix", "/upstream", "--client-ca-file", self.told["ca"],
-                              "--kubeconfig", kubeconfig, "--authentication-kubeconfig", kubeconfig, "--authorization-kubeconfig", kubeconfig,
-                              "--authentication-skip-lookup"], "upstream.log")
-        certificate = f"{root}/upstream/apiserver.crt"  # of its own making
-        eventually("upstream's server has a certificate", lambda: os.path.exists(certificate) and os.path.getsize(certificate), seconds=60)
-        self.upstream.context.load_verify_locations(certificate)

@@ -122,7 +122,8 @@ TEST(NodeTtl, GrowsWithTheClusterAndShrinksLater) {
 TEST(BootstrapTokens, SignWhatAnybodyMayRead) {
     const auto token = [](const char* id, const char* more) {
         return parse<Secret>(
-            std::string("{metadata: {name: bootstrap-token-") + id +
+            std::string("{type: bootstrap.kubernetes.io/token, metadata: {name: bootstrap-token-") +
+            id +
             "}, data: {token-id: YWJjZGVm, token-secret: MDEyMzQ1Njc4OWFiY2RlZg==, "
             "usage-bootstrap-signing: dHJ1ZQ==" +
             more + "}}");
@@ -142,7 +143,6 @@ TEST(BootstrapTokens, SignWhatAnybodyMayRead) {
     // 2000-01-01T00:00:00Z
     const auto old = token("abcdef", ", expiration: MjAwMC0wMS0wMVQwMDowMDowMFo=");
     EXPECT_EQ(controllers::signed_info(*info, {old}, kNow).size(), 2u);
-    EXPECT_LT(controllers::token_end(*old), kNow);
 }
 
 class NodeRangesTest : public test::LiveCluster {};

@@ -1,9 +1,16 @@
 #!/usr/bin/env python3
 """What a server answers to requests: test/data/kinds/requests.http, line after line."""
 import contextlib
+import gzip
+import json
+import os
 import re
+import sys
 
-from harness import SOURCE, Cluster, Failure, eventually, main, run
+from harness import SOURCE, Cluster, Failure, equal, eventually, main, run
+
+sys.path.insert(0, str(SOURCE / "test/conformance"))
+from servers import api_of  # noqa: E402
 
 c = Cluster("--members", "1")
 STATUS = c.status()
@@ -39,4 +46,17 @@ def requests_are_answered_as_upstream_does():
         raise Failure("\n".join(wrong))
 
 
-main([requests_are_answered_as_upstream_does])
+def long_lists_are_compressed_for_who_takes_it():
+    for i in range(10):
+        ask("POST", "/api/v1/namespaces/default/configmaps", json.dumps({"metadata": {"name": f"long{i}"}, "data": {"a": os.urandom(25000).hex()}}), None)
+    api = api_of(c)
+    version = json.loads(api.send("GET", "/api/v1/namespaces/default/configmaps", {}, None)[2])["metadata"]["resourceVersion"]
+    for form in ("application/json", "application/yaml", "application/vnd.kubernetes.protobuf"):
+        for query, encoding in (("", "gzip"), ("&fieldSelector=metadata.name%3Dlong1", None)):
+            path = f"/api/v1/namespaces/default/configmaps?resourceVersion={version}&resourceVersionMatch=Exact{query}"
+            _, headers, body = api.send("GET", path, {"Accept": form, "Accept-Encoding": "br, gzip"}, None)
+            equal(headers["Content-Encoding"], encoding, form)
+            equal((gzip.decompress(body) if encoding else body) == api.send("GET", path, {"Accept": form}, None)[2], True, form)
+
+
+main([requests_are_answered_as_upstream_does, long_lists_are_compressed_for_who_takes_it])

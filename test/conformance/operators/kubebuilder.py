@@ -5,8 +5,8 @@ import pathlib
 import shutil
 
 from cert_manager_parts import MODULE as CERT_MANAGER, VERSION as CERT_MANAGER_VERSION
-from programs import CACHE, LONG_S, Program, apart, as_account, go, installed, lead_here, module
-from harness import BUILD, KUBECTL, SOURCE, Cluster, contains, equal, eventually, free_port, main, run, scratch
+from programs import CACHE, LONG_S, Program, apart, as_account, envtest_assets, go, installed, lead_here, module
+from harness import KUBECTL, Cluster, contains, equal, eventually, free_port, main, run, scratch
 
 VERSION = "v4.16.0"
 NAMESPACE = "garden-system"
@@ -43,9 +43,7 @@ def make_project():
 def its_own_tests_pass():
     """Those of controllers and webhooks, by envtest; there is one more, for none of webhooks comes with a project."""
     shutil.copy(pathlib.Path(__file__).parent / "kubebuilder_project/asked_test.go", PROJECT / "internal/webhook/v1")
-    assets = BUILD / "envtest"
-    run(SOURCE / "packaging/make_envtest", BUILD, assets, KUBECTL, "http://127.0.0.1:8000", timeout=600)
-    out = go("test", "-count=1", "./internal/...", cwd=PROJECT, env={"KUBEBUILDER_ASSETS": str(assets)})
+    out = go("test", "-count=1", "./internal/...", cwd=PROJECT, env={"KUBEBUILDER_ASSETS": str(envtest_assets())})
     for suite in ("internal/controller", "internal/webhook/v1"):
         contains(out, f"ok  \texample.com/garden/{suite}")
 

@@ -1,6 +1,5 @@
 """What the tests of operators share: their programs, built from Go modules under .cache/operators/, and how they run beside a cluster as if they were in it."""
 import atexit
-import base64
 import json
 import os
 import pathlib
@@ -9,11 +8,13 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
-from harness import SOURCE, eventually, free_port, run, scratch  # noqa: E402
+from harness import BUILD, KUBECTL, SOURCE, eventually, free_port, run, scratch  # noqa: E402
 
 CACHE = SOURCE / ".cache/operators"
 # A first build compiles all of Kubernetes' client.
 LONG_S = 3600
+# Not optimized: they are built for minutes, and run for seconds.
+QUICKLY = ("-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w")
 
 
 def go(*args, cwd=None, env=None):
@@ -36,7 +37,7 @@ def installed(package, version, name=None):
     """The program that `go install` makes of it."""
     directory = CACHE / "bin" / f"{name or package.rpartition('/')[2]}-{version}"
     if not directory.exists():
-        go("install", f"{package}@{version}", env={"GOBIN": str(directory)})
+        go("install", *QUICKLY, f"{package}@{version}", env={"GOBIN": str(directory)})
     return next(directory.iterdir())
 
 
@@ -52,6 +53,11 @@ def module(name, version):
             folder.chmod(0o755)
         unfinished.rename(directory)
     return directory
+
+
+def envtest_assets():
+    run(SOURCE / "packaging/make_envtest", BUILD, BUILD / "envtest", KUBECTL, "http://127.0.0.1:8000", timeout=600)
+    return BUILD / "envtest"
 
 
 def as_account(cluster, namespace, name):

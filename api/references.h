@@ -7,7 +7,7 @@
 
 #include "api/object.h"
 
-namespace apiserver {
+namespace api {
 
 struct References {
     // (namespace, name); "" where it is that of the object itself.
@@ -16,6 +16,6 @@ struct References {
 };
 
 // Of a PodSpec or a PersistentVolumeSpec.
-References references_of(const api::Message& spec);
+References references_of(const Message& spec);
 
-}  // namespace apiserver
+}  // namespace api

@@ -1,4 +1,4 @@
-#include "apiserver/auth/references.h"
+#include "api/references.h"
 
 #include <google/protobuf/descriptor.h>
 
@@ -6,19 +6,19 @@
 
 #include "api/proto/core_v1_reference.pb.h"
 
-namespace apiserver {
+namespace api {
 
 using google::protobuf::FieldDescriptor;
 
 namespace {
 
-std::string text(const api::Message& m, const char* name) {
+std::string text(const Message& m, const char* name) {
     const auto* f = m.GetDescriptor()->FindFieldByName(name);
     return f == nullptr ? "" : m.GetReflection()->GetString(m, f);
 }
 
 // The types of what is not set have no say: only fields that are there are walked.
-void collect(const api::Message& m, References* out) {
+void collect(const Message& m, References* out) {
     const auto* type = m.GetDescriptor();
     // SecretVolumeSource and the two of Azure Files name theirs as text.
     if (const auto secret = text(m, "secretName"); !secret.empty())
@@ -26,13 +26,13 @@ void collect(const api::Message& m, References* out) {
     std::vector<const FieldDescriptor*> fields;
     const auto* reflection = m.GetReflection();
     reflection->ListFields(m, &fields);
-    const auto visit = [&](const api::Message& part) {
-        if (part.GetDescriptor() == api::core::SecretReference::descriptor()) {
-            const auto& ref = api::as<api::core::SecretReference>(part);
+    const auto visit = [&](const Message& part) {
+        if (part.GetDescriptor() == core::SecretReference::descriptor()) {
+            const auto& ref = as<core::SecretReference>(part);
             out->secrets.emplace(ref.namespace_(), ref.name());
-        } else if (part.GetDescriptor() == api::core::LocalObjectReference::descriptor()) {
+        } else if (part.GetDescriptor() == core::LocalObjectReference::descriptor()) {
             // ConfigMapKeySelector, ConfigMapProjection …; all others are to secrets.
-            const auto& name = api::as<api::core::LocalObjectReference>(part).name();
+            const auto& name = as<core::LocalObjectReference>(part).name();
             if (type->name().starts_with("ConfigMap"))
                 out->config_maps.insert(name);
             else
@@ -54,10 +54,10 @@ void collect(const api::Message& m, References* out) {
 
 }  // namespace
 
-References references_of(const api::Message& spec) {
+References references_of(const Message& spec) {
     References out;
     collect(spec, &out);
     return out;
 }
 
-}  // namespace apiserver
+}  // namespace api

@@ -1,0 +1,21 @@
+#pragma once
+// Clears away the secrets with tokens that Kubernetes before 1.24 made for each service account.
+// One that nobody has used for a year, and that no pod mounts, is labelled as invalid, and deleted
+// after another year. Years count from the day in the config map
+// kube-apiserver-legacy-service-account-token-tracking at the earliest, which only clusters have
+// that were moved here.
+
+#include <functional>
+#include <memory>
+
+#include "client/controller.h"
+#include "controllers/pod_util.h"
+
+namespace controllers {
+
+std::unique_ptr<api::Controller> make_legacy_tokens(base::Loop& loop,
+                                                    std::shared_ptr<api::Client> client,
+                                                    api::Informers& informers,
+                                                    std::function<WallTime()> clock);
+
+}  // namespace controllers
