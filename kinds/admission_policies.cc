@@ -132,15 +132,14 @@ void check_audits(const admission::ValidatingAdmissionPolicy& policy, const Plac
     std::set<std::string_view> keys;
     for (int i = 0; i < all.size(); ++i) {
         const Place key = at[i] / "key";
-        if (key.needs(all[i].key()))
-            if (auto wrong = api::bad_qualified_name(policy.metadata().name() + "/" + all[i].key());
-                !wrong.empty())
-                key.invalid(all[i].key(), std::move(wrong));
+        key.obeys(policy.metadata().name() + "/" + all[i].key(), api::bad_qualified_name);
         const Place value = at[i] / "valueExpression";
         if (is_blank(all[i].valueexpression()))
             value.required("valueExpression is not specified");
         else if (all[i].valueexpression().size() > kLongest)
             value.required("must not exceed 5120 bytes in length");
+        else
+            check_expression(all[i].valueexpression(), policy_variables(), Kind::kDyn, value);
         if (!keys.insert(all[i].key()).second) key.duplicate(all[i].key());
     }
 }
@@ -254,7 +253,7 @@ void check_validating_binding(const admission::ValidatingAdmissionPolicyBinding&
     const auto& actions = binding.spec().validationactions();
     const Place at = root / "spec" / "validationActions";
     std::set<std::string_view> seen;
-    if (actions.empty()) at.required("at least one validation action is required");
+    if (actions.empty()) at.required();
     for (int i = 0; i < actions.size(); ++i) {
         at[i].is_one_of(actions[i], {"Audit", "Deny", "Warn"});
         if (!seen.insert(actions[i]).second) at[i].duplicate(actions[i]);

@@ -57,7 +57,7 @@ Warnings definition_warnings(const Definition& now, const Definition* old) {
 Cells definition_cells(const Definition& d, const CellContext&) {
     std::vector<std::string> versions;
     for (const auto& v : d.spec().versions())
-        if (v.served()) versions.push_back(v.name());
+        if (v.served()) versions.push_back(v.name() + (v.storage() ? "(storage)" : ""));
     Cells out{d.metadata().name(), d.spec().scope(), joined(versions)};
     out.push_back(api::to_value(d.metadata().creationtimestamp()));
     for (const auto& text :

@@ -23,6 +23,8 @@ void check_requirement(const Requirement& r, Place::Rule bad_key, const Place& a
         (at / "key").obeys(r.key(), bad_key);
     else if (r.key().empty())
         (at / "key").required("must be specified");
+    for (int i = 0; bad_key != nullptr && i < r.values_size(); ++i)
+        (at / "values")[i].obeys(r.values(i), api::bad_label_value);
     const std::string& op = r.operator_();
     if ((op == "In" || op == "NotIn") && r.values().empty())
         (at / "values").required("must be specified when `operator` is 'In' or 'NotIn'");
@@ -50,11 +52,10 @@ void check_selector_asked(const Selector& selector, Place::Rule bad_key, const s
 template <class Spec>
 void check_attributes(const Spec& spec, const Place& at) {
     if (spec.has_resourceattributes() == spec.has_nonresourceattributes())
-        (at / "nonResourceAttributes")
-            .invalid_json(
-                spec.has_nonresourceattributes() ? go_json(spec.nonresourceattributes()) : "null",
-                "exactly one of nonResourceAttributes or resourceAttributes must be "
-                "specified");
+        at.invalid_json(
+            spec.has_nonresourceattributes() ? go_json(spec.nonresourceattributes()) : "null",
+            "exactly one of nonResourceAttributes or resourceAttributes must be "
+            "specified");
     const ResourceAttributes& asked = spec.resourceattributes();
     const Place attributes = at / "resourceAttributes";
     if (asked.has_fieldselector())

@@ -55,9 +55,9 @@ void check_autoscaler(const HorizontalPodAutoscaler& scaler, const Place& root) 
     const Place at = root / "spec";
     const Place most = at / "maxReplicas";
     const char* above_zero = "must be greater than or equal to 1";
-    if (spec.minreplicas() < 1) (at / "minReplicas").invalid_number(spec.minreplicas(), above_zero);
+    (at / "minReplicas").is_not_negative(spec.minreplicas());
     if (spec.maxreplicas() == 0)
-        most.required("must be set and greater than 0");
+        most.required();
     else if (spec.maxreplicas() < 0)
         most.invalid_number(spec.maxreplicas(), above_zero);
     if (spec.maxreplicas() < spec.minreplicas())
@@ -77,6 +77,9 @@ void check_autoscaler_status(const HorizontalPodAutoscaler& now,
     check_counts({{"currentReplicas", now.status().currentreplicas()},
                   {"desiredReplicas", now.status().desiredreplicas()}},
                  at / "status");
+    for (int i = 0; i < now.status().conditions_size(); ++i)
+        ((at / "status" / "conditions")[i] / "observedGeneration")
+            .is_not_negative(now.status().conditions(i).observedgeneration());
 }
 
 // --- its row in a table
@@ -197,7 +200,8 @@ void complete_autoscaler(api::autoscalingv2::HorizontalPodAutoscalerSpec* spec) 
 
 Rows autoscaling_kinds() {
     return {{"horizontalpodautoscalers",
-             {.check = typed<check_autoscaler>,
+             {.facts = {.generation = true},
+              .check = typed<check_autoscaler>,
               .check_status = typed<check_autoscaler_status>,
               .defaults = {.constants =
                                {{"autoscaling.v1.HorizontalPodAutoscalerSpec", "minReplicas", "1"},

@@ -403,7 +403,8 @@ void complete_job_spec(api::batch::JobSpec* spec) {
 void complete_job(Job* object) {
     complete_job_spec(object->mutable_spec());
     const auto& labels = object->spec().template_().metadata().labels();
-    if (object->metadata().labels().empty() && !labels.empty())
+    // Not before prepare_job() has added its own.
+    if (object->metadata().labels().empty() && !labels.empty() && object->spec().has_selector())
         *object->mutable_metadata()->mutable_labels() = labels;
 }
 

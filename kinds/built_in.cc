@@ -64,7 +64,9 @@ class BuiltInRules final : public KindRules {
         return api::convert(*stored, resource);
     }
 
-    std::string deprecation(const Resource& /*resource*/) const override { return {}; }
+    std::string deprecation(const Resource& /*resource*/) const override {
+        return own_.deprecation;
+    }
 
     base::Status may_create(const Resource& /*resource*/,
                             std::string_view /*name*/) const override {
@@ -80,6 +82,7 @@ class BuiltInRules final : public KindRules {
             if (const auto* f = field(*object, "status"))
                 object->GetReflection()->ClearField(object, f);
         if (own_.prepare != nullptr) own_.prepare(object);
+        kinds::set_defaults(object);
     }
 
     void prepare_update(const Resource& resource, api::Message* object, const api::Message& old,
@@ -208,14 +211,12 @@ class BuiltInRules final : public KindRules {
     const BuiltIn own_;
 };
 
-// By "plural.group".
-std::map<std::string, BuiltInRules, std::less<>> make_table() {
-    std::map<std::string, BuiltInRules, std::less<>> out;
+// By plural and group.
+auto make_table() {
+    std::map<std::pair<std::string_view, std::string_view>, BuiltInRules> out;
     for (const auto& group : groups())
         for (const auto& row : group.rows)
-            out.emplace(group.name.empty() ? std::string(row.plural)
-                                           : fmt::format("{}.{}", row.plural, group.name),
-                        row.rules);
+            out.emplace(std::pair(row.plural, group.name), row.rules);
     return out;
 }
 
@@ -224,7 +225,7 @@ std::map<std::string, BuiltInRules, std::less<>> make_table() {
 const KindRules& built_in_rules(const api::ResourceInfo& resource) {
     static const BuiltInRules plain{BuiltIn{}};
     static const auto table = make_table();
-    const auto it = table.find(resource.qualified());
+    const auto it = table.find({resource.plural, resource.group});
     return it == table.end() ? plain : it->second;
 }
 

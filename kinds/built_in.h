@@ -44,6 +44,8 @@ struct BuiltIn {
     Defaults defaults = {};
     // Its row in a table, in the order of columns.inc; null: name and date.
     Cells (*cells)(const api::Message& object, const CellContext& context) = nullptr;
+    // A warning with each answer.
+    const char* deprecation = "";
 };
 
 // A kind by its plural.

@@ -206,12 +206,67 @@ Cells signing_request_cells(const api::certificates::CertificateSigningRequest& 
             state};
 }
 
+using Bundle = api::certificates::ClusterTrustBundle;
+
+// Its name begins with that of its signer.
+void check_bundle_name(const Bundle& bundle, const Place& at) {
+    const std::string& name = bundle.metadata().name();
+    const std::string& signer = bundle.spec().signername();
+    std::string prefix = signer.empty() ? "" : signer + ":";
+    std::ranges::replace(prefix, '/', ':');
+    if (signer.empty() && name.find(':') != std::string::npos)
+        at.invalid(name, "ClusterTrustBundle without signer name must not have \":\" in its name");
+    else if (!name.starts_with(prefix))
+        at.invalid(name,
+                   fmt::format("ClusterTrustBundle for signerName {} must be named with prefix {}",
+                               signer, prefix));
+    else if (auto wrong = api::bad_dns1123_subdomain(name.substr(prefix.size())); !wrong.empty())
+        at.invalid(name, std::move(wrong));
+}
+
+void check_bundle(const Bundle& bundle, const Place& at) {
+    constexpr std::size_t kLongest = 1 << 20;
+    const auto& spec = bundle.spec();
+    if (!bundle.metadata().name().empty()) check_bundle_name(bundle, at / "metadata" / "name");
+    if (!spec.signername().empty()) check_signer(spec.signername(), at / "spec" / "signerName");
+    const Place anchors = at / "spec" / "trustBundle";
+    if (spec.trustbundle().size() > kLongest) return anchors.too_long(kLongest);
+    const auto refuse = [&](std::string why) {
+        anchors.invalid("<value omitted>", std::move(why));
+    };
+    const auto blocks = pem_blocks(spec.trustbundle());
+    if (blocks.empty()) refuse("at least one trust anchor must be provided");
+    for (std::size_t i = 0; i < blocks.size(); ++i) {
+        if (blocks[i].type != "CERTIFICATE")
+            refuse(fmt::format("entry {} has bad block type: {}", i, blocks[i].type));
+        else if (blocks[i].has_headers)
+            refuse(fmt::format("entry {} has PEM block headers", i));
+        else if (!bad_certificate(blocks[i].bytes).empty())
+            refuse(fmt::format("entry {} does not parse as X.509", i));
+    }
+}
+
+void check_bundle_update(const Bundle& now, const Bundle& old, const Place& at) {
+    if (now.spec().signername() != old.spec().signername())
+        (at / "spec" / "signerName").invalid(now.spec().signername(), "field is immutable");
+}
+
+Cells bundle_cells(const Bundle& bundle, const CellContext& /*context*/) {
+    return Cells{boost::json::string(bundle.metadata().name()),
+                 or_none(bundle.spec().signername())};
+}
+
 }  // namespace
 
 Rows certificates_kinds() {
     return {{"podcertificaterequests",
              {.defaults = {.constants = {{"certificates.v1.PodCertificateRequestSpec",
                                           "maxExpirationSeconds", "86400"}}}}},
+            {"clustertrustbundles",
+             {.facts = {.bad_name = api::bad_path_segment},
+              .check = typed<check_bundle>,
+              .check_update = typed<check_bundle_update>,
+              .cells = typed<bundle_cells>}},
             {"certificatesigningrequests",
              {.facts = {.bad_name = api::bad_path_segment},
               .prepare_update = typed<prepare_request_update>,

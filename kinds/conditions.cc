@@ -48,8 +48,7 @@ void check_conditions(const google::protobuf::RepeatedPtrField<api::meta::Condit
                       const Place& at) {
     std::set<std::string_view> types;
     for (int i = 0; i < conditions.size(); ++i) {
-        if (!types.insert(conditions[i].type()).second)
-            (at[i] / "type").duplicate(conditions[i].type());
+        if (!types.insert(conditions[i].type()).second) at[i].duplicate(conditions[i].type());
         check_condition(conditions[i], at[i]);
     }
 }

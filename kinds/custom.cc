@@ -64,7 +64,9 @@ class CustomRules final : public KindRules {
     void prepare(const Resource& resource, api::Message* object) const override {
         if (!has_status(resource)) return;
         auto fields = api::custom_fields(*object);
-        if (fields.erase("status") > 0) api::set_custom_fields(object, fields);
+        if (fields.erase("status") == 0) return;
+        resource.custom->schema().set_defaults(&fields);
+        api::set_custom_fields(object, fields);
     }
 
     void prepare_update(const Resource& resource, api::Message* object, const api::Message& old,
@@ -78,7 +80,6 @@ class CustomRules final : public KindRules {
             take_member(&next, fields, "status");
             api::set_custom_fields(object, next);
             *m = api::meta_of(old);
-            m->clear_resourceversion();
             return;
         }
         if (has_status(resource)) {
@@ -135,9 +136,10 @@ class CustomRules final : public KindRules {
     }
 
     std::string fields_of_new(const Resource& resource, const api::Message& object,
-                              std::string_view /*left_out*/) const override {
-        // What is left out was taken away by prepare().
-        return compare(resource, resource.prototype(), object).changed().to_json();
+                              std::string_view left_out) const override {
+        auto fields = compare(resource, resource.prototype(), object).changed();
+        fields.cut({.text = std::string(left_out)});
+        return fields.to_json();
     }
 
     base::Result<api::autoscaling::Scale> scale(const Resource& resource,

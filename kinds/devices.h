@@ -14,6 +14,7 @@ namespace k8s::io::api::resource::v1 {
 class DeviceClaim;
 class DeviceConfiguration;
 class DeviceSelector;
+class DeviceTaint;
 }  // namespace k8s::io::api::resource::v1
 namespace k8s::io::apimachinery::pkg::runtime {
 class RawExtension;
@@ -40,6 +41,11 @@ void check_device_data(const api::runtime::RawExtension& data, const Place& at);
 void check_attribute_name(std::string_view name, const Place& at);
 // "one/two": a set of devices that a driver has.
 void check_pool_name(const std::string& name, const Place& at);
+
+void check_device_taint(const devices::DeviceTaint& taint, const Place& at);
+// What a pod waits for before it is bound, and what ends its waiting.
+void check_binding(const Listed<std::string>& conditions, const Listed<std::string>& failures,
+                   const Place& at);
 
 BuiltIn resource_slice_rules();
 

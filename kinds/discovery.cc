@@ -66,7 +66,7 @@ void check_endpoint(const Endpoint& endpoint, const EndpointSlice& slice, const 
     constexpr int kMostAddresses = 100;
     const Place addresses = at / "addresses";
     if (endpoint.addresses().empty())
-        addresses.required("must contain at least 1 address");
+        addresses.required();
     else if (addresses.has_at_most(endpoint.addresses(), kMostAddresses))
         for (int i = 0; i < endpoint.addresses_size(); ++i)
             check_address(endpoint.addresses(i), slice, addresses, i);

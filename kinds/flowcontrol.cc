@@ -188,12 +188,11 @@ void check_response(const flow::LimitResponse& response, const Place& at) {
     const Place queuing = at / "queuing";
     if (!(at / "type").needs_one_of(response.type(), {"Queue", "Reject"})) return;
     if (response.type() == "Reject") {
-        if (response.has_queuing())
-            queuing.forbidden("must be nil if limited.limitResponse.type is not Limited");
+        if (response.has_queuing()) queuing.forbidden("");
     } else if (response.has_queuing()) {
         check_queues(response.queuing(), queuing);
     } else {
-        queuing.required("must not be empty if limited.limitResponse.type is Limited");
+        queuing.required();
     }
 }
 
@@ -213,12 +212,12 @@ void check_level(const flow::PriorityLevelConfiguration& level, const Place& roo
         (at / "type").invalid(spec.type(), "must be 'Exempt' if and only if `name` is 'exempt'");
     if (!(at / "type").needs_one_of(spec.type(), {"Exempt", "Limited"})) return;
     if (spec.type() == "Exempt") {
-        if (spec.has_limited()) limited.forbidden("must be nil if the type is not Limited");
+        if (spec.has_limited()) limited.forbidden("");
         check_shares(spec.exempt(), at / "exempt");
         return;
     }
-    if (spec.has_exempt()) (at / "exempt").forbidden("must be nil if the type is Limited");
-    if (!spec.has_limited()) return limited.required("must not be empty when type is Limited");
+    if (spec.has_exempt()) (at / "exempt").forbidden("");
+    if (!spec.has_limited()) return limited.required();
     check_shares(spec.limited(), limited);
     if (spec.limited().borrowinglimitpercent() < 0)
         (limited / "borrowingLimitPercent")

@@ -33,9 +33,15 @@ struct Check {
 
     const JobStatus& now() const { return job.status(); }
     const JobStatus& was() const { return old.status(); }
-    // No value is shown.
     void fault(const char* field, const std::string& why) const {
-        (at / field).invalid_json("", why);
+        const auto status = api::to_value(now());
+        const auto* value = status.as_object().if_contains(field);
+        const bool is_shown = std::string_view(field) != "conditions";
+        (at / field)
+            .invalid_json(!is_shown          ? ""
+                          : value == nullptr ? "0"
+                                             : api::json_text(*value),
+                          why);
     }
 
     void counters() const {
@@ -144,6 +150,10 @@ struct Check {
     }
 
     void indexes() const {
+        if (now().has_failedindexes() && !was().has_failedindexes() &&
+            !job.spec().has_backofflimitperindex())
+            fault("failedIndexes",
+                  "cannot set non-null failedIndexes when backoffLimitPerIndex is null");
         if (now().completedindexes() == was().completedindexes() &&
             now().failedindexes() == was().failedindexes())
             return;
@@ -161,9 +171,6 @@ struct Check {
                   "error parsing completedIndexes: " + completed.error().message);
         if (!failed)
             fault("failedIndexes", "error parsing failedIndexes: " + failed.error().message);
-        if (now().has_failedindexes() && !job.spec().has_backofflimitperindex())
-            fault("failedIndexes",
-                  "cannot set non-null failedIndexes when backoffLimitPerIndex is null");
         if (!completed || !failed) return;
         if (const auto twice = completed->first_common(*failed))
             fault("failedIndexes",

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "api/codec/equal.h"
 #include "kinds/built_in.h"
 #include "kinds/custom.h"
 #include "kinds/meta.h"
@@ -17,8 +18,6 @@ void keep_server_meta(api::meta::ObjectMeta* m, const api::meta::ObjectMeta& bef
     m->set_uid(before.uid());
     m->set_namespace_(before.namespace_());
     if (before.namespace_().empty()) m->clear_namespace_();
-    m->set_generatename(before.generatename());
-    if (before.generatename().empty()) m->clear_generatename();
     m->set_generation(before.generation());
     if (before.generation() == 0) m->clear_generation();
     *m->mutable_creationtimestamp() = before.creationtimestamp();
@@ -29,6 +28,13 @@ void keep_server_meta(api::meta::ObjectMeta* m, const api::meta::ObjectMeta& bef
     if (before.has_deletiongraceperiodseconds())
         m->set_deletiongraceperiodseconds(before.deletiongraceperiodseconds());
     m->clear_selflink();
+}
+
+bool has_same_marks(const api::meta::ObjectMeta& a, const api::meta::ObjectMeta& b) {
+    return std::ranges::all_of(api::codec::type_info(a.GetDescriptor()), [&](const auto& field) {
+        return (!field.map && !field.repeated) || field.name == "managedFields" ||
+               api::codec::is_equal(a, b, field);
+    });
 }
 
 }  // namespace
@@ -60,7 +66,10 @@ void prepare_create(const api::ResourceInfo& resource, api::Message* object) {
 void prepare_update(const api::ResourceInfo& resource, api::Message* object,
                     const api::Message& old, std::string_view subresource) {
     keep_server_meta(api::mutable_meta(object), api::meta_of(old));
+    // Who owns what stays as it is, also where the kind takes all metadata from `old`.
+    auto managers = std::move(*api::mutable_meta(object)->mutable_managedfields());
     rules_of(resource).prepare_update(resource, object, old, subresource);
+    *api::mutable_meta(object)->mutable_managedfields() = std::move(managers);
 }
 
 FieldErrors validate_create(const api::ResourceInfo& resource, const api::Message& object,
@@ -82,7 +91,9 @@ FieldErrors validate_update(const api::ResourceInfo& resource, const api::Messag
     FieldErrors errors;
     const Place at("", &errors);
     const KindRules& rules = rules_of(resource);
-    if (subresource.empty()) {
+    // Labels, finalizers and the like may come with a status, too.
+    if (subresource.empty() ||
+        (subresource == "status" && !has_same_marks(api::meta_of(object), api::meta_of(old)))) {
         check_meta(rules, api::meta_of(object), at / "metadata");
         check_meta_update(api::meta_of(object), api::meta_of(old), at / "metadata");
     }

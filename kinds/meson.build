@@ -2,7 +2,7 @@
 kinds_lib = static_library('kinds',
   'addresses.cc', 'admission_policies.cc', 'admission_rules.cc', 'admissionregistration.cc', 'apiextensions.cc', 'apiregistration.cc', 'apps.cc', 'apps_status.cc',
   'authorization.cc', 'autoscaling.cc', 'batch.cc', 'built_in.cc', 'cells.cc', 'certificates.cc', 'columns.cc', 'conditions.cc', 'coordination.cc', 'cron_jobs.cc',
-  'custom.cc', 'daemon_sets.cc', 'defaults.cc', 'device_claims.cc', 'discovery.cc', 'events.cc', 'expressions.cc', 'flowcontrol.cc', 'go_json.cc', 'groups.cc',
+  'custom.cc', 'daemon_sets.cc', 'defaults.cc', 'device_claims.cc', 'discovery.cc', 'events.cc', 'expressions.cc', 'flowcontrol.cc', 'gated.cc', 'go_json.cc', 'groups.cc',
   'hosts.cc', 'ingresses.cc', 'job_status.cc', 'kind.cc', 'meta.cc', 'metrics.cc', 'network_policies.cc', 'networking.cc', 'node.cc', 'object_type.cc', 'pem.cc',
   'place.cc', 'policy.cc', 'policy_types.cc', 'rbac.cc', 'resource.cc', 'resource_slices.cc', 'scale.cc', 'scheduling.cc', 'selectable.cc', 'shared.cc',
   'stateful_sets.cc', 'storage.cc', 'storage_classes.cc', 'storagemigration.cc', 'table.cc', 'workloads.cc',

@@ -108,12 +108,12 @@ Cells service_cidr_cells(const api::networking::ServiceCIDR& object, const CellC
     return {object.metadata().name(), joined(object.spec().cidrs()), age_of(object, c)};
 }
 
-Cells ip_address_cells(const api::networking::IPAddress& object, const CellContext&) {
+Cells ip_address_cells(const api::networking::IPAddress& object, const CellContext& c) {
     const auto& parent = object.spec().parentref();
     std::string text = lowered(parent.resource());
     if (!parent.group().empty()) text += "." + lowered(parent.group());
     if (!parent.namespace_().empty()) text += "/" + parent.namespace_();
-    return {object.metadata().name(), text + "/" + parent.name()};
+    return {object.metadata().name(), text + "/" + parent.name(), age_of(object, c)};
 }
 
 }  // namespace

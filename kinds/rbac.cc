@@ -30,7 +30,7 @@ std::string list_text(const google::protobuf::RepeatedPtrField<std::string>& lis
 
 // `is_cluster`: of a ClusterRole.
 void check_rule(const PolicyRule& rule, bool is_cluster, const Place& at) {
-    if (rule.verbs().empty()) (at / "verbs").required("verbs must contain at least one value");
+    if (rule.verbs().empty()) (at / "verbs").required();
     if (!rule.nonresourceurls().empty()) {
         const auto refuse = [&](const char* why) {
             (at / "nonResourceURLs").invalid_json(list_text(rule.nonresourceurls()), why);
@@ -100,7 +100,7 @@ void check_cluster_binding(const ClusterRoleBinding& binding, const Place& at) {
 template <class Binding>
 void role_stands(const Binding& now, const Binding& old, const Place& at) {
     if (!api::same(now.roleref(), old.roleref()))
-        (at / "roleRef").invalid_json(go_json(now.roleref()), "cannot change roleRef");
+        (at / "roleRef").invalid_json(go_json(now.roleref()), "field is immutable");
 }
 
 template <class Binding>

@@ -14,6 +14,7 @@
 #include "kinds/devices.h"
 #include "kinds/go_json.h"
 #include "kinds/groups.h"
+#include "kinds/shared.h"
 #include "kinds/storage.h"
 
 namespace kinds {
@@ -21,6 +22,7 @@ namespace kinds {
 namespace {
 
 using devices::DeviceClass;
+using devices::DeviceTaintRule;
 using devices::ResourceClaim;
 using devices::ResourceClaimStatus;
 using devices::ResourceClaimTemplate;
@@ -34,7 +36,7 @@ void check_new_template(const ResourceClaimTemplate& made, const Place& at) {
 
 template <class T>
 void spec_stands(const T& now, const T& old, const Place& at) {
-    if (!api::equivalent(now.spec(), old.spec()))
+    if (go_json(now.spec()) != go_json(old.spec()))
         (at / "spec").invalid_json(go_json(now.spec()), "field is immutable");
 }
 
@@ -59,6 +61,7 @@ void check_allocation(const ResourceClaim& claim, const Place& at) {
                          "a subrequest separated by '/'");
         check_driver_name(result.driver(), results[i] / "driver");
         check_pool_name(result.pool(), results[i] / "pool");
+        check_binding(result.bindingconditions(), result.bindingfailureconditions(), results[i]);
         (results[i] / "device").obeys(result.device(), api::bad_dns1123_label);
     }
     configs.has_at_most(given.config(), kMostConfigs);
@@ -147,6 +150,8 @@ void check_claim_status(const ResourceClaim& now, const ResourceClaim& old, cons
     const Place allocation = at / "allocation";
     const bool had = old.status().has_allocation();
     if (now.status().has_allocation() && !had) check_allocation(now, allocation / "devices");
+    if (now.status().allocation().has_nodeselector() && !had)
+        check_node_selector(now.status().allocation().nodeselector(), allocation / "nodeSelector");
     check_reserved(now, old, at / "reservedFor");
     if (now.status().has_allocation() && had &&
         !api::equivalent(now.status().allocation(), old.status().allocation()))
@@ -165,6 +170,26 @@ void check_class(const DeviceClass& one, const Place& root) {
     if (spec.has_extendedresourcename() && !is_extended_resource(spec.extendedresourcename()))
         (at / "extendedResourceName")
             .invalid(spec.extendedresourcename(), "must be a valid extended resource name");
+}
+
+void check_rule(const DeviceTaintRule& rule, const Place& root) {
+    const auto& selector = rule.spec().deviceselector();
+    const Place at = root / "spec" / "deviceSelector";
+    if (selector.has_driver()) check_driver_name(selector.driver(), at / "driver");
+    if (selector.has_pool()) check_pool_name(selector.pool(), at / "pool");
+    if (selector.has_device()) (at / "device").obeys(selector.device(), api::bad_dns1123_label);
+    check_device_taint(rule.spec().taint(), root / "spec" / "taint");
+}
+
+void check_rule_status(const DeviceTaintRule& now, const DeviceTaintRule& /*old*/,
+                       const Place& at) {
+    check_conditions(now.status().conditions(), at / "status" / "conditions");
+}
+
+Cells rule_cells(const DeviceTaintRule& rule, const CellContext& c) {
+    const auto& taint = rule.spec().taint();
+    return {rule.metadata().name(),   taint.key(),    taint.value(), taint.effect(),
+            c.age(taint.timeadded()), age_of(rule, c)};
 }
 
 Cells claim_cells(const ResourceClaim& claim, const CellContext& c) {
@@ -207,6 +232,11 @@ Rows resource_kinds() {
              {.facts = {.generation = true},
               .check = typed<check_class>,
               .cells = typed<named_cells<DeviceClass>>}},
+            {"devicetaintrules",
+             {.facts = {.generation = true},
+              .check = typed<check_rule>,
+              .check_status = typed<check_rule_status>,
+              .cells = typed<rule_cells>}},
             {"resourceslices", resource_slice_rules()}};
 }
 

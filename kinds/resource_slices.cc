@@ -59,7 +59,10 @@ void check_attribute(const DeviceAttribute& a, const Place& at) {
     const int count = int{a.has_int_()} + int{a.has_bool_()} + int{a.has_string()} +
                       int{a.has_version()} + int{!a.ints().empty()} + int{!a.bools().empty()} +
                       int{!a.strings().empty()} + int{!a.versions().empty()};
-    if (count != 1) return at.invalid_json(go_json(a), "exactly one value must be specified");
+    const std::string one =
+        "one of: `int`, `bool`, `string`, `version`, `ints`, `bools`, `strings`, `versions`";
+    if (count == 0) return at.invalid("", "must specify " + one);
+    if (count > 1) return at.invalid_json(api::to_json(a), "must specify exactly " + one);
     if (a.string().size() > kLongest) (at / "string").too_long(kLongest);
     if (a.version().size() > kLongest) (at / "version").too_long(kLongest);
     if (a.has_version()) (at / "version").obeys(a.version(), bad_version);
@@ -68,12 +71,8 @@ void check_attribute(const DeviceAttribute& a, const Place& at) {
 void check_taints(const Device& device, const Place& at) {
     constexpr int kMost = 16;
     at.has_at_most(device.taints(), kMost);
-    for (int i = 0; i < device.taints_size(); ++i) {
-        const auto& taint = device.taints(i);
-        (at[i] / "key").obeys(taint.key(), api::bad_qualified_name);
-        (at[i] / "value").obeys(taint.value(), api::bad_label_value);
-        (at[i] / "effect").needs_one_of(taint.effect(), {"NoExecute", "NoSchedule", "None"});
-    }
+    for (int i = 0; i < device.taints_size(); ++i)
+        check_device_taint(device.taints(i), at[i]);
 }
 
 // Where devices can be used, of a slice or of one device. Answers what is said of it.
@@ -106,11 +105,11 @@ std::vector<std::string> check_nodes(const T& from, const Place& at) {
 }
 
 void check_device_nodes(const Device& device, bool is_asked, const Place& at) {
-    const auto said = check_nodes(device, at);
+    const auto said = is_asked ? check_nodes(device, at) : std::vector<std::string>();
     const char* one =
         "exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when "
         "`perDeviceNodeSelection` is set to true in the ResourceSlice spec";
-    if (!is_asked && !said.empty())
+    if (!is_asked && (device.has_nodename() || device.has_nodeselector() || device.has_allnodes()))
         at.invalid_json("null",
                         "`nodeName`, `nodeSelector` and `allNodes` can only be set if "
                         "`perDeviceNodeSelection` is set to true in the ResourceSlice spec");
@@ -130,6 +129,8 @@ void check_counters(const List& sets, int most, const char* name_field, Name nam
         const Place counters = at[i] / "counters";
         (at[i] / name_field).needs(name(sets[i]), api::bad_dns1123_label);
         if (sets[i].counters().empty()) counters.required();
+        for (const auto counter : names_of(sets[i].counters()))
+            counters.obeys(counter, api::bad_dns1123_label);
         if (sets[i].counters().size() > std::size_t{kMostDeviceEntries})
             counters.too_many(sets[i].counters().size(), kMostDeviceEntries);
         if (!names.insert(name(sets[i])).second) at[i].duplicate(name(sets[i]));
@@ -185,6 +186,7 @@ void check_device(const Device& device, const ResourceSliceSpec& spec, const Pla
                                  (at / "capacity").key(name) / "requestPolicy");
     }
     check_taints(device, at / "taints");
+    check_binding(device.bindingconditions(), device.bindingfailureconditions(), at);
     check_device_nodes(device, spec.perdevicenodeselection(), at);
     check_counters(
         device.consumescounters(), kMostTaken, "counterSet",
@@ -256,6 +258,30 @@ Cells slice_cells(const devices::ResourceSlice& object, const CellContext& c) {
 }
 
 }  // namespace
+
+void check_device_taint(const devices::DeviceTaint& taint, const Place& at) {
+    (at / "key").obeys(taint.key(), api::bad_qualified_name);
+    (at / "value").obeys(taint.value(), api::bad_label_value);
+    (at / "effect").needs_one_of(taint.effect(), {"NoExecute", "NoSchedule", "None"});
+}
+
+void check_binding(const Listed<std::string>& conditions, const Listed<std::string>& failures,
+                   const Place& at) {
+    constexpr int kMost = 4;
+    if (conditions.empty() && failures.empty()) return;
+    const auto check = [&at](const Listed<std::string>& all, const char* field, const char* other) {
+        const Place list = at / field;
+        if (all.empty())
+            list.invalid_json("null", fmt::format("{} are required to use {}", field, other));
+        if (!list.has_at_most(all, kMost)) return;
+        for (int i = 0; i < all.size(); ++i) {
+            list[i].obeys(all[i], api::bad_qualified_name);
+            if (std::count(all.begin(), all.begin() + i, all[i]) > 0) list[i].duplicate(all[i]);
+        }
+    };
+    check(conditions, "bindingConditions", "bindingFailureConditions");
+    check(failures, "bindingFailureConditions", "bindingConditions");
+}
 
 BuiltIn resource_slice_rules() {
     return {.facts = {.generation = true},

@@ -84,21 +84,20 @@ void check_new_stateful_set(const StatefulSet& set, const Place& at) {
 
 void check_stateful_set_update(const StatefulSet& set, const StatefulSet& old, const Place& at) {
     const auto& now = set.spec();
-    auto allowed = old.spec();
-    allowed.set_replicas(now.replicas());
-    *allowed.mutable_ordinals() = now.ordinals();
-    *allowed.mutable_template_() = now.template_();
-    *allowed.mutable_updatestrategy() = now.updatestrategy();
-    allowed.set_revisionhistorylimit(now.revisionhistorylimit());
-    *allowed.mutable_persistentvolumeclaimretentionpolicy() =
-        now.persistentvolumeclaimretentionpolicy();
-    allowed.set_minreadyseconds(now.minreadyseconds());
-    if (!api::equivalent(allowed, now))
-        (at / "spec")
-            .forbidden(
-                "updates to statefulset spec for fields other than 'replicas', 'ordinals', "
-                "'template', 'updateStrategy', 'revisionHistoryLimit', "
-                "'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden");
+    const auto stands = [&](const char* field, const auto& shown) {
+        if (auto value = shown(now); value != shown(old.spec()))
+            (at / "spec" / field).invalid_json(std::move(value), "field is immutable");
+    };
+    stands("selector", [](const auto& spec) {
+        return spec.has_selector() ? go_json(spec.selector()) : "null";
+    });
+    stands("volumeClaimTemplates", [](const auto& spec) {
+        return "[" + joined(spec.volumeclaimtemplates(), go_json) + "]";
+    });
+    stands("serviceName",
+           [](const auto& spec) { return api::json_text(spec.servicename().c_str()); });
+    stands("podManagementPolicy",
+           [](const auto& spec) { return api::json_text(spec.podmanagementpolicy().c_str()); });
 }
 
 Warnings stateful_set_warnings(const StatefulSet& set, const StatefulSet* old) {

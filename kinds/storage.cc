@@ -189,7 +189,7 @@ Warnings driver_warnings(const CSIDriver& driver, const CSIDriver* /*old*/) {
         "to prevent possible logging of tokens in volume attributes"};
 }
 
-void check_new_capacity(const CSIStorageCapacity& capacity, const Place& at) {
+void check_capacity(const CSIStorageCapacity& capacity, const Place& at) {
     check_selector(capacity.nodetopology(), at / "nodeTopology");
     (at / "storageClassName").obeys(capacity.storageclassname(), api::bad_dns1123_subdomain);
     if (api::Quantity::from(capacity.capacity()).sign() < 0)
@@ -199,7 +199,8 @@ void check_new_capacity(const CSIStorageCapacity& capacity, const Place& at) {
 
 void check_capacity_update(const CSIStorageCapacity& now, const CSIStorageCapacity& old,
                            const Place& at) {
-    if (!api::equivalent(now.nodetopology(), old.nodetopology()))
+    if (now.has_nodetopology() != old.has_nodetopology() ||
+        !api::equivalent(now.nodetopology(), old.nodetopology()))
         (at / "nodeTopology").invalid_json(api::to_json(now.nodetopology()), kStands);
     if (now.storageclassname() != old.storageclassname())
         (at / "storageClassName").invalid(now.storageclassname(), kStands);
@@ -246,41 +247,43 @@ void check_driver_name(std::string_view name, const Place& at) {
 
 Rows storage_kinds() {
     constexpr Facts kFacts{.unconditional_update = false};
-    return {{"storageclasses", storage_class_rules()},
-            {"volumeattributesclasses", volume_attributes_class_rules()},
-            {"csidrivers",
-             {.facts = kFacts,
-              .prepare_update = typed<prepare_driver_update>,
-              .check = typed<check_driver>,
-              .check_update = typed<check_driver_update>,
-              .warnings = typed<driver_warnings>,
-              .defaults = {.constants = {{"storage.v1.CSIDriverSpec", "attachRequired", "true"},
-                                         {"storage.v1.CSIDriverSpec", "podInfoOnMount", "false"},
-                                         {"storage.v1.CSIDriverSpec", "storageCapacity", "false"},
-                                         {"storage.v1.CSIDriverSpec", "fsGroupPolicy",
-                                          "ReadWriteOnceWithFSType"},
-                                         {"storage.v1.CSIDriverSpec", "requiresRepublish", "false"},
-                                         {"storage.v1.CSIDriverSpec", "seLinuxMount", "false"},
-                                         {"storage.v1.CSIDriverSpec", "volumeLifecycleModes",
-                                          "Persistent"}}},
-              .cells = typed<csi_driver_cells>}},
-            {"csinodes",
-             {.facts = kFacts,
-              .check = typed<check_csi_node>,
-              .check_update = typed<check_csi_node_update>,
-              .cells = typed<csi_node_cells>}},
-            {"csistoragecapacities",
-             {.facts = kFacts,
-              .check_new = typed<check_new_capacity>,
-              .check_update = typed<check_capacity_update>,
-              .cells = typed<capacity_cells>}},
-            {"volumeattachments",
-             {.facts = kFacts,
-              .prepare_update = typed<prepare_attachment_update>,
-              .check = typed<check_attachment>,
-              .check_update = typed<check_attachment_update>,
-              .check_status = typed<check_attachment_status>,
-              .cells = typed<attachment_cells>}}};
+    return {
+        {"storageclasses", storage_class_rules()},
+        {"volumeattributesclasses", volume_attributes_class_rules()},
+        {"csidrivers",
+         {.facts = kFacts,
+          .prepare_update = typed<prepare_driver_update>,
+          .check = typed<check_driver>,
+          .check_update = typed<check_driver_update>,
+          .warnings = typed<driver_warnings>,
+          .defaults =
+              {.constants = {{"storage.v1.CSIDriverSpec", "attachRequired", "true"},
+                             {"storage.v1.CSIDriverSpec", "podInfoOnMount", "false"},
+                             {"storage.v1.CSIDriverSpec", "storageCapacity", "false"},
+                             {"storage.v1.CSIDriverSpec", "fsGroupPolicy",
+                              "ReadWriteOnceWithFSType"},
+                             {"storage.v1.CSIDriverSpec", "requiresRepublish", "false"},
+                             {"storage.v1.CSIDriverSpec", "seLinuxMount", "false"},
+                             {"storage.v1.CSIDriverSpec", "preventPodSchedulingIfMissing", "false"},
+                             {"storage.v1.CSIDriverSpec", "volumeLifecycleModes", "Persistent"}}},
+          .cells = typed<csi_driver_cells>}},
+        {"csinodes",
+         {.facts = kFacts,
+          .check = typed<check_csi_node>,
+          .check_update = typed<check_csi_node_update>,
+          .cells = typed<csi_node_cells>}},
+        {"csistoragecapacities",
+         {.facts = kFacts,
+          .check = typed<check_capacity>,
+          .check_update = typed<check_capacity_update>,
+          .cells = typed<capacity_cells>}},
+        {"volumeattachments",
+         {.facts = kFacts,
+          .prepare_update = typed<prepare_attachment_update>,
+          .check = typed<check_attachment>,
+          .check_update = typed<check_attachment_update>,
+          .check_status = typed<check_attachment_status>,
+          .cells = typed<attachment_cells>}}};
 }
 
 }  // namespace kinds

@@ -67,10 +67,10 @@ void check_topology(const google::protobuf::RepeatedPtrField<api::core::Topology
 void check_class(const StorageClass& one, const Place& at) {
     (at / "provisioner").needs(one.provisioner(), bad_provisioner);
     check_parameters(one.parameters(), at / "parameters");
-    if (one.has_reclaimpolicy())
+    if (!one.reclaimpolicy().empty())
         (at / "reclaimPolicy").is_one_of(one.reclaimpolicy(), {"Delete", "Retain"});
     (at / "volumeBindingMode")
-        .needs_one_of(one.volumebindingmode(), {"Immediate", "WaitForFirstConsumer"});
+        .is_one_of(one.volumebindingmode(), {"Immediate", "WaitForFirstConsumer"});
     check_topology(one.allowedtopologies(), at / "allowedTopologies");
 }
 

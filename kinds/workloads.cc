@@ -21,7 +21,8 @@ void check_endless(const api::core::PodTemplateSpec& pod_template, const Place& 
 void check_selected_labels(bool matches, const api::Labels& labels, const Place& spec) {
     if (!matches)
         (spec / "template" / "metadata" / "labels")
-            .invalid_json(api::labels_text(labels), "`selector` does not match template `labels`");
+            .invalid_json(labels.empty() ? "null" : api::labels_text(labels),
+                          "`selector` does not match template `labels`");
 }
 
 bool is_empty(const api::meta::LabelSelector& selector) {

@@ -21,14 +21,34 @@ namespace core = api::core;
 namespace {
 
 constexpr std::string_view kNeeded = "NamespaceLifecycle";
+// Upstream's that would change nothing here.
+constexpr std::string_view kIdle[] = {"AlwaysAdmit", "NamespaceExists", "PodGroupProtection"};
+// Upstream's that are always off here.
+constexpr std::string_view kMissing[] = {"AlwaysDeny",
+                                         "AlwaysPullImages",
+                                         "EventRateLimit",
+                                         "ImagePolicyWebhook",
+                                         "LimitPodHardAntiAffinityTopology",
+                                         "NamespaceAutoProvision",
+                                         "NodeDeclaredFeatureValidator",
+                                         "PodNodeSelector",
+                                         "PodTolerationRestriction"};
 
 }  // namespace
+
+const std::string& name_in_errors(const api::Message& object) {
+    const auto& m = api::meta_of(object);
+    return m.name().empty() ? m.generatename() : m.name();
+}
 
 Admission::Admission(Registry& registry)
     : registry_(registry),
       webhooks_(std::make_unique<Webhooks>(registry)),
       mutating_policies_(std::make_unique<MutatingPolicies>(registry)),
-      policies_(std::make_unique<Policies>(registry)) {}
+      policies_(std::make_unique<Policies>(registry)) {
+    for (const Plugin& plugin : all_plugins())
+        if (plugin.is_optional) disabled_.emplace(plugin.name);
+}
 
 Admission::~Admission() = default;
 
@@ -38,6 +58,8 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
                                      "ValidatingAdmissionPolicy", "ValidatingAdmissionWebhook"};
     for (const Plugin& plugin : all_plugins())
         if (!plugin.name.empty()) known.insert(plugin.name);
+    known.insert(std::begin(kIdle), std::end(kIdle));
+    known.insert(std::begin(kMissing), std::end(kMissing));
     for (const auto& [flag, names] : {std::pair("--enable-admission-plugins", &enabled),
                                       {"--disable-admission-plugins", &disabled}})
         for (const auto& name : *names)
@@ -48,7 +70,13 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
         if (name == kNeeded)
             return base::invalid_argument(
                 fmt::format("--disable-admission-plugins: nothing works without {}", name));
-        if (std::ranges::find(enabled, name) == enabled.end()) disabled_.insert(name);
+        disabled_.insert(name);
+    }
+    for (const auto& name : enabled) {
+        if (std::ranges::count(kMissing, name) > 0)
+            return base::invalid_argument(
+                fmt::format("--enable-admission-plugins: {} is missing here", name));
+        disabled_.erase(name);
     }
     return {};
 }
@@ -71,11 +99,8 @@ base::Task<void> Admission::ask_plugins(const api::ResourceInfo& resource,
     co_return base::Status();
 }
 
-base::Task<Reserved> Admission::admit(const api::ResourceInfo& resource, AdmittedWrite write,
-                                      const WriteContext& context) {
-    if (write.object)
-        CO_TRY_VOID(registry_.authorizer().rbac().confirm_no_escalation(context.user, *write.object,
-                                                                        write.old.get()));
+base::Task<void> Admission::admit(const api::ResourceInfo& resource, AdmittedWrite write,
+                                  const WriteContext& context) {
     MutatingPolicies::Round of_policies;
     Webhooks::Round of_webhooks;
     for (bool again = true; again;) {
@@ -89,8 +114,15 @@ base::Task<Reserved> Admission::admit(const api::ResourceInfo& resource, Admitte
             again = again || more;
         }
     }
-    if (write.object && write.object->GetDescriptor() == core::Service::descriptor() &&
-        write.subresource.empty())
+    // Of what the webhooks have made of it.
+    if (write.object)
+        CO_TRY_VOID(registry_.authorizer().rbac().confirm_no_escalation(context.user, *write.object,
+                                                                        write.old.get()));
+    co_return base::Status();
+}
+
+base::Task<Reserved> Admission::reserve(const AdmittedWrite& write, const WriteContext& context) {
+    if (write.object->GetDescriptor() == core::Service::descriptor() && write.subresource.empty())
         co_return co_await allocate_service(registry_, write.object, write.old, context.dry_run);
     co_return Reserved();
 }

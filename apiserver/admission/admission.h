@@ -36,11 +36,13 @@ class Admission {
     // Whether others are asked about writes: each is to be shown once, as it is, and not first as
     // it would be on an old cache.
     bool asks_others() const;
-    // `write`: of the stored `resource`. May change the object. Forbidden, NotFound, … with the
-    // plug-in's reason. Answers what was reserved for it: given back, by release(), when the object
-    // is not stored.
-    base::Task<Reserved> admit(const api::ResourceInfo& resource, AdmittedWrite write,
-                               const WriteContext& context);
+    // `write`: of the stored `resource`, as its client sent it but for defaults. May change the
+    // object. Forbidden, NotFound, … with the plug-in's reason.
+    base::Task<void> admit(const api::ResourceInfo& resource, AdmittedWrite write,
+                           const WriteContext& context);
+    // Gives the prepared object what only one may have. That is given back, by release(), when the
+    // object is not stored.
+    base::Task<Reserved> reserve(const AdmittedWrite& write, const WriteContext& context);
     // Shows the valid object, which does not change any more, to those who may refuse it.
     base::Task<void> confirm(const api::ResourceInfo& resource, AdmittedWrite write,
                              const WriteContext& context);
@@ -66,6 +68,9 @@ class Admission {
     std::unique_ptr<MutatingPolicies> mutating_policies_;
     std::unique_ptr<Policies> policies_;
 };
+
+// What errors call an object, which may get its name only after admission.
+const std::string& name_in_errors(const api::Message& object);
 
 // The account of a new pod, and what comes with it. Forbidden when it is not there; a new
 // namespace's `default` is waited for.

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/proto/certificates_v1.pb.h"
+#include "api/selector.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/plugin.h"
@@ -56,6 +57,19 @@ base::Status sign_request(const Admitting& write) {
     for (const auto& [key, values] : user.extra)
         (*spec->mutable_extra())[key].mutable_items()->Assign(values.begin(), values.end());
     return {};
+}
+
+base::Status check_attester(const Admitting& write) {
+    using Bundle = api::certificates::ClusterTrustBundle;
+    const auto& spec = write.object_as<Bundle>()->spec();
+    const Bundle* old = write.old_as<Bundle>();
+    // Labels choose bundles, too. The garbage collector changes neither.
+    const bool is_same = old != nullptr && old->spec().trustbundle() == spec.trustbundle() &&
+                         api::labels_text(old->metadata().labels()) ==
+                             api::labels_text(api::meta_of(write.subject()).labels());
+    if (spec.signername().empty() || is_same || may(write, "attest", spec.signername())) return {};
+    return write.refuse(
+        fmt::format("user not permitted to attest for signerName \"{}\"", spec.signername()));
 }
 
 // Administrators are not made by signing.

@@ -20,8 +20,6 @@ base::Status take_object(const boost::json::value& now, const api::ResourceInfo&
     const auto& rules = kinds::rules_of(stored);
     TRY_VOID(rules.read(stored, read.get(), nullptr));
     rules.set_defaults(stored, read.get());
-    // Who the object is does not change on its way in.
-    api::mutable_meta(read.get())->set_uid(api::meta_of(*write.object).uid());
     write.object->CopyFrom(*read);
     return {};
 }

@@ -12,7 +12,6 @@
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
 #include "kinds/core/pod_usage.h"
-#include "kinds/core/pods.h"
 
 namespace apiserver {
 
@@ -182,12 +181,11 @@ base::Status admit_limits(CacheSet& caches, const api::ResourceInfo& resource,
         else
             check_claim(*range, api::as<core::PersistentVolumeClaim>(*object).spec(), &faults);
     }
-    if (pod != nullptr) kinds::set_qos_class(pod);
     if (faults.empty()) return {};
     std::string all;
     for (const auto& fault : faults)
         all += (all.empty() ? "" : ", ") + fault;
-    return api::forbidden(resource.qualified(), api::meta_of(*object).name(),
+    return api::forbidden(resource.qualified(), name_in_errors(*object),
                           faults.size() == 1 ? all : "[" + all + "]");
 }
 

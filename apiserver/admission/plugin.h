@@ -50,6 +50,8 @@ struct Plugin {
     base::Task<void> (*admit_later)(Admitting write) = nullptr;
     // Asked at the end, of a valid object that does not change any more.
     bool at_end = false;
+    // Off unless --enable-admission-plugins names it.
+    bool is_optional = false;
 
     bool looks_at(const AdmittedWrite& write) const;
 };
@@ -74,10 +76,19 @@ base::Status check_security_labels(const Admitting& write);
 base::Status check_pod_security(const Admitting& write);
 base::Status warn_of_pod_security(const Admitting& write);
 base::Status check_admin_access(const Admitting& write);
+base::Status date_conditions(const Admitting& write);
+base::Status date_phase(const Admitting& write);
+base::Status date_slice_taints(const Admitting& write);
+base::Status date_rule_taint(const Admitting& write);
 base::Status sign_request(const Admitting& write);
 base::Status check_request_subject(const Admitting& write);
 base::Status check_approval(const Admitting& write);
 base::Status check_signature(const Admitting& write);
+base::Status check_attester(const Admitting& write);
+base::Status check_resize_fits(const Admitting& write);
+base::Status deny_external_ips(const Admitting& write);
+base::Status tolerate_extended_resources(const Admitting& write);
+base::Status check_owner_rights(const Admitting& write);
 base::Task<void> charge_quotas(Admitting write);
 
 }  // namespace apiserver

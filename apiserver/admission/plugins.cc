@@ -5,6 +5,7 @@
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/proto/core_v1_service.pb.h"
 #include "api/proto/networking_v1.pb.h"
 #include "api/proto/resource_v1.pb.h"
 #include "api/proto/scheduling_v1.pb.h"
@@ -69,6 +70,24 @@ std::vector<Plugin> make() {
         {.name = "", .of = of<Request>(), .admit = sign_request},
         {.name = "", .of = of<dra::ResourceClaim>(), .admit = check_admin_access},
         {.name = "", .of = of<dra::ResourceClaimTemplate>(), .admit = check_admin_access},
+        {.name = "",
+         .of = of<Request>(),
+         .on = kUpdate,
+         .part = kAnyPart,
+         .admit = date_conditions},
+        {.name = "",
+         .of = of<core::PersistentVolume>(),
+         .on = kUpdate,
+         .part = "status",
+         .admit = date_phase},
+        {.name = "",
+         .of = of<dra::ResourceSlice>(),
+         .on = kCreate | kUpdate,
+         .admit = date_slice_taints},
+        {.name = "",
+         .of = of<dra::DeviceTaintRule>(),
+         .on = kCreate | kUpdate,
+         .admit = date_rule_taint},
         {.name = "LimitRanger", .of = of<core::Pod>(), .admit = limits},
         {.name = "LimitRanger",
          .of = of<core::PersistentVolumeClaim>(),
@@ -112,21 +131,25 @@ std::vector<Plugin> make() {
         {.name = "PersistentVolumeClaimResize",
          .of = of<core::PersistentVolumeClaim>(),
          .on = kUpdate,
-         .admit = check_claim_growth},
+         .admit = check_claim_growth,
+         .at_end = true},
         {.name = "RuntimeClass", .of = of<core::Pod>(), .admit_later = apply_runtime_class},
         {.name = "CertificateApproval",
          .of = of<Request>(),
          .on = kUpdate,
          .part = "approval",
-         .admit = check_approval},
+         .admit = check_approval,
+         .at_end = true},
         {.name = "CertificateSigning",
          .of = of<Request>(),
          .on = kUpdate,
          .part = "status",
-         .admit = check_signature},
+         .admit = check_signature,
+         .at_end = true},
         {.name = "CertificateSubjectRestriction",
          .of = of<Request>(),
-         .admit = check_request_subject},
+         .admit = check_request_subject,
+         .at_end = true},
         {.name = "PodTopologyLabels", .of = of<core::Pod>(), .admit = add_topology_labels},
         {.name = "PodTopologyLabels",
          .of = of<core::Pod>(),
@@ -136,7 +159,35 @@ std::vector<Plugin> make() {
         {.name = "DefaultIngressClass",
          .of = of<api::networking::Ingress>(),
          .admit = set_ingress_class},
+        {.name = "ExtendedResourceToleration",
+         .of = of<core::Pod>(),
+         .on = kCreate | kUpdate,
+         .admit = tolerate_extended_resources,
+         .is_optional = true},
         // What follows changes nothing, and sees what all others made of the object.
+        {.name = "ClusterTrustBundleAttest",
+         .of = of<api::certificates::ClusterTrustBundle>(),
+         .on = kCreate | kUpdate,
+         .admit = check_attester,
+         .at_end = true},
+        {.name = "PodResizeValidator",
+         .of = of<core::Pod>(),
+         .on = kUpdate,
+         .part = "resize",
+         .admit = check_resize_fits,
+         .at_end = true},
+        {.name = "DenyServiceExternalIPs",
+         .of = of<core::Service>(),
+         .on = kCreate | kUpdate,
+         .admit = deny_external_ips,
+         .at_end = true,
+         .is_optional = true},
+        {.name = "OwnerReferencesPermissionEnforcement",
+         .on = kCreate | kUpdate,
+         .part = kAnyPart,
+         .admit = check_owner_rights,
+         .at_end = true,
+         .is_optional = true},
         {.name = "PodSecurity",
          .of = of<core::Namespace>(),
          .admit = check_new_security_labels,
@@ -179,7 +230,7 @@ bool Plugin::looks_at(const AdmittedWrite& write) const {
 }
 
 base::Error Admitting::refuse(std::string_view why) const {
-    return api::forbidden(resource.qualified(), write.name, why);
+    return api::forbidden(resource.qualified(), name_in_errors(subject()), why);
 }
 
 void Admitting::warn(std::string text) const {

@@ -46,7 +46,7 @@ base::Task<void> admit_priority(CacheSet& caches, std::shared_ptr<api::Message> 
     auto* pod = static_cast<core::Pod*>(object.get());
     auto* spec = pod->mutable_spec();
     auto refuse = [pod](const std::string& why) {
-        return api::forbidden("pods", pod->metadata().name(), why);
+        return api::forbidden("pods", name_in_errors(*pod), why);
     };
     const std::string name = spec->priorityclassname();
     auto found = co_await find_class(caches, name);

@@ -28,7 +28,9 @@ std::vector<Quota> quotas_in(CacheSet& caches, const std::string& namespace_name
     std::vector<Quota> out;
     const auto& kind = api::resource_of<core::ResourceQuota>();
     caches.of(kind).for_each(kind.storage_key(namespace_name, ""), [&](const CachedPtr& cached) {
-        out.push_back(api::as<core::ResourceQuota>(cached->object()));
+        auto quota = api::as<core::ResourceQuota>(cached->object());
+        // It holds once its controller has seen it.
+        if (!quota->status().hard().empty()) out.push_back(std::move(quota));
         return true;
     });
     return out;

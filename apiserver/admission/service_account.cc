@@ -28,7 +28,7 @@ constexpr base::Millis kPause{50};
 constexpr int kPauses = 30;
 
 base::Error refuse(const core::Pod& pod, const std::string& why) {
-    return api::forbidden("pods", pod.metadata().name(), why);
+    return api::forbidden("pods", name_in_errors(pod), why);
 }
 
 // A node shows with it what it runs by itself. Nobody may get at secrets or accounts in that way.

@@ -201,8 +201,8 @@ base::Result<ListQuery> list_query(const RequestContext& context) {
 
 base::Task<void> handle_list(ApiServer& server, std::shared_ptr<RequestContext> context) {
     CO_TRY(auto query, list_query(*context));
-    CO_TRY_VOID(check_list_form(*context));
     CO_TRY(auto page, co_await list_objects(server.registry(), std::move(query)));
+    CO_TRY_VOID(check_list_form(*context));
     co_return co_await respond_list(context, std::move(page));
 }
 

@@ -45,6 +45,7 @@ AccessRequest asked(const Spec& spec) {
 template <class Review>
 void judge(const Authorizer& authorizer, const User& user, Review* review) {
     const auto decision = authorizer.authorize(user, asked(review->spec()));
+    review->clear_status();
     review->mutable_status()->set_allowed(decision.allowed);
     if (!decision.reason.empty()) review->mutable_status()->set_reason(decision.reason);
 }
@@ -127,7 +128,7 @@ base::Task<api::ObjectPtr> answer_review(const Authorizer& authorizer, Authentic
                                          const api::ResourceInfo* resource, User user,
                                          std::shared_ptr<api::Message> review) {
     if (auto errors = kinds::validate_create(*resource, *review); !errors.empty())
-        co_return api::invalid(*resource, "", errors);
+        co_return api::invalid(api::TypeMeta{resource->api_version(), ""}, "", errors);
     const std::string_view kind = resource->kind;
     auto* message = review.get();
     if (kind == "SelfSubjectAccessReview") {

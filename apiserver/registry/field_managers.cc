@@ -35,6 +35,18 @@ const char* not_written(const api::ResourceInfo& resource, std::string_view subr
     return apart && !kept ? "status" : nullptr;
 }
 
+// A custom object's status comes alone: not even labels come with it.
+bool is_status_alone(const api::ResourceInfo& resource, std::string_view subresource) {
+    return subresource == "status" && resource.custom != nullptr;
+}
+
+void cut_unwritten(const api::ResourceInfo& resource, std::string_view subresource,
+                   apply::FieldSet* fields) {
+    if (fields->empty()) return;
+    if (const char* name = not_written(resource, subresource, false)) fields->cut({.text = name});
+    if (is_status_alone(resource, subresource)) fields->cut({.text = "metadata"});
+}
+
 api::TypeMeta type_meta(const api::ResourceInfo& resource) {
     return {resource.api_version(), std::string(resource.kind)};
 }
@@ -54,20 +66,23 @@ apply::Author author_of(const api::ResourceInfo& asked, std::string manager,
 // The differences of two messages, in the versions that managers ask for.
 class MessageChanges final : public apply::Changes {
   public:
-    MessageChanges(const api::ResourceInfo& asked, const api::Message& before,
-                   const api::Message& after)
-        : asked_(asked), before_(before), after_(after) {}
+    MessageChanges(const api::ResourceInfo& asked, std::string_view subresource,
+                   const api::Message& before, const api::Message& after)
+        : asked_(asked), subresource_(subresource), before_(before), after_(after) {}
 
     const apply::Difference* in(const std::string& api_version) override {
         if (const auto it = known_.find(api_version); it != known_.end()) return &it->second;
         const auto* resource = in_version(asked_, api_version);
         if (resource == nullptr) return nullptr;
         auto found = kinds::rules_of(*resource).compare(*resource, before_, after_);
+        for (auto* fields : {&found.added, &found.modified, &found.removed})
+            cut_unwritten(asked_, subresource_, fields);
         return &known_.emplace(api_version, std::move(found)).first->second;
     }
 
   private:
     const api::ResourceInfo& asked_;
+    std::string_view subresource_;
     const api::Message& before_;
     const api::Message& after_;
     std::map<std::string, apply::Difference> known_;
@@ -189,7 +204,7 @@ void own_created(const api::ResourceInfo& asked, const WriteContext& context,
     if (context.applied) return;
     ManagedFields* entries = api::mutable_meta(object)->mutable_managedfields();
     entries->Clear();
-    const char* other = not_written(asked, "", true);
+    const char* other = not_written(asked, "", false);
     const std::string_view left_out = other == nullptr ? "" : other;
     std::string fields = kinds::rules_of(asked).fields_of_new(asked, *object, left_out);
     if (fields == "{}") return;
@@ -220,7 +235,7 @@ void own_changed(const api::ResourceInfo& asked, const WriteContext& context,
     if (subresource.empty() && apply::is_reset(sent)) return;
     const bool edited = subresource.empty() && !sent.empty() && !same_entries(sent, had, true);
     if (!edited && had.empty()) return;  // nobody is told of until somebody applies something
-    MessageChanges changes(asked, old, *object);
+    MessageChanges changes(asked, subresource, old, *object);
     const apply::Author author = author_of(asked, context.manager, subresource);
     if (!edited) {
         if (is_identical(sent, had))
@@ -244,6 +259,11 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
     apply::Request request;
     request.config = configuration.value;
     request.left_out = not_written(asked, subresource, live == nullptr);
+    if (auto* metadata = request.config.get_object().if_contains("metadata");
+        metadata != nullptr && metadata->is_object() && is_status_alone(asked, subresource))
+        for (const char* name :
+             {"labels", "annotations", "finalizers", "ownerReferences", "generateName"})
+            metadata->get_object().erase(name);
     request.empty = json_of(asked.prototype(), asked);
     if (live != nullptr) request.live = json_of(*live, asked);
     request.author = author_of(asked, configuration.manager, subresource);

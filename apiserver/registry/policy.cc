@@ -35,6 +35,7 @@ struct Binding {
 constexpr Binding kBindings[] = {
     {"cluster-admin", {"Group system:masters"}},
     {"system:basic-user", {"Group system:authenticated"}},
+    {"system:cluster-trust-bundle-discovery", {"Group system:serviceaccounts"}},
     {"system:discovery", {"Group system:authenticated"}},
     {"system:kube-controller-manager", {"User system:kube-controller-manager"}},
     {"system:kube-dns", {"ServiceAccount kube-system/kube-dns"}},

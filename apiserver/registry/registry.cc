@@ -16,6 +16,7 @@
 #include "base/later.h"
 #include "base/random.h"
 #include "kinds/defaults.h"
+#include "kinds/gated.h"
 #include "kinds/kind.h"
 #include "schema/custom_resource.h"
 
@@ -45,13 +46,51 @@ api::ObjectPtr object_of(const CachedPtr& found) {
 }
 
 // A write may be looked at again when it is repeated: it is warned of once.
-void warn(const api::ResourceInfo& resource, const api::Message& object, const api::Message* old,
-          const WriteContext& context) {
+void warn(kinds::Warnings warnings, const WriteContext& context) {
     if (context.warnings == nullptr) return;
     auto& told = *context.warnings;
-    for (auto& text : kinds::rules_of(resource).warnings(object, old))
-        if (std::find(told.begin(), told.end(), text) == told.end())
-            told.push_back(std::move(text));
+    for (auto& text : warnings)
+        if (std::ranges::find(told, text) == told.end()) told.push_back(std::move(text));
+}
+
+// What only the server says of a new object.
+void clear_server_meta(api::meta::ObjectMeta* m) {
+    m->clear_uid();
+    m->clear_creationtimestamp();
+    m->clear_deletiontimestamp();
+    m->clear_deletiongraceperiodseconds();
+    m->clear_selflink();
+}
+
+// Whether what a client sends may replace what is there.
+base::Status check_successor(const api::ResourceInfo& asked, const api::meta::ObjectMeta& m,
+                             const api::meta::ObjectMeta& old) {
+    const std::string& name = old.name();
+    TRY_VOID(check_preconditions(asked, old, m.uid(), ""));
+    // "0" is any.
+    if (!m.resourceversion().empty() && m.resourceversion() != "0" &&
+        m.resourceversion() != old.resourceversion())
+        return api::conflict(asked.qualified(), name);
+    if (m.has_deletiontimestamp() && !old.has_deletiontimestamp()) {
+        std::vector<api::FieldError> errors{api::FieldError::invalid_raw(
+            "metadata.deletionTimestamp", api::to_json(m.deletiontimestamp()),
+            "field is immutable")};
+        return api::invalid(asked, name, std::move(errors));
+    }
+    if (!m.name().empty() && m.name() != name) {
+        std::vector<api::FieldError> errors{
+            api::FieldError::invalid("metadata.name", m.name(), "field is immutable")};
+        return api::invalid(asked, name, std::move(errors));
+    }
+    return {};
+}
+
+base::Error name_is_taken(const api::ResourceInfo& asked, const std::string& name,
+                          const api::ObjectPtr& by) {
+    auto status = api::to_status(api::already_exists(asked.qualified(), name));
+    if (by != nullptr && api::is_deleting(*by))
+        status.mutable_message()->insert(0, "object is being deleted: ");
+    return api::from_status(std::move(status));
 }
 
 // An owner that is named twice is named once.
@@ -61,16 +100,16 @@ void name_owners_once(api::meta::ObjectMeta* m, const WriteContext& context) {
     auto* owners = m->mutable_ownerreferences();
     const auto kept = std::remove_if(owners->begin(), owners->end(), [&](const auto& owner) {
         if (owner.uid().empty() || seen.insert(owner.uid()).second) return false;
-        twice += (twice.empty() ? "" : " ") + owner.uid();
+        twice += (twice.empty() ? "" : ", ") + owner.uid();
         return true;
     });
     owners->erase(kept, owners->end());
-    if (!twice.empty() && context.warnings != nullptr)
-        context.warnings->push_back(
-            ".metadata.ownerReferences contains duplicate entries; API server dedups owner "
-            "references in 1.20+, and may reject such requests as early as 1.24; please fix your "
-            "requests; duplicate UID(s) observed: [" +
-            twice + "]");
+    if (!twice.empty())
+        warn({".metadata.ownerReferences contains duplicate entries; API server dedups owner "
+              "references in 1.20+, and may reject such requests as early as 1.24; please fix your "
+              "requests; duplicate UID(s) observed: " +
+              twice},
+             context);
 }
 
 }  // namespace
@@ -203,25 +242,31 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
                                                    std::unique_ptr<api::Message> object,
                                                    WriteContext context) {
     auto* m = api::mutable_meta(object.get());
-    // Only what is really written must have none.
-    if (!m->resourceversion().empty() && !context.dry_run)
+    // Only what is really written must have none, and "0" is none.
+    if (api::version_of(*object) != 0 && !context.dry_run)
         co_return api::bad_request("resourceVersion should not be set on objects to be created");
     CO_TRY_VOID(match_namespace(resource, namespace_name, m));
+    clear_server_meta(m);
+    name_owners_once(m, context);
+    kinds::set_defaults(resource, object.get());
+    own_created(asked, context, object.get());
+    std::shared_ptr<api::Message> shared = std::move(object);
+    AdmittedWrite told{&asked, "", "CREATE", m->name(), m->namespace_(), shared, nullptr};
+    CO_TRY_VOID(co_await admission_->admit(resource, told, context));
+
+    // What follows is derived from what admission has left, and no webhook can undo it.
+    m = api::mutable_meta(shared.get());
+    CO_TRY_VOID(match_namespace(resource, told.namespace_name, m));
+    clear_server_meta(m);
     const bool generated = m->name().empty() && !m->generatename().empty();
     const std::string base_name = m->generatename().substr(0, kMaxGeneratedBase);
     if (generated) m->set_name(base_name + api::random_suffix(kSuffixLetters));
     m->set_uid(base::random_uuid());
     *m->mutable_creationtimestamp() = now();
-    m->clear_deletiontimestamp();
-    m->clear_deletiongraceperiodseconds();
-    m->clear_selflink();
-    name_owners_once(m, context);
-    kinds::prepare_create(resource, object.get());
-    kinds::set_defaults(resource, object.get());
-    own_created(asked, context, object.get());
-    std::shared_ptr<api::Message> shared = std::move(object);
-    const AdmittedWrite told{&asked, "", "CREATE", m->name(), m->namespace_(), shared, nullptr};
-    CO_TRY(Reserved reserved, co_await admission_->admit(resource, told, context));
+    told.name = m->name();
+    warn(kinds::drop_gated(shared.get(), nullptr), context);
+    kinds::prepare_create(resource, shared.get());
+    CO_TRY(Reserved reserved, co_await admission_->reserve(told, context));
     base::Status right;
     if (auto errors = kinds::validate_create(resource, *shared, asked); !errors.empty())
         right = api::invalid(asked, m->name(), std::move(errors));
@@ -231,11 +276,11 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
         co_await admission_->release(std::move(reserved), nullptr);
         co_return right.error();
     }
-    warn(resource, *shared, nullptr, context);
+    warn(kinds::rules_of(resource).warnings(*shared, nullptr), context);
     if (context.dry_run) {
         CO_TRY(const CachedPtr there,
                co_await read_store(resource, resource.storage_key(m->namespace_(), m->name())));
-        if (there) co_return api::already_exists(asked.qualified(), m->name());
+        if (there) co_return name_is_taken(asked, m->name(), there->object());
         co_return api::ObjectPtr(std::move(shared));
     }
     for (int attempt = 0;; ++attempt) {
@@ -262,7 +307,7 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
         // back.
         if (!written) co_return written.error();
         co_await admission_->release(std::move(reserved), object_of(found));
-        co_return api::already_exists(asked.qualified(), m->name());
+        co_return name_is_taken(asked, m->name(), object_of(found));
     }
 }
 
@@ -280,27 +325,19 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
     Changed out;
     CO_TRY(out.object, transform(*old));
     auto* m = api::mutable_meta(out.object.get());
-    CO_TRY_VOID(check_preconditions(asked, api::meta_of(*old), m->uid(), ""));
-    // "0" is any.
-    if (!m->resourceversion().empty() && m->resourceversion() != "0" &&
-        m->resourceversion() != std::to_string(current->revision()))
-        co_return api::conflict(asked.qualified(), name);
-    if (!m->name().empty() && m->name() != name) {
-        std::vector<api::FieldError> errors{
-            api::FieldError::invalid("metadata.name", m->name(), "field is immutable")};
-        co_return api::invalid(asked, name, std::move(errors));
-    }
-    m->clear_resourceversion();
+    CO_TRY_VOID(check_successor(asked, *m, api::meta_of(*old)));
+    m->set_resourceversion(api::meta_of(*old).resourceversion());
     name_owners_once(m, context);
     ManagedFields sent = std::move(*m->mutable_managedfields());
-    // First the defaults: what a client leaves out is no change. What comes from the old object may
-    // have its own.
+    // First the defaults: what a client leaves out is no change.
     kinds::set_defaults(resource, out.object.get());
-    kinds::prepare_update(resource, out.object.get(), *old, subresource);
     own_changed(asked, context, subresource, *old, std::move(sent), out.object.get());
     const AdmittedWrite told{
         &asked, subresource, "UPDATE", name, api::meta_of(*old).namespace_(), out.object, old};
-    CO_TRY(out.reserved, co_await admission_->admit(resource, told, context));
+    CO_TRY_VOID(co_await admission_->admit(resource, told, context));
+    warn(kinds::drop_gated(out.object.get(), old.get()), context);
+    kinds::prepare_update(resource, out.object.get(), *old, subresource);
+    CO_TRY(out.reserved, co_await admission_->reserve(told, context));
     base::Status right;
     if (auto errors = kinds::validate_update(resource, *out.object, *old, subresource, asked);
         !errors.empty())
@@ -309,7 +346,7 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
         right = co_await admission_->confirm(resource, told, context);
     if (right) right = co_await set_value(resource, current, context.applied, &out);
     if (right) {
-        warn(resource, *out.object, old.get(), context);
+        warn(kinds::rules_of(resource).warnings(*out.object, old.get()), context);
         co_return out;
     }
     co_await admission_->release(std::move(out.reserved), old);
@@ -318,6 +355,7 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
 
 base::Task<void> Registry::set_value(const api::ResourceInfo& resource, CachedPtr current,
                                      bool applied, Changed* out) {
+    api::mutable_meta(out->object.get())->clear_resourceversion();
     CO_TRY(const api::ObjectPtr stored, co_await converter_->to_stored(out->object, resource));
     const auto& rules = kinds::rules_of(resource);
     out->value = rules.encode(resource, *stored);

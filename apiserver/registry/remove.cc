@@ -101,6 +101,12 @@ api::ObjectPtr with_metadata(const api::ObjectPtr& old, const api::ObjectPtr& se
     return out;
 }
 
+void mark_deleted(api::meta::ObjectMeta* m, std::int64_t grace) {
+    if (m->generation() > 0 && !m->has_deletiontimestamp()) m->set_generation(m->generation() + 1);
+    *m->mutable_deletiontimestamp() = end_of(*m, grace);
+    m->set_deletiongraceperiodseconds(grace);
+}
+
 }  // namespace
 
 bool blocked_by_finalizers(const api::Message& object) {
@@ -158,13 +164,14 @@ base::Task<Removed> Registry::remove_stored(const api::ResourceInfo& resource,
             if (remove_options.dry_run) co_return Removed{seen, true};
             CO_TRY(const bool erased, co_await erase(resource, key, current->revision(),
                                                      reserved_by(*old), context.term, &found));
+            if (erased && object->GetDescriptor() == api::core::Pod::descriptor()) {
+                // Its grace is over, and its answer says so.
+                mark_deleted(m, 0);
+                co_return Removed{std::move(object), true};
+            }
             if (erased) co_return Removed{seen, true};
         } else {
-            if (!marked_already) {
-                *m->mutable_deletiontimestamp() = end_of(before, grace);
-                m->set_deletiongraceperiodseconds(grace);
-                if (m->generation() > 0) m->set_generation(m->generation() + 1);
-            }
+            if (!marked_already) mark_deleted(m, grace);
             if (object->GetDescriptor() == api::core::Namespace::descriptor())
                 static_cast<api::core::Namespace*>(object.get())
                     ->mutable_status()

@@ -12,6 +12,7 @@
 #include "kinds/core/amounts.h"
 #include "kinds/core/core.h"
 #include "kinds/core/warnings.h"
+#include "kinds/go_json.h"
 #include "kinds/shared.h"
 
 namespace kinds {
@@ -132,7 +133,7 @@ void check_claim_update(const Claim& now, const Claim& old, const Place& root) {
         if (before.has_volumeattributesclassname())
             spec.set_volumeattributesclassname(before.volumeattributesclassname());
     }
-    if (!api::equivalent(spec, before))
+    if (go_json(spec) != go_json(before))
         at.forbidden(
             "spec is immutable after creation except resources.requests and "
             "volumeAttributesClassName for bound claims");
@@ -186,13 +187,26 @@ void check_claim_status(const Claim& now, const Claim& /*old*/, const Place& roo
     }
 }
 
+// The older of the two fields knows claims and snapshots, and nothing else.
+void drop_unknown_source(Spec* spec) {
+    const auto& source = spec->datasource();
+    const bool is_known =
+        source.apigroup().empty()
+            ? source.kind() == "PersistentVolumeClaim"
+            : source.apigroup() == "snapshot.storage.k8s.io" && source.kind() == "VolumeSnapshot";
+    if (!is_known && !spec->has_datasourceref()) spec->clear_datasource();
+}
+
 void prepare_claim(Claim* claim) {
     claim->mutable_status()->set_phase("Pending");
+    drop_unknown_source(claim->mutable_spec());
     copy_data_source(claim->mutable_spec());
 }
 
-void prepare_claim_update(Claim* claim, const Claim& /*old*/, std::string_view subresource) {
-    if (subresource.empty()) copy_data_source(claim->mutable_spec());
+void prepare_claim_update(Claim* claim, const Claim& old, std::string_view subresource) {
+    if (!subresource.empty()) return;
+    if (!old.spec().has_datasource()) drop_unknown_source(claim->mutable_spec());
+    copy_data_source(claim->mutable_spec());
 }
 
 void check_claim(const Claim& claim, const Place& at) {
@@ -221,9 +235,9 @@ Cells claim_cells(const api::core::PersistentVolumeClaim& p, const CellContext& 
         p.metadata().name(),
         phase,
         p.spec().volumename(),
-        bound ? amount_text(p.status().capacity(), "storage") : "",
+        bound ? or_else(amount_text(p.status().capacity(), "storage"), "0") : "",
         bound ? short_access_modes(p.status().accessmodes()) : "",
-        p.spec().storageclassname(),
+        std::string(api::annotation(p, kClassKey, p.spec().storageclassname())),
         p.spec().has_volumeattributesclassname() ? p.spec().volumeattributesclassname() : "<unset>",
         age_of(p, c),
         p.spec().has_volumemode() ? p.spec().volumemode() : "<unset>"};

@@ -94,14 +94,10 @@ void check_immutable(const T& now, const T& before, const Place& at) {
 }
 
 // stringData is a way to write data, and is never read.
-void prepare_secret(Secret* secret) {
+void complete_secret(Secret* secret) {
     for (const auto& [key, value] : secret->stringdata())
         (*secret->mutable_data())[key] = value;
     secret->clear_stringdata();
-}
-
-void prepare_secret_update(Secret* secret, const Secret& /*old*/, std::string_view) {
-    prepare_secret(secret);
 }
 
 void check_secret(const Secret& secret, const Place& at) {
@@ -155,12 +151,11 @@ Cells secret_cells(const api::core::Secret& s, const CellContext& c) {
 }  // namespace
 
 BuiltIn secret_rules() {
-    return {.prepare = typed<prepare_secret>,
-            .prepare_update = typed<prepare_secret_update>,
-            .check = typed<check_secret>,
+    return {.check = typed<check_secret>,
             .check_update = typed<check_secret_update>,
             .warnings = typed<secret_warnings>,
-            .defaults = {.constants = {{"core.v1.Secret", "type", "Opaque"}}},
+            .defaults = {.constants = {{"core.v1.Secret", "type", "Opaque"}},
+                         .completions = {{"core.v1.Secret", typed<complete_secret>}}},
             .cells = typed<secret_cells>};
 }
 

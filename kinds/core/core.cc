@@ -113,17 +113,6 @@ void check_controller_status(const core::ReplicationController& now,
                "cannot be greater than readyReplicas");
 }
 
-Warnings controller_warnings(const core::ReplicationController& controller,
-                             const core::ReplicationController* old) {
-    if (old != nullptr) return {};
-    const auto wrong = api::bad_dns1123_label(controller.metadata().name());
-    if (wrong.empty()) return {};
-    return {
-        fmt::format("metadata.name: this is used in Pod names and hostnames, which can result "
-                    "in surprising behavior; a DNS label is recommended: [{}]",
-                    wrong)};
-}
-
 // --- others
 
 void check_pod_template(const core::PodTemplate& object, const Place& at) {
@@ -168,10 +157,6 @@ Cells controller_cells(const api::core::ReplicationController& rc, const CellCon
 
 Cells namespace_cells(const api::core::Namespace& object, const CellContext& c) {
     return {object.metadata().name(), object.status().phase(), age_of(object, c)};
-}
-
-Cells service_account_cells(const api::core::ServiceAccount& object, const CellContext& c) {
-    return {object.metadata().name(), object.secrets_size(), age_of(object, c)};
 }
 
 Cells pod_template_cells(const api::core::PodTemplate& object, const CellContext&) {
@@ -238,7 +223,7 @@ Rows core_kinds() {
              {.facts = {.generation = true, .orphans_dependents = true},
               .check = typed<check_controller>,
               .check_status = typed<check_controller_status>,
-              .warnings = typed<controller_warnings>,
+              .warnings = typed<warn_of_name_and_template<core::ReplicationController>>,
               .defaults = {.constants = {{"core.v1.ReplicationControllerSpec", "replicas", "1"}},
                            .completions = {{"core.v1.ReplicationController",
                                             typed<complete_controller>}}},
@@ -249,7 +234,7 @@ Rows core_kinds() {
              {.prepare = typed<prepare_account>,
               .prepare_update = typed<prepare_account_update>,
               .warnings = typed<account_warnings>,
-              .cells = typed<service_account_cells>}},
+              .cells = typed<named_cells<core::ServiceAccount>>}},
             {"services", service_rules()}};
 }
 

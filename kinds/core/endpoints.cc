@@ -93,7 +93,9 @@ BuiltIn endpoints_rules() {
             .check = typed<check_endpoints>,
             .warnings = typed<endpoints_warnings>,
             .defaults = {.constants = {{"core.v1.EndpointPort", "protocol", "TCP"}}},
-            .cells = typed<endpoints_cells>};
+            .cells = typed<endpoints_cells>,
+            .deprecation =
+                "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"};
 }
 
 }  // namespace kinds

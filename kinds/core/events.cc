@@ -56,7 +56,9 @@ Cells event_cells(const api::core::Event& e, const CellContext& c) {
     std::string kind = lowered(e.involvedobject().kind());
     std::string source =
         e.source().component().empty() ? e.reportingcomponent() : e.source().component();
-    if (!e.source().host().empty()) source += ", " + e.source().host();
+    const std::string& instance =
+        e.source().host().empty() ? e.reportinginstance() : e.source().host();
+    if (!instance.empty()) source += ", " + instance;
     std::string message = e.message();
     while (!message.empty() && std::isspace(static_cast<unsigned char>(message.back())))
         message.pop_back();

@@ -156,14 +156,14 @@ void match_networks(core::NodeSpec* spec) {
 
 // Kubelets take no configuration from here any more.
 void prepare_node(Node* node) {
-    match_networks(node->mutable_spec());
     node->mutable_spec()->clear_configsource();
     if (node->has_status()) node->mutable_status()->clear_config();
 }
 
 void prepare_node_update(Node* node, const Node& old, std::string_view subresource) {
+    if (node->status().has_config() && !old.status().has_config())
+        node->mutable_status()->clear_config();
     if (!subresource.empty()) return;
-    match_networks(node->mutable_spec());
     if (!old.spec().has_configsource()) node->mutable_spec()->clear_configsource();
 }
 
@@ -221,7 +221,8 @@ BuiltIn node_rules() {
             .check_update = typed<check_node_update>,
             .check_status = typed<check_node_status>,
             .warnings = typed<node_warnings>,
-            .defaults = {.completions = {{"core.v1.NodeStatus", typed<complete_status>}}},
+            .defaults = {.completions = {{"core.v1.NodeSpec", typed<match_networks>},
+                                         {"core.v1.NodeStatus", typed<complete_status>}}},
             .cells = typed<node_cells>};
 }
 

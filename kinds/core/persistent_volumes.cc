@@ -298,10 +298,12 @@ void check_volume_update(const Volume& now, const Volume& old, const Place& at) 
 
 void prepare_volume(Volume* volume) {
     volume->mutable_status()->set_phase("Pending");
+    *volume->mutable_status()->mutable_lastphasetransitiontime() =
+        volume->metadata().creationtimestamp();
 }
 
 constexpr std::pair<std::string_view, const char*> kOldLabels[] = {
-    {"app.kubernetes.io/created-by", "deprecated since v1.19"},
+    {"app.kubernetes.io/created-by", "deprecated since v1.9"},
     {"beta.kubernetes.io/arch", "deprecated since v1.14; use \"kubernetes.io/arch\" instead"},
     {"beta.kubernetes.io/instance-type",
      "deprecated since v1.17; use \"node.kubernetes.io/instance-type\" instead"},

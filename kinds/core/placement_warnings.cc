@@ -24,7 +24,7 @@ std::string_view old_label(std::string_view key) {
          "deprecated since v1.17; use \"topology.kubernetes.io/zone\" instead"},
         {"beta.kubernetes.io/instance-type",
          "deprecated since v1.17; use \"node.kubernetes.io/instance-type\" instead"},
-        {"app.kubernetes.io/created-by", "deprecated since v1.19"},
+        {"app.kubernetes.io/created-by", "deprecated since v1.9"},
         {"scheduler.alpha.kubernetes.io/preferAvoidPods",
          "deprecated since v1.22; use Taints and Tolerations instead"},
         {"node-role.kubernetes.io/master", "use \"node-role.kubernetes.io/control-plane\" instead"},

@@ -17,7 +17,10 @@ using Resources = google::protobuf::Map<std::string, api::resource::Quantity>;
 
 // Whether an image is named without a tag and a digest, or by "latest".
 bool is_latest(std::string_view image) {
-    if (image.find('@') != std::string_view::npos) return false;
+    // Nor is what names no image at all.
+    if (image.empty() || image.find(' ') != std::string_view::npos) return false;
+    if (const auto at = image.find('@'); at != std::string_view::npos)
+        return image.substr(0, at).ends_with(":latest");
     const auto slash = image.rfind('/');
     const auto colon = image.rfind(':');
     const bool tagged =

@@ -150,10 +150,17 @@ void check_pod_update(const core::Pod& pod, const core::Pod& old, const Place& a
     settle_deadline(&now, before, spec / "activeDeadlineSeconds");
     settle_tolerations(&now, before, spec / "tolerations");
     settle_gates(&now, before, spec / "schedulingGates");
-    if (!before.schedulinggates().empty()) settle_placement(&now, before, spec);
+    if (!before.schedulinggates().empty()) {
+        settle_placement(&now, before, spec);
+        // Empty parts that are left of what was added are no change.
+        if (api::equivalent(now.affinity(), before.affinity())) {
+            now.clear_affinity();
+            if (before.has_affinity()) *now.mutable_affinity() = before.affinity();
+        }
+    }
     if (before.terminationgraceperiodseconds() < 0 && now.terminationgraceperiodseconds() == 1)
         now.set_terminationgraceperiodseconds(before.terminationgraceperiodseconds());
-    if (!api::equivalent(now, before))
+    if (go_json(now) != go_json(before))
         spec.forbidden(
             "pod updates may not change fields other than `spec.containers[*].image`,"
             "`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` "

@@ -50,7 +50,7 @@ void warn_of_profiles(const api::Labels& annotations, const core::PodSpec& pod, 
             notes->add(at.key(seccomp), "{}", kUnread);
         const std::string armor = std::string(kAppArmorOf) + c.name();
         const auto found = annotations.find(armor);
-        if (found != annotations.end() && !c.securitycontext().has_apparmorprofile() &&
+        if (found != annotations.end() &&
             !(context.has_apparmorprofile() && says_same(context.apparmorprofile(), found->second)))
             notes->add(at.key(armor),
                        "deprecated since v1.30; use the \"appArmorProfile\" field instead");

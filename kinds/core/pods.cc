@@ -1,7 +1,5 @@
 // What is particular to pods. Whether they are right: pod_spec.h.
 
-#include "kinds/core/pods.h"
-
 #include <algorithm>
 #include <set>
 
@@ -17,19 +15,18 @@
 #include "kinds/core/pod_warnings.h"
 #include "kinds/core/qos_class.h"
 #include "kinds/defaults.h"
+#include "kinds/ratchet.h"
 
 namespace kinds {
 
 namespace core = api::core;
 
-void set_qos_class(core::Pod* pod) {
-    pod->mutable_status()->set_qosclass(qos_class(pod->spec()));
-}
-
 namespace {
 
-// The older of the two names says the same, whichever the client has set.
-void name_account_twice(core::PodSpec* spec) {
+void complete_old_ways(core::Pod* pod) {
+    auto* spec = pod->mutable_spec();
+    if (spec->terminationgraceperiodseconds() < 0) spec->set_terminationgraceperiodseconds(1);
+    // The older of the two names says the same, whichever the client has set.
     if (spec->serviceaccountname().empty() && !spec->serviceaccount().empty())
         spec->set_serviceaccountname(spec->serviceaccount());
     if (!spec->serviceaccountname().empty()) spec->set_serviceaccount(spec->serviceaccountname());
@@ -72,10 +69,29 @@ void merge_label_keys(core::Pod* pod) {
             select_own(c.matchlabelkeys(), labels, "In", c.mutable_labelselector());
 }
 
+// Kubelets go by the field.
+void take_annotated_profile(const core::Pod& pod, core::Container* container) {
+    constexpr std::string_view kLocal = "localhost/";
+    if (pod.metadata().annotations().empty() ||
+        container->securitycontext().has_apparmorprofile() || pod.spec().os().name() == "windows")
+        return;
+    const auto said = api::annotation(pod, std::string(kAppArmorOf) + container->name());
+    core::AppArmorProfile profile;
+    if (said == "unconfined") profile.set_type("Unconfined");
+    if (said == "runtime/default") profile.set_type("RuntimeDefault");
+    if (said.starts_with(kLocal) && said != kLocal) {
+        profile.set_type("Localhost");
+        profile.set_localhostprofile(std::string(said.substr(kLocal.size())));
+    }
+    if (profile.has_type() && !api::same(profile, pod.spec().securitycontext().apparmorprofile()))
+        *container->mutable_securitycontext()->mutable_apparmorprofile() = profile;
+}
+
 void prepare_pod(core::Pod* pod) {
-    name_account_twice(pod->mutable_spec());
-    if (pod->spec().terminationgraceperiodseconds() < 0)
-        pod->mutable_spec()->set_terminationgraceperiodseconds(1);
+    for (auto* containers :
+         {pod->mutable_spec()->mutable_initcontainers(), pod->mutable_spec()->mutable_containers()})
+        for (auto& container : *containers)
+            take_annotated_profile(*pod, &container);
     merge_label_keys(pod);
     pod->mutable_status()->set_phase("Pending");
     if (!pod->spec().schedulinggates().empty()) {
@@ -83,12 +99,13 @@ void prepare_pod(core::Pod* pod) {
         auto* condition = pod->mutable_status()->add_conditions();
         condition->set_type("PodScheduled");
         condition->set_status("False");
+        *condition->mutable_lasttransitiontime() = pod->metadata().creationtimestamp();
         condition->set_reason("SchedulingGated");
         condition->set_message("Scheduling is blocked due to non-empty scheduling gates");
     }
     // What a pod as a whole asks for depends on its containers.
     if (pod->spec().has_resources()) kinds::set_defaults(pod);
-    set_qos_class(pod);
+    pod->mutable_status()->set_qosclass(qos_class(pod->spec()));
 }
 
 using Containers = google::protobuf::RepeatedPtrField<core::Container>;
@@ -114,7 +131,6 @@ void prepare_pod_update(core::Pod* pod, const core::Pod& before, std::string_vie
         *pod->mutable_metadata()->mutable_ownerreferences() = before.metadata().ownerreferences();
         return;
     }
-    name_account_twice(pod->mutable_spec());
     if (!pod->spec().has_resources() && before.spec().has_resources())
         *pod->mutable_spec()->mutable_resources() = before.spec().resources();
     // These write their own part of the spec only.
@@ -129,7 +145,6 @@ void prepare_pod_update(core::Pod* pod, const core::Pod& before, std::string_vie
     }
     *pod->mutable_spec() = std::move(spec);
     *pod->mutable_metadata() = before.metadata();
-    pod->mutable_metadata()->clear_resourceversion();
 }
 
 void check_new_pod(const core::Pod& pod, const Place& at) {
@@ -147,11 +162,7 @@ void check_changed(const core::Pod& pod, const core::Pod& old, const Place& at) 
     check_pod(pod, Place("", &now));
     if (now.empty()) return;
     check_pod(old, Place("", &before));
-    std::set<std::string> known;
-    for (const auto& fault : before)
-        known.insert(fault.to_string());
-    for (auto& fault : now)
-        if (!known.contains(fault.to_string())) at.errors()->push_back(std::move(fault));
+    note_new(std::move(now), before, at.errors());
 }
 
 void check_subresource(const core::Pod& pod, const core::Pod& old, std::string_view subresource,
@@ -167,6 +178,8 @@ void check_subresource(const core::Pod& pod, const core::Pod& old, std::string_v
 }  // namespace
 
 BuiltIn pod_rules() {
+    Defaults defaults = pod_defaults();
+    defaults.completions.push_back({"core.v1.Pod", typed<complete_old_ways>});
     return {.facts = {.generation = true},
             .prepare = typed<prepare_pod>,
             .prepare_update = typed<prepare_pod_update>,
@@ -176,7 +189,7 @@ BuiltIn pod_rules() {
             .check_status = typed<check_pod_status>,
             .check_part = typed<check_subresource>,
             .warnings = typed<pod_warnings>,
-            .defaults = pod_defaults(),
+            .defaults = std::move(defaults),
             .cells = typed<pod_cells>};
 }
 

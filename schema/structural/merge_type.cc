@@ -32,18 +32,23 @@ Type::Kind kind_of(const Node& node) {
     return Type::Kind::kNumber;
 }
 
+// apiVersion, kind and metadata are as in all objects, whatever the schema says.
+void make_resource(Type* type) {
+    const Type& plain = apply::type_of(coxswain::api::CustomObject::descriptor());
+    std::erase_if(type->fields, [&](const auto& f) { return plain.field(f.name) != nullptr; });
+    type->fields.insert(type->fields.end(), plain.fields.begin(), plain.fields.end());
+    type->sort_fields();
+}
+
 }  // namespace
 
 MergeType::MergeType(const Schema& schema) {
     const Type* described = add(&schema.root(), false);
-    const Type& plain = apply::type_of(coxswain::api::CustomObject::descriptor());
     Type root = *described;
     if (root.kind != Type::Kind::kMap) root.element = &apply::untyped();
     root.kind = Type::Kind::kMap;
     root.atomic = false;
-    std::erase_if(root.fields, [&](const auto& f) { return plain.field(f.name) != nullptr; });
-    root.fields.insert(root.fields.end(), plain.fields.begin(), plain.fields.end());
-    root.sort_fields();
+    make_resource(&root);
     root_ = &all_.emplace_back(std::move(root));
 }
 
@@ -62,6 +67,7 @@ void MergeType::add_map(const Node& node, bool preserve, Type* out) {
     for (const auto& [name, property] : node.properties)
         out->fields.push_back({name, add(property.get(), preserve)});
     out->sort_fields();
+    if (node.embedded) make_resource(out);
     const bool others =
         node.has_additional ? node.additional_allowed : preserve || node.properties.empty();
     if (node.additional != nullptr)

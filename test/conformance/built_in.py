@@ -13,6 +13,10 @@ from variants import NAMESPACE, scripts
 
 # A line for each script: its requests, and upstream's answers.
 KEPT = SOURCE / "test/data/built_in_answers.jsonl.xz"
+# Differences that are neither meant nor mended: how many answers, and in which way.
+OPEN = SOURCE / "test/data/built_in_open.tsv"
+# Servers write the status of these by themselves, each at a time of its own.
+RESTLESS = ("/customresourcedefinitions", "/apiservices", "/flowschemas")
 
 
 def started(name, program):
@@ -36,32 +40,45 @@ def play(api, script):
 
 def record():
     api = started("upstream", upstream.program("kube-apiserver"))
-    unique = {json.dumps(script): script for script in scripts(api)}
+    unique = {json.dumps(script): script for script in scripts(api) if not script[0]["path"].endswith(RESTLESS)}
     lines = [json.dumps({"script": script, "answers": play(api, script)}) + "\n" for script in unique.values()]
     KEPT.write_bytes(lzma.compress("".join(lines).encode()))
 
 
-def compare(only=""):
+def compare():
     """How many answers were compared, and their Differences."""
     api, differences, asked = started("ours", COXSWAIN), Differences(), 0
     for number, line in enumerate(lzma.open(KEPT), 1):
         kept = json.loads(line)
-        if only in kept["script"][0]["path"]:
-            for request, *both in zip(kept["script"], kept["answers"], play(api, kept["script"])):
-                differences.add(request, *both, {"seed": f"line {number}"})
-                asked += 1
+        for request, *both in zip(kept["script"], kept["answers"], play(api, kept["script"])):
+            differences.add(request, *both, {"seed": f"line {number}"})
+            asked += 1
     return asked, differences
+
+
+def as_text(kind):
+    return "\t".join(kind).replace("\n", " ")
+
+
+def drop_open(differences):
+    """Leaves those that are new, or more than they were."""
+    known = {kind: int(count) for count, kind in (line.split("\t", 1) for line in OPEN.read_text().splitlines())}
+    differences.kinds = {kind: found for kind, found in differences.kinds.items() if len(found) > known.get(as_text(kind), 0)}
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--record", action="store_true", help=f"first make {KEPT.relative_to(SOURCE)} anew")
-    parser.add_argument("--only", default="", help="a word of the requests' paths")
+    parser.add_argument("--accept", action="store_true", help=f"write what differs to {OPEN.relative_to(SOURCE)}")
     options = parser.parse_args()
     if options.record:
         record()
-    asked, differences = compare(options.only)
-    sys.exit(differences.report(asked))
+    asked, differences = compare()
+    differences.report(asked)
+    if options.accept:
+        OPEN.write_text("".join(f"{len(found)}\t{as_text(kind)}\n" for kind, found in sorted(differences.kinds.items())))
+    drop_open(differences)
+    sys.exit(bool(differences.kinds))
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@ import json
 import re
 
 from expected import ANSWERS, PLACES, reason
+from servers import object_of
 
 
 def sorted_faults(body):
@@ -28,6 +29,9 @@ def only_in_one(a, b):
 
 def walk(a, b, path=""):
     """(path, upstream's, ours) of each place where the two differ."""
+    if path.endswith(".managedFields") and isinstance(a, list) and isinstance(b, list):
+        # Their order is that of the seconds in which they wrote.
+        a, b = (sorted(x, key=lambda e: [e.get(k, "") for k in ("manager", "operation", "subresource", "apiVersion")]) for x in (a, b))
     if isinstance(a, dict) and isinstance(b, dict):
         for key in sorted(a.keys() | b.keys()):
             if key not in a or key not in b:
@@ -60,7 +64,9 @@ def skeleton(thing):
 def kind_of(request, found):
     """Differences of one kind have one cause, as a rule."""
     path = request["path"].split("?")[0]
-    what = "definition" if "customresourcedefinitions" in path else "scale" if path.endswith("/scale") else "status" if path.endswith("/status") else "object"
+    what = "scale" if path.endswith("/scale") else "status" if path.endswith("/status") else "object"
+    if not re.match(r"/apis/[^/]*example", path):
+        what = object_of(path)[0] + "/status" * path.endswith("/status")
     status = [f for f in found if f[0] == ".status"]
     where, upstream, ours = (status or found)[0]
     for place, *both in found:

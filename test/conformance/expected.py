@@ -13,7 +13,12 @@ def whole_float(upstream, ours):
     return ours["status"] < 300 and "is of the type float64, expected int64" in str(upstream["body"])
 
 
+def other_versions_schema(upstream, _ours):
+    return upstream["status"] == 500 and re.match(r"failed to (convert new|prune fields|create typed live|create manager)", upstream["body"]["message"])
+
+
 ANSWERS = (
+    (other_versions_schema, "upstream fails to apply where the object does not fit the schema of another manager's version; ours applies"),
     (no_answer, "upstream's server panics over additionalItems, and over a list as items, and closes the connection"),
     (whole_float, "3.0 is an integer also where /scale has its replicas"),
 )
@@ -22,7 +27,7 @@ ANSWERS = (
 
 
 def words_of_the_documentation(where, upstream, _ours):
-    return re.match(r"\.body\.columnDefinitions\[\d+\]\.description$", where) and upstream.startswith(("Name must be unique", "CreationTimestamp is a timestamp"))
+    return re.match(r"\.body\.columnDefinitions\[\d+\]\.description$", where) and not upstream.startswith("Custom resource definition column")
 
 
 def empty_list(_where, upstream, ours):
@@ -46,16 +51,48 @@ def printed(_where, upstream, ours):
 
 def patched(where, upstream, ours):
     """What a patch made of an object that then is none: the whole of it is shown, and how the decoder puts it."""
-    return where == ".body.details.causes" and all([c.get("field") for c in causes] == ["patch"] for causes in (upstream, ours))
+    return where == ".body.details.causes" and all(isinstance(causes, list) and [c.get("field") for c in causes] == ["patch"] for causes in (upstream, ours))
 
 
 def checked_default(where, upstream, _ours):
     return re.search(r"\.default\..*metadata\.", where) and upstream == "(none)"
 
 
+def dropped_field(where, upstream, ours):
+    return where == ".warnings" and upstream == [w for w in ours if "was dropped: the feature gate" not in w]
+
+
+def allocated(where, upstream, ours):
+    return re.search(r"\.(clusterIPs?(\[0\])?|nodePort|healthCheckNodePort|io/credential-id\[0\])$", where) and "(none)" not in (upstream, ours)
+
+
+def own_cell(where, upstream, ours):
+    return ".cells[" in where and all(re.fullmatch(r"\d{4}-.*Z|10\.[\d.]+|\d+:\d+/TCP", str(cell)) for cell in (upstream, ours))
+
+
+def why_allowed(where, upstream, ours):
+    return (where, ours) == (".body.status.reason", "member of system:masters") or "Selector ignored due to parse error" in str(upstream)
+
+
+def shown_value(where, upstream, ours):
+    def bare(causes):
+        return sorted((c.get("field", ""), re.sub(r"(?<=value): (null|[{\[].*[}\]])(?=: |$)|(?<=value): .*(?=: field is immutable)|\n@@ .*", "", c["message"], flags=re.S)) for c in causes)
+    return where == ".body.details.causes" and "(none)" not in (upstream, ours) and bare(upstream) == bare(ours)
+
+
+def owners_of_odd_kinds(where, upstream, ours):
+    return ".managedFields" in where and re.search(r"daemonset\.template\.generation|certificates\.k8s\.io/v1|f:timeAdded", f"{where} {upstream} {ours}")
+
+
 PLACES = (
+    (owners_of_odd_kinds, "nobody owns the template's generation of a daemon set, or a time that the server sets; signing requests have owners"),
+    (dropped_field, "who sets a field whose feature gate is off is told that it was dropped"),
+    (allocated, "each server chooses addresses and ports, and has its own users"),
+    (own_cell, "dates and addresses in tables are each server's own"),
+    (why_allowed, "a review says why administrators may do all, and nothing of selectors that no authorizer looks at"),
+    (shown_value, "upstream shows lists, objects and their changes as its inner types have them; field and reason are the same"),
     (checked_default, "upstream's check of a default takes unknown metadata out of the definition; ours takes it out where the default is used"),
-    (words_of_the_documentation, "columns of metadata are described by upstream's documentation, which is not copied"),
+    (words_of_the_documentation, "columns are described by upstream's documentation, which is not copied"),
     (empty_list, "a list that must be there is never null: some clients fail on that"),
     (why_a_patch_fails, "a patch that cannot be applied is told why"),
     (printed, "upstream shows values as its own language prints them; ours as JSON"),

@@ -15,7 +15,7 @@ from harness import Cluster, eventually, free_port, run  # noqa: E402
 from stores import Store, root, spawn  # noqa: E402
 
 # What each server makes up itself. That it is there is compared, what it is is not.
-OWN = {"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "time", "lastTransitionTime", "continue"}
+OWN = {"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "time", "lastTransitionTime", "lastPhaseTransitionTime", "lastUpdateTime", "timeAdded", "continue"}
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 TYPE = re.compile(r"selfType\d+[\w.@]*")  # a name of upstream's for objects in rules, made anew each time
 AGE = re.compile(r"^\d+s$")

@@ -40,6 +40,8 @@ def sections():
         for section in re.split(r"^== ", file.read_text(), flags=re.M)[1:]:
             head, right, *lines = section.splitlines()
             cases = [m.groups("") for line in lines if (m := re.match(r"(?:[CGW]\d+ )*(?:([a-z][a-z-]+) )?([/-].*?) => ", line))]
+            if head == "v1 Namespace":
+                right = right.replace(f'"{NAMESPACE}"', '"other"')
             yield {**dict(zip(("apiVersion", "kind"), head.split())), **json.loads(right)}, cases
 
 

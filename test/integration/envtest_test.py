@@ -115,6 +115,30 @@ def one_flag_brings_controllers_and_nodes():
     eventually("the programs end", lambda: not any(map(runs, more.children)), seconds=10)
 
 
+def optional_admission_is_there_for_who_asks():
+    own = Pair("--enable-admission-plugins=OwnerReferencesPermissionEnforcement,DenyServiceExternalIPs,ExtendedResourceToleration", "--disable-admission-plugins=EventRateLimit")
+
+    def create(kind, *flags, owners=(), **fields):
+        thing = {"apiVersion": "v1", "kind": kind, "metadata": {"name": "a", "ownerReferences": owners}, **fields}
+        return own.kubectl("create", "-f", "-", *flags, stdin=json.dumps(thing), check=False)[1]
+
+    def allow(verb, resource):
+        own.kubectl("create", "role", verb, "--verb", verb + ",get", "--resource", resource)
+        own.kubectl("create", "rolebinding", verb, "--role", verb, "--user=ann")
+    eventually("there are namespaces", lambda: own.kubectl("create", "quota", "never-counted", "--hard=pods=0"))
+    contains(create("Service", spec={"ports": [{"port": 1}], "externalIPs": ["192.0.2.1"]}), "Use of external IPs is denied")
+    container = {"name": "c", "image": "i", "resources": {"limits": {"example.com/gpu": "1"}}}
+    contains(create("Pod", "-o", "jsonpath={.spec.tolerations[*].key}", spec={"containers": [container]}), "example.com/gpu")
+    owners = [{"apiVersion": "v1", "kind": "Pod", "name": "a", "uid": "u", "blockOwnerDeletion": True}]
+    allow("create", "secrets")
+    contains(create("Secret", "--as=ann", owners=owners), "a resource you can't set finalizers on")
+    allow("update", "pods/finalizers")
+    contains(create("Secret", "--as=ann", owners=owners), "secret/a created")
+    allow("patch", "secrets")
+    contains(own.kubectl("patch", "secret/a", "--as=ann", "-p", '{"metadata": {"ownerReferences": null}}', check=False)[1], "a resource you can't delete")
+
+
 make_user()
 pair = Pair()
-main([help_is_as_envtest_wants_it, an_unknown_flag_is_named, objects_are_only_what_tests_make_of_them, both_end_with_their_parent, one_flag_brings_controllers_and_nodes])
+main([help_is_as_envtest_wants_it, an_unknown_flag_is_named, objects_are_only_what_tests_make_of_them, both_end_with_their_parent, one_flag_brings_controllers_and_nodes,
+      optional_admission_is_there_for_who_asks])

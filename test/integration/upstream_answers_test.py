@@ -1,13 +1,20 @@
 #!/usr/bin/env python3
-"""Requests for custom resources that upstream's server has answered (tools/dev conformance --record): ours answers the same."""
+"""Requests that upstream's servers have answered (tools/dev conformance [built-in] --record): ours answers the same."""
 import json
 import pathlib
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "conformance"))
+import built_in  # noqa: E402
 from differences import Differences  # noqa: E402
 from harness import SOURCE, Cluster, Failure, main  # noqa: E402
 from servers import api_of, ask_and_wait  # noqa: E402
+
+
+def expect_none(differences):
+    if differences.kinds:
+        differences.print()
+        raise Failure(f"{sum(map(len, differences.kinds.values()))} answers differ from upstream's")
 
 
 def custom_resources_are_answered_as_upstream_does():
@@ -16,9 +23,14 @@ def custom_resources_are_answered_as_upstream_does():
     for number, line in enumerate((SOURCE / "test/data/upstream_answers.jsonl").read_text().splitlines(), 1):
         kept = json.loads(line)
         differences.add(kept["request"], kept["answer"], ask_and_wait(api, kept["request"]), {"seed": f"line {number}"})
-    if differences.kinds:
-        differences.print()
-        raise Failure(f"{sum(map(len, differences.kinds.values()))} answers differ from upstream's")
+    expect_none(differences)
 
 
-main([custom_resources_are_answered_as_upstream_does])
+def built_in_kinds_are_answered_as_upstream_does():
+    asked, differences = built_in.compare()
+    print(f"# {asked - sum(map(len, differences.kinds.values()))} of {asked} answers are kube-apiserver's")
+    built_in.drop_open(differences)
+    expect_none(differences)
+
+
+main([custom_resources_are_answered_as_upstream_does, built_in_kinds_are_answered_as_upstream_does])

@@ -26,6 +26,9 @@ class Server(Json):
             patch = [] if notes else [{"op": "add", "path": "/metadata/annotations", "value": {}}]
             patch.append({"op": "add", "path": "/metadata/annotations/stamps", "value": stamps})
             answer |= {"patchType": "JSONPatch", "patch": base64.b64encode(json.dumps(patch).encode()).decode()}
+        elif what == "limit":
+            patch = [{"op": "add", "path": "/spec/containers/0/resources", "value": {"limits": {"cpu": "1", "memory": "1Gi"}}}, {"op": "add", "path": "/status", "value": {"phase": "Failed"}}]
+            answer |= {"patchType": "JSONPatch", "patch": base64.b64encode(json.dumps(patch).encode()).decode()}
         elif what == "deny":
             answer |= {"allowed": False, "status": {"message": word, "code": 403}}
         elif what == "warn":
@@ -81,6 +84,19 @@ def who_asks_for_it_is_called_again_when_others_changed_the_object():
     configure("Mutating", "a", hook("/stamp/1", reinvocationPolicy="IfNeeded"), hook("/stamp/2"))
     create("again")
     equal(stamps("again"), "121")
+    clear()
+
+
+def what_the_server_derives_comes_after_them():
+    configure("Mutating", "a", hook("/limit", rules=[{"operations": ["CREATE", "UPDATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}]))
+    sent = {"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "p-"}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
+    pod = json.loads(c.kubectl("create", "-f", "-", "-o", "json", stdin=json.dumps(sent)))
+    equal(seen[0]["object"]["metadata"].keys() & {"name", "uid", "generation"}, set())
+    equal(pod["status"], {"phase": "Pending", "qosClass": "Guaranteed"})
+    # What a webhook puts back is no change.
+    pod = c.kubectl_json("patch", "pod", pod["metadata"]["name"], "--type=json", "-p", '[{"op": "remove", "path": "/spec/containers/0/resources"}]')
+    equal((pod["metadata"]["generation"], pod["status"]["phase"]), (1, "Pending"))
+    equal(seen[-1]["object"]["metadata"]["resourceVersion"], seen[-1]["oldObject"]["metadata"]["resourceVersion"])
     clear()
 
 
@@ -229,6 +245,7 @@ def policies_change_objects():
 main([
     mutating_ones_change_objects_in_their_order,
     who_asks_for_it_is_called_again_when_others_changed_the_object,
+    what_the_server_derives_comes_after_them,
     validating_ones_refuse_and_warn,
     only_what_is_selected_is_shown,
     one_that_fails_holds_up_only_whom_it_should,

@@ -76,7 +76,7 @@ class Node(Host):
         return (f"cd {self.disk} && mkdir etc work && mount -t overlay -o lowerdir=/etc,upperdir=etc,workdir=work etc /etc && rm -f /etc/resolv.conf\n"
                 f"echo nameserver {FLOATING} >/etc/resolv.conf && echo {self.address} {self.name} >>/etc/hosts\n"
                 "for d in var/lib var/log opt usr/libexec; do mkdir -p $d && mount --bind $d /$d; done\n"
-                "mkdir lib lib-work && mount -t overlay -o lowerdir=/usr/lib,upperdir=lib,workdir=lib-work lib /usr/lib && mkdir -p /lib/modules")
+                "mkdir lib lib-work && mount -t overlay -o lowerdir=/usr/lib,upperdir=lib,workdir=lib-work lib /usr/lib && mkdir -p /lib/modules /etc/kubernetes/manifests")
 
     def in_own_control_groups(self, script):
         """Starts it in groups below those of this process, which it takes for the machine's."""
