@@ -6,6 +6,7 @@
 
 #include "api/codec/json.h"
 #include "api/proto/custom.pb.h"
+#include "schema/custom_json.h"
 
 namespace api {
 namespace {
@@ -197,11 +198,7 @@ const ResourceInfo* CustomResources::stored(std::string_view name) const {
 }
 
 ObjectPtr complete_custom(const ResourceInfo& resource, ObjectPtr object, std::int64_t revision) {
-    // What was written after the definition is complete, where all see the same version of it.
-    const auto& changed = resource.custom->definition().metadata().resourceversion();
-    if (resource.custom->versions().size() < 2 &&
-        revision >= std::strtoll(changed.c_str(), nullptr, 10))
-        return object;
+    if (is_complete(resource, revision)) return object;
     auto fields = custom_fields(*object);
     const auto before = fields;
     // It gets the defaults of the version that it is stored in, and none of the one that shows it.

@@ -6,6 +6,7 @@
 #include "apiserver/cache/stored_object.h"
 #include "base/log.h"
 #include "kinds/kind_rules.h"
+#include "schema/custom_json.h"
 #include "schema/custom_resource.h"
 
 namespace apiserver {
@@ -104,8 +105,11 @@ api::ObjectPtr Cached::object() const {
 }
 
 net::SharedBytes Cached::json() const {
-    return shared_once(
-        &json_, [this] { return net::share(api::to_json(*object(), type_meta(resource_))); });
+    return shared_once(&json_, [this] {
+        auto ready = api::answer_as_stored(resource_, bytes_, revision_);
+        return net::share(ready ? std::move(*ready)
+                                : api::to_json(*object(), type_meta(resource_)));
+    });
 }
 
 net::SharedBytes Cached::protobuf() const {

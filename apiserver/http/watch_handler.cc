@@ -134,12 +134,12 @@ base::Result<CacheWatch::Options> watch_options(const RequestContext& context,
                                         info.param("labelSelector"), info.param("fieldSelector")));
     TRY(*version, parse_number(info.param("resourceVersion"), "resourceVersion"));
     out.since = *version;
-    out.initial_events = info.flag("sendInitialEvents");
     out.bookmarks = info.flag("allowWatchBookmarks");
     std::vector<api::FieldError> errors;
     const char* const kMatch = "resourceVersionMatch";
     const std::string match(info.param(kMatch));
     const bool said = !info.param("sendInitialEvents").empty();
+    out.initial_events = said ? info.flag("sendInitialEvents") : *version == 0;
     if (said && match != "NotOlderThan")
         errors.push_back(api::FieldError::forbidden(
             kMatch, "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"));
@@ -229,6 +229,7 @@ base::Task<void> handle_watch(ApiServer& server, std::shared_ptr<RequestContext>
     } else if (version > 0) {
         CO_TRY_VOID(co_await wait_for_version(server.caches(), version));
     }
+    if (version == 0 && !options.initial_events) options.since = server.caches().revision();
     const bool bookmarks = options.bookmarks;
     auto opened = CacheWatch::open(server.loop(), server.caches().of(*context->resource),
                                    server.caches().revision(), std::move(options));
@@ -245,6 +246,11 @@ base::Task<void> handle_watch(ApiServer& server, std::shared_ptr<RequestContext>
     timeout.after(std::chrono::seconds(seconds), [weak = std::weak_ptr<CacheWatch>(watch)] {
         if (auto w = weak.lock()) w->cancel();
     });
+    // So that the next watch begins where this one ends, also where nothing has happened.
+    base::Timer farewell(server.loop());
+    if (bookmarks)
+        farewell.after(std::chrono::seconds(seconds) - base::Millis(500),
+                       [w = watch.get()] { w->add_bookmark(); });
     server.track(watch, context->resource);
     if (sink.socket)
         boost::asio::co_spawn(server.loop().context(), listen(sink.socket, watch),

@@ -29,10 +29,12 @@ base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(base::Loop& loop, Obj
     watch->initial_ = watch->queue_.size();
     cache.subscribe(watch.get());
     if (o.bookmarks)
-        watch->bookmark_.every(kBookmarkEvery, [w = watch.get()] {
-            w->push({WatchItem::Type::kBookmark, nullptr, w->cache_.progress()});
-        });
+        watch->bookmark_.every(kBookmarkEvery, [w = watch.get()] { w->add_bookmark(); });
     return watch;
+}
+
+void CacheWatch::add_bookmark() {
+    push({WatchItem::Type::kBookmark, nullptr, cache_.progress()});
 }
 
 CacheWatch::~CacheWatch() {

@@ -42,6 +42,9 @@ class CacheWatch final : public ObjectCache::Subscriber {
                                                           std::int64_t revision, Options options);
     ~CacheWatch() override;
 
+    // Behind what is queued.
+    void add_bookmark();
+
     // The next item. Nullopt when the watch is over: `ended()` says why. One caller at a time.
     base::Awaitable<std::optional<WatchItem>> next();
     // The next item if there is one already that nobody has to convert.

@@ -59,4 +59,10 @@ def long_lists_are_compressed_for_who_takes_it():
             equal((gzip.decompress(body) if encoding else body) == api.send("GET", path, {"Accept": form}, None)[2], True, form)
 
 
-main([requests_are_answered_as_upstream_does, long_lists_are_compressed_for_who_takes_it])
+def watches_begin_and_end_as_they_are_asked_to():
+    for query, wanted in (("", ["ADDED"]), ("&allowWatchBookmarks=true", ["ADDED", "BOOKMARK", "BOOKMARK"]), ("&sendInitialEvents=false&resourceVersionMatch=NotOlderThan", [])):
+        body = api_of(c).send("GET", "/api/v1/namespaces?fieldSelector=metadata.name%3Ddefault&watch=1&timeoutSeconds=1" + query, {}, None)[2]
+        equal([json.loads(line)["type"] for line in body.splitlines()], wanted, query)
+
+
+main([watches_begin_and_end_as_they_are_asked_to, requests_are_answered_as_upstream_does, long_lists_are_compressed_for_who_takes_it])
