@@ -320,7 +320,8 @@ class AttachDetach final : public api::Controller {
     base::Task<void> detach(api::Ptr<Attachment> a, api::Ptr<Node> node) {
         const std::string name = a->metadata().name();
         const auto leaves = leaving_.find(name);
-        if (leaves == leaving_.end()) co_return base::Status();
+        // What has another name than attachment_name() gives is somebody else's.
+        if (leaves == leaving_.end() || !name.starts_with("csi-")) co_return base::Status();
         const std::string csi = csi_name_of(*a, volume_of(*a).get(), node.get());
         if (!leaves->second && !may_leave(node.get(), csi, api::wall_now(), api::wall_now()).now) {
             leaving_.erase(leaves);

@@ -15,6 +15,7 @@ struct Selectable {
     std::string_view path;
 };
 constexpr Selectable kRows[] = {
+#include "api/proto/core_v1_event.pb.h"
 #include "kinds/selectors.inc"
 };
 
@@ -56,6 +57,11 @@ std::map<std::string, std::string> built_in_selectable(const api::ResourceInfo& 
 std::string selectable_field(const api::Message& object, std::string_view path) {
     if (object.GetDescriptor()->full_name() == api::kCustomObject && !path.starts_with("metadata."))
         return custom_field(object, path);
+    if (path.starts_with("source") && object.GetDescriptor() == api::core::Event::descriptor()) {
+        const auto& event = api::as<api::core::Event>(object);
+        return event.source().component().empty() ? event.reportingcomponent()
+                                                  : event.source().component();
+    }
     const api::Message* at = &object;
     for (;;) {
         const auto dot = path.find('.');
@@ -72,11 +78,7 @@ std::string selectable_field(const api::Message& object, std::string_view path) 
         if (f->message_type() == nullptr)
             return dot == std::string_view::npos ? scalar_text(*at, f) : std::string();
         at = &at->GetReflection()->GetMessage(*at, f);
-        if (dot == std::string_view::npos) {
-            // A source of an event is selected by its component.
-            const auto* component = at->GetDescriptor()->FindFieldByName("component");
-            return component == nullptr ? std::string() : scalar_text(*at, component);
-        }
+        if (dot == std::string_view::npos) return {};
         path.remove_prefix(dot + 1);
     }
 }

@@ -115,6 +115,7 @@ std::vector<Plugin> make() {
          .admit = priority_class},
         {.name = "DefaultTolerationSeconds",
          .of = of<core::Pod>(),
+         .on = kCreate | kUpdate,
          .admit = add_default_tolerations},
         {.name = "DefaultStorageClass",
          .of = of<core::PersistentVolumeClaim>(),

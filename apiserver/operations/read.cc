@@ -124,12 +124,8 @@ base::Task<ListPage> list_at(Registry& registry, const api::ResourceInfo* resour
     }
 }
 
-}  // namespace
-
-base::Task<ListPage> list_stored(Registry& registry, ListQuery query) {
+base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selection selection) {
     const auto& options = query.options;
-    CO_TRY(auto selection, Selection::parse(*query.resource, query.namespace_name, query.name,
-                                            options.label_selector, options.field_selector));
     CO_TRY(const std::int64_t version, parse_number(options.resource_version, "resourceVersion"));
     const std::string& match = options.resource_version_match;
     if (!options.continue_token.empty() && version > 0)
@@ -174,8 +170,6 @@ base::Task<ListPage> list_stored(Registry& registry, ListQuery query) {
     co_return page;
 }
 
-namespace {
-
 base::Task<ListPage> list_components(Registry& registry, ListQuery query) {
     CO_TRY(auto selection,
            Selection::parse(*query.resource, "", query.name, query.options.label_selector,
@@ -188,6 +182,21 @@ base::Task<ListPage> list_components(Registry& registry, ListQuery query) {
 }
 
 }  // namespace
+
+base::Task<ListPage> list_stored(Registry& registry, ListQuery query) {
+    const auto& resource = *query.resource;
+    CO_TRY(const auto selection,
+           Selection::parse(resource, query.namespace_name, query.name,
+                            query.options.label_selector, query.options.field_selector));
+    CO_TRY(auto page, co_await list_matching(registry, std::move(query), selection));
+    if (!selection.needs_shown()) co_return page;
+    // The page may become shorter than its limit.
+    const auto all = std::exchange(page.items, {});
+    CO_TRY(const auto shown, co_await registry.converter().show(all, resource));
+    for (std::size_t i = 0; i < all.size(); ++i)
+        if (selection.matches_shown(*shown[i])) page.items.push_back(all[i]);
+    co_return page;
+}
 
 base::Task<ListPage> list_objects(Registry& registry, ListQuery query) {
     const auto& resource = *query.resource;

@@ -33,14 +33,11 @@ base::Result<Selection> Selection::parse(const api::ResourceInfo& resource,
                                 term.field));
             return api::bad_request("field label not supported: " + term.field);
         }
-        if (api::is_converted_by_webhook(resource) &&
-            resource.api_version() != resource.storage_version &&
-            !term.field.starts_with("metadata."))
-            return api::not_implemented(
-                fmt::format("{} is selected by {} in the version {} only: a webhook converts it",
-                            resource.qualified(), term.field, resource.storage_version));
         term.field = it->second;
     }
+    const auto is_own = [](const auto& term) { return !term.field.starts_with("metadata."); };
+    if (api::is_converted_by_webhook(resource) && std::ranges::any_of(out.fields_.terms(), is_own))
+        std::swap(out.fields_, out.shown_fields_);
     if (const auto* node = out.fields_.required("spec.nodeName"); node && resource.kind == "Pod")
         out.node_ = *node;
     return out;
@@ -53,6 +50,13 @@ bool Selection::matches(const Cached& object) const {
     const auto held = object.object();
     if (!labels_.matches(api::meta_of(*held).labels())) return false;
     return fields_.matches(
+        [&](std::string_view path) { return kinds::selectable_field(*held, path); });
+}
+
+bool Selection::matches_shown(const Cached& object) const {
+    if (!needs_shown()) return true;
+    const auto held = object.object();
+    return shown_fields_.matches(
         [&](std::string_view path) { return kinds::selectable_field(*held, path); });
 }
 

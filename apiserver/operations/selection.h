@@ -20,8 +20,15 @@ class Selection {
 
     // Keys in the store begin with this.
     const std::string& prefix() const { return prefix_; }
-    bool everything() const { return labels_.empty() && fields_.empty() && name_.empty(); }
+    bool everything() const {
+        return labels_.empty() && fields_.empty() && !needs_shown() && name_.empty();
+    }
+    // Of an object as it is stored.
     bool matches(const Cached& object) const;
+    // Where a webhook converts objects, only the version that is asked for has the fields to select
+    // by. What matches() has then to match in that version, too.
+    bool needs_shown() const { return !shown_fields_.empty(); }
+    bool matches_shown(const Cached& object) const;
 
   private:
     std::string prefix_;
@@ -29,6 +36,7 @@ class Selection {
     std::optional<std::string> node_;
     api::LabelSelector labels_;
     api::FieldSelector fields_;
+    api::FieldSelector shown_fields_;
 };
 
 }  // namespace apiserver

@@ -47,6 +47,10 @@ std::optional<WatchItem> CacheWatch::select(const CacheEvent& event) const {
     if (!std::string_view(any.key()).starts_with(options_.selection.prefix())) return std::nullopt;
     const bool before = event.previous && options_.selection.matches(*event.previous);
     const bool now = event.object && options_.selection.matches(*event.object);
+    if (now && before && options_.selection.needs_shown())
+        return WatchItem{.type = WatchItem::Type::kModified,
+                         .object = event.object,
+                         .previous = event.previous->at(event.revision)};
     if (now)
         return WatchItem{before ? WatchItem::Type::kModified : WatchItem::Type::kAdded,
                          event.object};
@@ -97,15 +101,16 @@ void CacheWatch::wake() {
 }
 
 base::Awaitable<std::optional<WatchItem>> CacheWatch::next() {
-    while (queue_.empty() && !over_) {
-        auto start = [this](base::UniqueFunction<void(int)> resolve) {
-            waiting_ = std::move(resolve);
-        };
-        co_await base::suspend<int>(std::move(start));
-    }
     for (;;) {
+        while (queue_.empty() && !over_) {
+            auto start = [this](base::UniqueFunction<void(int)> resolve) {
+                waiting_ = std::move(resolve);
+            };
+            co_await base::suspend<int>(std::move(start));
+        }
         auto item = take();
-        if (item || queue_.empty()) co_return item;
+        if (item || (queue_.empty() && over_)) co_return item;
+        if (queue_.empty()) continue;
         if (auto converted = co_await convert(); !converted) {
             queue_.clear();
             end(std::move(converted));
@@ -118,22 +123,37 @@ base::Task<void> CacheWatch::convert() {
     constexpr std::size_t kAtOnce = 100;
     std::vector<CachedPtr> objects;
     for (auto next = queue_.begin(); next != queue_.end() && objects.size() < kAtOnce; ++next)
-        if (next->item.object) objects.push_back(next->item.object);
+        for (const auto& one : {next->item.object, next->item.previous})
+            if (one) objects.push_back(one);
     return options_.convert(std::move(objects));
 }
 
 std::optional<WatchItem> CacheWatch::take() {
+    while (auto item = pop()) {
+        const bool now = !item->object || options_.selection.matches_shown(*item->object);
+        const bool before = item->previous && options_.selection.matches_shown(*item->previous);
+        if (now && item->previous && !before) item->type = WatchItem::Type::kAdded;
+        if (now) return item;
+        if (before) return WatchItem{WatchItem::Type::kDeleted, item->previous};
+    }
+    return std::nullopt;
+}
+
+std::optional<WatchItem> CacheWatch::pop() {
     if (queue_.empty()) return std::nullopt;
     CachedPtr shown = queue_.front().item.object;
-    if (shown && options_.resource != nullptr) {
-        shown = Cached::in_version(shown, *options_.resource);
-        if (!shown) return std::nullopt;
+    CachedPtr previous = queue_.front().item.previous;
+    for (CachedPtr* one : {&shown, &previous}) {
+        if (!*one || options_.resource == nullptr) continue;
+        *one = Cached::in_version(*one, *options_.resource);
+        if (!*one) return std::nullopt;
     }
     Queued first = std::move(queue_.front());
     queue_.pop_front();
     queued_bytes_ -= first.bytes;
     if (initial_ > 0) --initial_;
     first.item.object = std::move(shown);
+    first.item.previous = std::move(previous);
     return std::move(first.item);
 }
 

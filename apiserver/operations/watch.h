@@ -21,6 +21,8 @@ struct WatchItem {
     bool initial_events_end = false;
     // Keeps the object decoded on its way, if it was: every form of answer is made from that.
     api::ObjectPtr held;
+    // Of a change that the selection can judge only after conversion: what was there before.
+    CachedPtr previous;
 };
 
 class CacheWatch final : public ObjectCache::Subscriber {
@@ -60,6 +62,8 @@ class CacheWatch final : public ObjectCache::Subscriber {
   private:
     CacheWatch(base::Loop& loop, ObjectCache& cache, Options options);
     std::optional<WatchItem> select(const CacheEvent& event) const;
+    // The first of the queue, if nobody has to convert it.
+    std::optional<WatchItem> pop();
     // Has the next objects converted that have to be.
     base::Task<void> convert();
     void push(WatchItem item);

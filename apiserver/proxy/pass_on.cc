@@ -1,6 +1,7 @@
 #include "apiserver/proxy/pass_on.h"
 
 #include "apiserver/proxy/headers.h"
+#include "apiserver/proxy/links.h"
 #include "client/batch.h"
 #include "net/upgrade.h"
 #include "net/websocket.h"
@@ -23,6 +24,8 @@ net::Request request_to(net::Exchange& exchange, const Passage& passage) {
     out.method = exchange.method();
     out.target = passage.target;
     out.headers = passed_request_headers(exchange.request());
+    // Pages are read here.
+    if (!passage.prefix.empty()) out.headers.remove("accept-encoding");
     for (const auto& [name, value] : passage.headers)
         out.headers.remove(name);
     for (const auto& [name, value] : passage.headers)
@@ -107,11 +110,9 @@ base::Task<void> wait_for_answer(base::Loop* loop, std::shared_ptr<net::DuplexSt
     co_return answered;
 }
 
-}  // namespace
-
-base::Task<void> pass_back(std::shared_ptr<net::Exchange> exchange,
-                           std::shared_ptr<net::ResponseStream> answer, net::Headers headers) {
-    exchange->start(answer->status(), std::move(headers));
+// The rest of an answer that has begun.
+base::Task<void> pass_body(std::shared_ptr<net::Exchange> exchange,
+                           std::shared_ptr<net::ResponseStream> answer) {
     for (;;) {
         auto piece = co_await answer->read_some();
         if (!piece) {
@@ -126,7 +127,25 @@ base::Task<void> pass_back(std::shared_ptr<net::Exchange> exchange,
     co_return base::Status();
 }
 
-namespace {
+// A page, with the links of its first kWhole bytes rewritten.
+base::Task<void> pass_page(std::shared_ptr<net::Exchange> exchange,
+                           std::shared_ptr<net::ResponseStream> answer, const Passage* passage) {
+    std::string page;
+    while (page.size() < kWhole) {
+        CO_TRY(const auto piece, co_await answer->read_some());
+        if (!piece) break;
+        page += *piece;
+    }
+    net::Headers headers = headers_from(*answer, *passage);
+    headers.remove("content-length");
+    exchange->start(answer->status(), std::move(headers));
+    const bool is_whole = page.size() < kWhole;
+    page = passed_page(page, passage->host, passage->prefix);
+    if (!page.empty()) (void)co_await send_back(exchange, std::move(page));
+    if (!is_whole) co_return co_await pass_body(exchange, answer);
+    exchange->finish();
+    co_return base::Status();
+}
 
 base::Task<void> pass_upgrade(std::shared_ptr<net::Exchange> exchange, Passage passage,
                               base::Loop* loop) {
@@ -183,6 +202,12 @@ base::Task<void> pass_long_body(std::shared_ptr<net::Exchange> exchange, Passage
 
 }  // namespace
 
+base::Task<void> pass_back(std::shared_ptr<net::Exchange> exchange,
+                           std::shared_ptr<net::ResponseStream> answer, net::Headers headers) {
+    exchange->start(answer->status(), std::move(headers));
+    co_return co_await pass_body(std::move(exchange), std::move(answer));
+}
+
 base::Task<std::shared_ptr<net::ResponseStream>> open_for(std::shared_ptr<net::Exchange> exchange,
                                                           std::shared_ptr<net::HttpClient> client,
                                                           net::Request request,
@@ -212,6 +237,10 @@ base::Task<void> pass_on(std::shared_ptr<net::Exchange> exchange, Passage passag
     request.body = net::share(std::move(body));
     CO_TRY(auto answer,
            co_await open_for(exchange, passage.client, std::move(request), passage.patience));
+    const auto& told = answer->headers();
+    if (!passage.prefix.empty() && told.get("content-type").starts_with("text/html") &&
+        !told.has("content-encoding") && !told.has("content-range"))
+        co_return co_await pass_page(exchange, answer, &passage);
     net::Headers headers = headers_from(*answer, passage);
     co_return co_await pass_back(exchange, answer, std::move(headers));
 }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <boost/algorithm/string/join.hpp>
+#include <boost/asio/detached.hpp>
 #include <charconv>
 
 #include "api/status.h"
@@ -13,6 +14,7 @@
 #include "apiserver/proxy/kubelets.h"
 #include "apiserver/proxy/pass_on.h"
 #include "apiserver/server.h"
+#include "base/bytes.h"
 #include "kinds/core/each_container.h"
 #include "net/websocket.h"
 
@@ -129,6 +131,35 @@ base::Task<void> kubelet_error(std::shared_ptr<net::ResponseStream> answer, std:
     co_return api::from_status(std::move(status));
 }
 
+// Readers of a log say nothing but that they go.
+base::Awaitable<void> hear_farewell(std::shared_ptr<net::WebSocket> socket,
+                                    std::shared_ptr<net::ResponseStream> log) {
+    for (;;) {
+        const auto message = co_await socket->read();
+        if (!message || !*message) break;
+    }
+    log->cancel();
+}
+
+// As browsers ask for it: each piece in a message, after an empty one.
+base::Task<void> send_log_messages(base::Loop* loop, std::shared_ptr<net::Exchange> exchange,
+                                   std::shared_ptr<net::ResponseStream> log) {
+    constexpr std::size_t kMostUnsent = 128 << 10;
+    const auto offered = offered_protocols(exchange->header("sec-websocket-protocol"));
+    const std::string protocol = offered.empty() ? std::string() : offered.front();
+    CO_TRY(const auto socket, co_await net::WebSocket::accept(exchange, protocol));
+    boost::asio::co_spawn(loop->context(), hear_farewell(socket, log), boost::asio::detached);
+    for (std::optional<std::string> piece = ""; piece;) {
+        CO_TRY_VOID(protocol == "base64.binary.k8s.io"
+                        ? socket->write(net::WebSocketKind::kText, base::base64_encode(*piece))
+                        : socket->write(net::WebSocketKind::kBinary, std::move(*piece)));
+        CO_TRY_VOID(co_await exchange->drained(kMostUnsent));
+        CO_TRY(piece, co_await log->read_some());
+    }
+    socket->close();
+    co_return base::Status();
+}
+
 base::Task<void> serve_log(ApiServer* server, std::shared_ptr<RequestContext> context,
                            net::Endpoint kubelet, std::string path) {
     CO_TRY(const std::string query, log_query(context->info));
@@ -143,6 +174,8 @@ base::Task<void> serve_log(ApiServer* server, std::shared_ptr<RequestContext> co
         co_return api::internal(fmt::format("Get \"{}\": {}", url, answer.error().message));
     if ((*answer)->status() < 200 || (*answer)->status() > 206)
         co_return co_await kubelet_error(*answer, context->info.name);
+    if (net::wants_websocket(context->exchange->request()))
+        co_return co_await send_log_messages(&server->loop(), context->exchange, *answer);
     net::Headers headers{{"content-type", "text/plain"}, {"cache-control", "no-cache, private"}};
     co_return co_await pass_back(context->exchange, *answer, std::move(headers));
 }

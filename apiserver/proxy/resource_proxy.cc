@@ -187,7 +187,8 @@ base::Task<void> handle_proxy(ApiServer& server, std::shared_ptr<RequestContext>
     const std::string_view rest = behind_parts(target, info.resource == "nodes" ? 5 : 7);
     const std::string path = target.substr(0, target.size() - rest.size());
     const auto& request = exchange->request();
-    if (!rest.starts_with('/') && net::wanted_upgrade(request).empty()) {
+    const bool is_page = request.method == "GET" || request.method == "HEAD";
+    if (is_page && !rest.starts_with('/') && net::wanted_upgrade(request).empty()) {
         redirect_to_slash(*exchange, path, rest);
         co_return base::Status();
     }

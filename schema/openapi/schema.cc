@@ -129,6 +129,8 @@ json::object special(codec::Form form, const Descriptor* d, Dialect dialect) {
 // What can be said of a field from its name alone.
 const char* description_of(std::string_view name) {
     if (name == "metadata") return "The name, labels and other metadata of the object.";
+    if (name == "creationTimestamp")
+        return "CreationTimestamp is a timestamp of when the server took the object.";
     if (name == "spec") return "The state that is wanted.";
     if (name == "status") return "The state that was last observed.";
     if (name == "items") return "The objects of the list.";
@@ -222,7 +224,9 @@ void Schemas::add(const Descriptor* d) {
     const auto form = codec::type_info(d).form;
     json::object schema =
         form == codec::Form::kObject ? object_schema(d) : special(form, d, dialect_);
-    schema["description"] = fmt::format("{} of the Kubernetes API.", d->name());
+    schema["description"] = d == meta::ObjectMeta::descriptor()
+                                ? "Standard object's metadata: its name, labels, owners and so on."
+                                : fmt::format("{} of the Kubernetes API.", d->name());
     if (const auto it = kinds().find(d->full_name()); it != kinds().end()) {
         json::array list;
         for (const auto& kind : it->second)

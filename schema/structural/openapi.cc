@@ -40,8 +40,11 @@ json::object reference(std::string_view to) {
 
 void add_meta(json::object* schema, std::string_view metadata_ref) {
     auto& properties = schema->emplace("properties", json::object()).first->value().as_object();
-    properties["apiVersion"] = json::object{{"type", "string"}};
-    properties["kind"] = json::object{{"type", "string"}};
+    properties["apiVersion"] = json::object{
+        {"type", "string"},
+        {"description", "APIVersion defines the group and version that the object is written in."}};
+    properties["kind"] =
+        json::object{{"type", "string"}, {"description", "What kind of object this is."}};
     properties["metadata"] = reference(metadata_ref);
 }
 

@@ -9,6 +9,7 @@
 #include "apiserver/proxy/front_proxy.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/kubelets.h"
+#include "apiserver/proxy/links.h"
 #include "apiserver/proxy/pod_streams.h"
 #include "apiserver/proxy/resource_proxy.h"
 
@@ -217,6 +218,19 @@ TEST(RemoteResources, StandInAggregatedDiscovery) {
         R"([{"resource":"things","responseKind":{"kind":"Thing","group":"g","version":"v1"},"scope":"Namespaced","singularResource":"thing","verbs":["get","list"],"shortNames":["th"],"subresources":[{"subresource":"status","responseKind":{"kind":"Thing","group":"g","version":"v1"},"verbs":["get"]},{"subresource":"scale","responseKind":{"kind":"Scale","group":"autoscaling","version":"v1"},"verbs":["get"]}]}])");
     for (const char* bad : {"", "[]", "{}", R"({"resources":[{}]})", R"({"resources":[1]})"})
         EXPECT_FALSE(read_resources(bad, "g", "v1")) << bad;
+}
+
+TEST(PassedPage, HasLinksThatLeadThroughTheProxy) {
+    const std::pair<const char*, const char*> kPages[] = {
+        {R"(<a href="/a">href="/a"</a>)", R"(<a href="/p/a">href="/a"</a>)"},
+        {"<IMG alt=/a SRC='http://h/a'>\xff<form action=/b>",
+         "<IMG alt=/a SRC='/p/a'>\xff<form action=/p/b>"},
+        {"<a href=a><a href=//other/a>", "<a href=a><a href=//other/a>"},
+        {"<script src=/s>'<a href=/a>'</script><!--<a href=/a>",
+         "<script src=/p/s>'<a href=/a>'</script><!--<a href=/a>"},
+        {"", ""}};
+    for (const auto& [sent, passed] : kPages)
+        EXPECT_EQ(passed_page(sent, "h", "/p"), passed);
 }
 
 TEST(FrontProxyAuthority, IsFollowedByAnotherInTime) {

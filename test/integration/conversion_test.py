@@ -39,7 +39,7 @@ port, authority = serve(Converter, "hook.default.svc")
 
 def version(name, storage, **properties):
     spec = {"type": "object", "properties": properties}
-    return {"name": name, "served": True, "storage": storage, "subresources": {"status": {}},
+    return {"name": name, "served": True, "storage": storage, "subresources": {"status": {}}, "selectableFields": [{"jsonPath": ".spec." + field} for field in properties],
             "schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec, "status": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}}}}
 
 
@@ -91,6 +91,17 @@ def changes_are_made_in_the_version_of_who_makes_them():
     equal(get("v1", "three")["spec"], {"address": "c:4"})
     c.kubectl("patch", "links.v2.net.example.com", "three", "--subresource=status", "--type=merge", "-p", '{"status":{"up":true}}')
     equal((get("v1", "three")["status"], get("v1", "three")["spec"]), ({"up": True}, {"address": "c:4"}))
+
+
+def fields_select_in_the_version_that_is_asked_for():
+    path = "/apis/net.example.com/v2/links?fieldSelector=spec.host%3Db"
+    listed = json.loads(c.kubectl("get", "--raw", path))
+    equal([i["metadata"]["name"] for i in listed["items"]], ["two"])
+    for address in ("x:1", "b:1", "b:2", "y:2", "z:2"):
+        apply(link("v1", "moves", address=address))
+    c.kubectl("delete", "links", "moves")
+    events = map(json.loads, c.kubectl("get", "--raw", f"{path}&watch=1&timeoutSeconds=2&resourceVersion={listed['metadata']['resourceVersion']}").splitlines())
+    equal([(e["type"], *e["object"]["spec"].values()) for e in events], [("ADDED", "b", 1), ("MODIFIED", "b", 2), ("DELETED", "b", 2)])
 
 
 def many_are_converted_together_and_once():
@@ -165,6 +176,7 @@ def what_nobody_converts_any_more_can_still_be_deleted():
 main([
     what_is_written_in_one_version_is_read_in_the_other,
     changes_are_made_in_the_version_of_who_makes_them,
+    fields_select_in_the_version_that_is_asked_for,
     many_are_converted_together_and_once,
     watches_show_the_version_that_they_are_of,
     another_version_may_be_stored_from_now_on,

@@ -49,7 +49,7 @@ def module(name, version):
         unfinished = directory.with_suffix(".part")
         shutil.rmtree(unfinished, ignore_errors=True)
         shutil.copytree(told["Dir"], unfinished, copy_function=shutil.copyfile)
-        for folder in (unfinished, *(f for f in unfinished.rglob("*") if f.is_dir())):
+        for folder in (unfinished, *(f for f in unfinished.rglob("*") if f.is_dir() or f.suffix == ".sh")):
             folder.chmod(0o755)
         unfinished.rename(directory)
     return directory
