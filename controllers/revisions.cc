@@ -3,6 +3,7 @@
 #include <boost/json/object.hpp>
 
 #include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
 
 #include "api/codec/json.h"
 #include "api/status.h"
@@ -15,20 +16,41 @@ namespace {
 
 using api::apps::ControllerRevision;
 
-// Whether it holds this template, however it is written, and whatever became a default since.
-bool holds(const ControllerRevision& revision, const std::string& data,
-           const api::core::PodTemplateSpec& pod_template) {
+// Whether it holds the template of this data, however it is written, and whatever became a default
+// since.
+bool holds(const ControllerRevision& revision, const std::string& data) {
     if (revision.data().raw() == data) return true;
     auto held = template_of(revision);
     if (!held) return false;
     kinds::set_defaults(&*held);
-    return api::equivalent(*held, pod_template);
+    return revision_data(*held) == data;
+}
+
+void sort_keys(boost::json::value* value) {
+    if (auto* list = value->if_array())
+        for (auto& element : *list)
+            sort_keys(&element);
+    if (!value->is_object()) return;
+    std::map<std::string, boost::json::value> sorted;
+    for (auto& member : value->get_object()) {
+        sort_keys(&member.value());
+        sorted.emplace(member.key(), std::move(member.value()));
+    }
+    auto& out = value->emplace_object();
+    for (auto& [key, member] : sorted)
+        out.emplace(key, std::move(member));
 }
 
 }  // namespace
 
 std::string revision_data(const api::core::PodTemplateSpec& pod_template) {
-    const std::string text = api::to_json(pod_template);
+    // kubectl compares it byte by byte with what Go would write.
+    auto value = api::to_value(pod_template);
+    sort_keys(&value);
+    std::string text = api::json_text(value);
+    for (const auto& [mark, escaped] :
+         {std::pair("<", "\\u003c"), {">", "\\u003e"}, {"&", "\\u0026"}})
+        boost::replace_all(text, mark, escaped);
     const std::string rest = text == "{}" ? "}" : "," + text.substr(1);
     return R"({"spec":{"template":{"$patch":"replace")" + rest + "}}";
 }
@@ -102,7 +124,7 @@ base::Task<RevisionHistory> Revisions::sync(RevisionWish wish) {
     const std::int64_t newest = out.all.empty() ? 0 : out.all.back()->revision();
     const std::string data = revision_data(*wish.pod_template);
     for (const auto& revision : out.all)
-        if (holds(*revision, data, *wish.pod_template)) out.present = revision;
+        if (holds(*revision, data)) out.present = revision;
     if (out.present == nullptr) {
         CO_TRY(out.present, co_await create(wish, newest + 1, &out.collisions));
         out.all.push_back(out.present);
@@ -141,8 +163,7 @@ base::Task<RevisionPtr> Revisions::create(RevisionWish wish, std::int64_t number
         CO_TRY(const auto there,
                co_await client_->get<ControllerRevision>(owner.namespace_(), name));
         // Ours, that the cache does not show yet; otherwise another template has the same hash.
-        if (api::is_controlled_by(*there, owner.uid()) && holds(*there, data, *wish.pod_template))
-            co_return there;
+        if (api::is_controlled_by(*there, owner.uid()) && holds(*there, data)) co_return there;
     }
 }
 

@@ -4,6 +4,7 @@
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/storage_v1.pb.h"
 #include "api/status.h"
+#include "api/storage_class.h"
 #include "api/util.h"
 #include "controllers/volume_match.h"
 #include "controllers/volumes.h"
@@ -91,7 +92,7 @@ class VolumeBinder final : public api::Controller {
     }
 
     base::Task<void> find_volume(ClaimPtr claim) {
-        const std::string& name = claim->spec().storageclassname();
+        const std::string name = api::storage_class_of(*claim);
         const auto of_class = classes_.get_as<StorageClass>(name);
         const bool waits = of_class != nullptr &&
                            of_class->volumebindingmode() == "WaitForFirstConsumer" &&
@@ -101,7 +102,8 @@ class VolumeBinder final : public api::Controller {
         CO_TRY_VOID(co_await set_phase(claim, "Pending"));
         if (waits) co_return tell_of_wait(*claim);
         if (const std::string other = default_class();
-            !claim->spec().has_storageclassname() && !other.empty()) {
+            !claim->spec().has_storageclassname() &&
+            !claim->metadata().annotations().contains(api::kStorageClassKey) && !other.empty()) {
             auto next = api::copy(*claim);
             next->mutable_spec()->set_storageclassname(other);
             CO_TRY_VOID(co_await client_->update<Claim>(std::move(next)));

@@ -4,6 +4,7 @@
 
 #include "api/quantity.h"
 #include "api/selector.h"
+#include "api/storage_class.h"
 #include "api/util.h"
 
 namespace controllers {
@@ -47,7 +48,7 @@ bool is_reserved_for(const Volume& volume, const Claim& claim) {
 std::string misfit(const Volume& volume, const Claim& claim) {
     if (storage(volume.spec().capacity()) < storage(claim.spec().resources().requests()))
         return "requested PV is too small";
-    if (volume.spec().storageclassname() != claim.spec().storageclassname())
+    if (api::storage_class_of(volume) != api::storage_class_of(claim))
         return "storageClassName does not match";
     if (is_block(volume.spec()) != is_block(claim.spec())) return "incompatible volumeMode";
     return has_modes(volume, claim) ? "" : "incompatible accessMode";

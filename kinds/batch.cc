@@ -249,7 +249,8 @@ bool may_direct(const Job& job) {
 
 template <class T>
 void stands(const T& now, const T& old, const Place& at) {
-    if (!api::equivalent(now, old)) at.invalid_json(go_json(now), "field is immutable");
+    if (!api::same(now, old) && go_json(now) != go_json(old))
+        at.invalid_json(go_json(now), "field is immutable");
 }
 void stands(const std::string& now, const std::string& old, const Place& at) {
     if (now != old) at.invalid(now, "field is immutable");

@@ -28,7 +28,7 @@ void prepare_daemon_set_update(DaemonSet* now, const DaemonSet& old,
     const auto text = api::annotation(old, kTemplateGeneration, "1");
     std::int64_t generation = 1;
     std::from_chars(text.data(), text.data() + text.size(), generation);
-    if (!api::equivalent(now->spec().template_(), old.spec().template_())) ++generation;
+    if (api::to_json(now->spec().template_()) != api::to_json(old.spec().template_())) ++generation;
     (*now->mutable_metadata()->mutable_annotations())[kTemplateGeneration] =
         std::to_string(generation);
 }

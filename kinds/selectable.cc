@@ -1,6 +1,7 @@
 #include "kinds/selectable.h"
 
 #include "api/codec/json.h"
+#include "api/proto/core_v1_event.pb.h"
 #include "schema/custom_resource.h"
 #include "schema/structural/json_path.h"
 
@@ -15,7 +16,6 @@ struct Selectable {
     std::string_view path;
 };
 constexpr Selectable kRows[] = {
-#include "api/proto/core_v1_event.pb.h"
 #include "kinds/selectors.inc"
 };
 

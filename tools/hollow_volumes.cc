@@ -3,6 +3,7 @@
 #include "api/proto/storage_v1.pb.h"
 #include "api/quantity.h"
 #include "api/status.h"
+#include "api/storage_class.h"
 #include "api/util.h"
 
 namespace tools {
@@ -43,7 +44,7 @@ std::shared_ptr<PersistentVolume> volume_for(const PersistentVolumeClaim& claim)
     *spec->mutable_capacity() = claim.spec().resources().requests();
     *spec->mutable_accessmodes() = claim.spec().accessmodes();
     spec->set_persistentvolumereclaimpolicy("Delete");
-    spec->set_storageclassname(claim.spec().storageclassname());
+    spec->set_storageclassname(api::storage_class_of(claim));
     if (claim.spec().has_volumemode()) spec->set_volumemode(claim.spec().volumemode());
     auto* csi = spec->mutable_persistentvolumesource()->mutable_csi();
     csi->set_driver(kDriver);

@@ -10,6 +10,7 @@
 #include "api/proto/storage_v1.pb.h"
 #include "api/quantity.h"
 #include "api/status.h"
+#include "api/storage_class.h"
 #include "api/util.h"
 #include "apiserver/admission/plugin.h"
 #include "kinds/default_class.h"
@@ -81,8 +82,8 @@ base::Status add_scheduling(const Admitting& write, const RuntimeClass& runtime,
 
 base::Status set_storage_class(const Admitting& write) {
     auto* claim = write.object_as<core::PersistentVolumeClaim>();
-    constexpr const char* kOldName = "volume.beta.kubernetes.io/storage-class";
-    if (claim->spec().has_storageclassname() || claim->metadata().annotations().contains(kOldName))
+    if (claim->spec().has_storageclassname() ||
+        claim->metadata().annotations().contains(api::kStorageClassKey))
         return {};
     const std::string name =
         default_class<StorageClass>(write.caches(), kinds::kDefaultStorageClass);
@@ -105,7 +106,7 @@ base::Status check_claim_growth(const Admitting& write) {
     const auto& claim = *write.object_as<core::PersistentVolumeClaim>();
     const auto& old = *write.old_as<core::PersistentVolumeClaim>();
     if (size_of(claim) <= size_of(old)) return {};
-    const std::string& name = old.spec().storageclassname();
+    const std::string name = api::storage_class_of(old);
     const auto& classes = api::resource_of<StorageClass>();
     const auto found =
         name.empty() ? nullptr : write.caches().of(classes).find(classes.storage_key("", name));

@@ -7,6 +7,7 @@
 #include "api/names.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/quantity.h"
+#include "api/storage_class.h"
 #include "api/util.h"
 #include "kinds/cells.h"
 #include "kinds/core/amounts.h"
@@ -44,7 +45,6 @@ namespace {
 
 using Claim = core::PersistentVolumeClaim;
 using Spec = core::PersistentVolumeClaimSpec;
-constexpr const char* kClassKey = "volume.beta.kubernetes.io/storage-class";
 
 template <class Reference>
 void check_data_source(const Reference& source, const Place& at) {
@@ -91,7 +91,7 @@ void copy_data_source(Spec* spec) {
 
 std::string annotated_class(const Claim& claim) {
     const auto& all = claim.metadata().annotations();
-    const auto it = all.find(kClassKey);
+    const auto it = all.find(api::kStorageClassKey);
     return it == all.end() ? "" : it->second;
 }
 
@@ -123,7 +123,7 @@ void check_claim_update(const Claim& now, const Claim& old, const Place& root) {
     if (gets_class(now, old))
         spec.clear_storageclassname();
     else if (annotated_class(now) != annotated_class(old))
-        (root / "metadata" / "annotations" / kClassKey)
+        (root / "metadata" / "annotations" / api::kStorageClassKey)
             .invalid(annotated_class(now), "field is immutable");
     if (now.status().phase() == "Bound") {
         const auto& requests = before.resources().requests();
@@ -215,11 +215,11 @@ void check_claim(const Claim& claim, const Place& at) {
 
 Warnings claim_warnings(const Claim& claim, const Claim* /*old*/) {
     Warnings out;
-    if (claim.metadata().annotations().contains(kClassKey))
+    if (claim.metadata().annotations().contains(api::kStorageClassKey))
         out.push_back(
             fmt::format("metadata.annotations[{}]: deprecated since v1.8; use "
                         "\"storageClassName\" attribute instead",
-                        kClassKey));
+                        api::kStorageClassKey));
     Notes notes(&out);
     const Place resources = Place("spec", nullptr) / "resources";
     warn_of_fractions(claim.spec().resources().requests(), resources / "requests", &notes);
@@ -237,7 +237,7 @@ Cells claim_cells(const api::core::PersistentVolumeClaim& p, const CellContext& 
         p.spec().volumename(),
         bound ? or_else(amount_text(p.status().capacity(), "storage"), "0") : "",
         bound ? short_access_modes(p.status().accessmodes()) : "",
-        std::string(api::annotation(p, kClassKey, p.spec().storageclassname())),
+        api::storage_class_of(p),
         p.spec().has_volumeattributesclassname() ? p.spec().volumeattributesclassname() : "<unset>",
         age_of(p, c),
         p.spec().has_volumemode() ? p.spec().volumemode() : "<unset>"};

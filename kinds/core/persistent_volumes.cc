@@ -8,6 +8,7 @@
 #include "api/names.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_podspec.pb.h"
+#include "api/storage_class.h"
 #include "api/util.h"
 #include "kinds/cells.h"
 #include "kinds/core/amounts.h"
@@ -367,7 +368,7 @@ Cells volume_cells(const api::core::PersistentVolume& v, const CellContext& c) {
         v.spec().persistentvolumereclaimpolicy(),
         phase,
         v.spec().has_claimref() ? claim.namespace_() + "/" + claim.name() : "",
-        v.spec().storageclassname(),
+        api::storage_class_of(v),
         v.spec().has_volumeattributesclassname() ? v.spec().volumeattributesclassname() : "<unset>",
         v.status().reason(),
         age_of(v, c),

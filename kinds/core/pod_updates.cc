@@ -178,9 +178,9 @@ void check_ephemeral_containers(const core::Pod& pod, const core::Pod& old, cons
     for (const auto& c : old.spec().ephemeralcontainers()) {
         const std::string& name = c.ephemeralcontainercommon().name();
         const auto found = now.find(name);
-        const char* what = found == now.end()                    ? "removed"
-                           : !api::equivalent(*found->second, c) ? "changed"
-                                                                 : nullptr;
+        const char* what = found == now.end()                      ? "removed"
+                           : go_json(*found->second) != go_json(c) ? "changed"
+                                                                   : nullptr;
         if (what != nullptr)
             (at / "spec" / "ephemeralContainers")
                 .forbidden(

@@ -11,6 +11,7 @@
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/core_v1_service.pb.h"
+#include "api/storage_class.h"
 #include "api/util.h"
 #include "kinds/core/pod_usage.h"
 #include "kinds/core/qos_class.h"
@@ -134,7 +135,7 @@ void add_claim(const core::PersistentVolumeClaim& claim, QuotaAmounts* out) {
         got && *got > size)
         size = *got;
     (*out)["requests.storage"] = size;
-    const std::string& name = claim.spec().storageclassname();
+    const std::string name = api::storage_class_of(claim);
     if (name.empty()) return;
     (*out)[fmt::format("{}{}requests.storage", name, kOfClass)] = size;
     (*out)[fmt::format("{}{}{}", name, kOfClass, kClaims)] = api::Quantity::of(1);

@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "api/proto/storage_v1.pb.h"
+#include "api/storage_class.h"
 
 namespace scheduler {
 
@@ -17,7 +18,7 @@ api::Ptr<Claim> find(const PodInfo& pod, const std::string& name, const Objects&
 }
 
 bool waits_for_pods(const Claim& claim, const Objects& objects) {
-    const auto kind = objects.get<api::storage::StorageClass>(claim.spec().storageclassname());
+    const auto kind = objects.get<api::storage::StorageClass>(api::storage_class_of(claim));
     return kind != nullptr && kind->volumebindingmode() == "WaitForFirstConsumer";
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "api/storage_class.h"
 #include "api/util.h"
 #include "scheduler/plugins/claims.h"
 
@@ -96,7 +97,7 @@ void CsiNode::add_claim(const PodInfo& pod, const std::string& name, const Objec
     if (claim == nullptr) return;
     if (const auto volume = objects.get<Volume>(claim->spec().volumename()))
         return add_volume(volume->spec(), out);
-    const auto kind = objects.get<api::storage::StorageClass>(claim->spec().storageclassname());
+    const auto kind = objects.get<api::storage::StorageClass>(api::storage_class_of(*claim));
     if (kind == nullptr) return;
     const auto successor = driver_of(kind->provisioner());
     // No driver gives such a handle.

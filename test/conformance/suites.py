@@ -10,6 +10,8 @@ import shutil
 import subprocess
 import sys
 
+from upstream import LIBRARIES
+
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 MODULE = "k8s.io/apiextensions-apiserver"
 # What they ask for is no affair of ours: each with the reason.
@@ -40,12 +42,12 @@ def prepare(version):
 
 def main():
     options = argparse.ArgumentParser(description=__doc__)
-    options.add_argument("--version", default="v0.37.4")
+    options.add_argument("--version", default=LIBRARIES)
     options.add_argument("--run", default=".", help="as go test takes it")
     args = options.parse_args()
     directory = prepare(args.version)
-    command = ["go", "test", "-json", "-vet=off", "-count=1", "-timeout=60m", "-run", args.run, "./test/integration", "./test/integration/conversion"]
-    env = {**os.environ, "COXCTL": os.environ.get("COXSWAIN_BUILD", str(SOURCE / "build")) + "/tools/coxctl"}
+    command = ["go", "test", "-gcflags=all=-dwarf=false", "-json", "-vet=off", "-count=1", "-timeout=60m", "-run", args.run, "./test/integration", "./test/integration/conversion"]
+    env = {**os.environ, "CGO_ENABLED": "0", "COXCTL": os.environ.get("COXSWAIN_BUILD", str(SOURCE / "build")) + "/tools/coxctl"}
     ended, said = {}, collections.defaultdict(list)
     with subprocess.Popen(command, cwd=directory, env=env, stdout=subprocess.PIPE, text=True) as tests:
         for line in tests.stdout:

@@ -1,10 +1,15 @@
 // A controller that is cut off between any two of its writes: the next one finishes what it began.
 
+#include <fmt/format.h>
+
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "controllers/daemonset.h"
+#include "controllers/deployment.h"
 #include "controllers/job.h"
 #include "controllers/job_pods.h"
+#include "controllers/replicaset.h"
 #include "controllers/statefulset.h"
+#include "controllers/volumes.h"
 #include "test/controllers/live_cluster.h"
 #include "test/support/forwarding_client.h"
 
@@ -123,6 +128,68 @@ TEST_F(TakeoverTest, SetsGetAllTheirPods) {
             };
             co_await run_both(controllers::make_daemonset, writes, std::move(everywhere));
             EXPECT_EQ(pods(daemon).size(), 3u) << writes;
+        }
+        co_await stop();
+    });
+}
+
+TEST_F(TakeoverTest, ADeploymentGetsOneSetAndThatItsPods) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        informers_->of<api::apps::Deployment>();
+        informers_->of<api::apps::ReplicaSet>();
+        co_await start({});
+        run_pods(make_ready);
+        for (int writes = 0; writes < 6; ++writes) {
+            std::string yaml = fmt::format(
+                "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: d{0}}}, spec: "
+                "{{replicas: 3, selector: {{matchLabels: {{app: d{0}}}}}, template: {{metadata: "
+                "{{labels: {{app: d{0}}}}}, spec: {{containers: [{{name: main, image: a}}]}}}}}}}}",
+                writes);
+            co_await create(std::move(yaml));
+            const auto are_ready = [writes](const auto& owners) {
+                return std::ranges::count(owners, 3, [](const auto& o) {
+                           return o->status().availablereplicas();
+                       }) == writes + 1;
+            };
+            std::function<bool()> made = [&] {
+                return std::ssize(all<api::apps::ReplicaSet>()) == writes + 1;
+            };
+            std::function<bool()> filled = [&] { return are_ready(all<api::apps::ReplicaSet>()); };
+            std::function<bool()> told = [&] { return are_ready(all<api::apps::Deployment>()); };
+            co_await run_both(controllers::make_deployment, writes, made);
+            co_await run_both(controllers::make_replicaset, writes, filled);
+            co_await run_both(controllers::make_deployment, writes, told);
+            EXPECT_TRUE(made()) << writes;
+            EXPECT_EQ(std::ssize(pods()), 3 * (writes + 1));
+        }
+        co_await stop();
+    });
+}
+
+TEST_F(TakeoverTest, AClaimGetsOneVolume) {
+    using Claim = api::core::PersistentVolumeClaim;
+    using Volume = api::core::PersistentVolume;
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        informers_->of<Claim>();
+        informers_->of<Volume>();
+        co_await start({});
+        for (int writes = 0; writes < 8; ++writes) {
+            for (int i = 0; i < 2; ++i)
+                co_await create(
+                    "{apiVersion: v1, kind: PersistentVolume, metadata: {generateName: v}, spec: "
+                    "{accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, hostPath: {path: "
+                    "/a}}}");
+            co_await create(
+                "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {generateName: c}, spec: "
+                "{accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}");
+            std::function<bool()> bound = [this, writes] {
+                const auto is_bound = [](const auto& one) {
+                    return one->status().phase() == "Bound";
+                };
+                return std::ranges::count_if(all<Claim>(), is_bound) == writes + 1 &&
+                       std::ranges::count_if(all<Volume>(), is_bound) == writes + 1;
+            };
+            co_await run_both(controllers::make_volume_binder, writes, std::move(bound));
         }
         co_await stop();
     });

@@ -125,6 +125,24 @@ def claims_get_volumes_and_both_stay_while_in_use():
     c.kubectl("delete", "pv", "small", "large", "right")
 
 
+def a_field_that_is_set_to_zero_is_a_change():
+    for kind in ("Deployment", "DaemonSet", "StatefulSet"):
+        name = "zero-" + kind.lower()
+        apply(workload(kind, name))
+        c.kubectl("rollout", "status", kind, name)
+        c.kubectl("patch", kind, name, "-p", '{"spec": {"template": {"spec": {"automountServiceAccountToken": false}}}}')
+        eventually(f"the pods of {name} have it", lambda: {p["spec"].get("automountServiceAccountToken") for p in c.kubectl_json("get", "pods", "-l", "app=" + name)["items"]} == {False})
+        contains(c.kubectl("rollout", "undo", kind, name, "--to-revision=2"), "skipped rollback")
+
+
+def a_claims_class_may_stand_in_an_annotation():
+    apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "old", "annotations": {"volume.beta.kubernetes.io/storage-class": "slow"}},
+           "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}},
+          {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "slow"},
+           "spec": {"storageClassName": "slow", "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"}}})
+    eventually("it is bound", lambda: c.kubectl_json("get", "pvc", "old")["spec"]["volumeName"] == "slow")
+
+
 def what_has_settled_is_written_no_more():
     def stands():
         versions = lambda: [i["metadata"]["resourceVersion"] for i in c.kubectl_json("get", "jobs,ds,sts,pods,controllerrevisions")["items"]]
@@ -135,4 +153,5 @@ def what_has_settled_is_written_no_more():
 
 
 main([jobs_complete, jobs_fail, a_suspended_job_waits, a_cron_job_starts_jobs, a_daemon_set_runs_everywhere_and_rolls,
-      a_stateful_set_grows_in_order_and_keeps_its_claims, claims_get_volumes_and_both_stay_while_in_use, what_has_settled_is_written_no_more])
+      a_stateful_set_grows_in_order_and_keeps_its_claims, claims_get_volumes_and_both_stay_while_in_use, a_field_that_is_set_to_zero_is_a_change,
+      a_claims_class_may_stand_in_an_annotation, what_has_settled_is_written_no_more])
