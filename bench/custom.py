@@ -33,14 +33,15 @@ def loads(count):
     """Flags of api_load, in the order in which they run."""
     one = {"path": WIDGETS + "/w#", "requests": count}
     patch = {**one, "method": "PATCH", "type": "application/merge-patch+json"}
+    watched = {**patch, "requests": min(count, 300), "watchers": 1000, "watch": WIDGETS + "?watch=1&sendInitialEvents=false&resourceVersionMatch=NotOlderThan"}
     return {
         "creations/s": {**one, "method": "POST", "path": WIDGETS, "body": widget(1)},
         "gets/s": one,
         f"lists/s of {count:,}": {"path": WIDGETS, "requests": 20, "in-flight": 2},
         "patches/s": {**patch, "body": '{"spec":{"size":2}}'},
         "applies/s": {**patch, "path": one["path"] + "?fieldManager=bench&force=true", "type": "application/apply-patch+yaml", "body": widget(3)},
-        "events/s to 1,000 watchers": {**patch, "body": '{"spec":{"size":4}}', "requests": min(count, 300), "in-flight": 5, "watchers": 1000,
-                                       "watch": WIDGETS + "?watch=1&sendInitialEvents=false&resourceVersionMatch=NotOlderThan"},
+        "events/s to 1,000 watchers": {**watched, "body": '{"spec":{"size":4}}'},
+        "events/s, with 5 patches in flight": {**watched, "body": '{"spec":{"size":5}}', "in-flight": 5},
     }
 
 

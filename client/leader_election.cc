@@ -33,8 +33,7 @@ bool is_present(const Ptr<coordination::Lease>& lease) {
 LeaderElector::LeaderElector(base::Loop& loop, std::shared_ptr<Client> client,
                              LeaderElectionOptions options, std::function<void()> started,
                              std::function<base::Awaitable<void>()> stopped)
-    : loop_(loop),
-      client_(std::move(client)),
+    : client_(std::move(client)),
       options_(std::move(options)),
       started_(std::move(started)),
       stopped_(std::move(stopped)),

@@ -58,7 +58,6 @@ class LeaderElector {
     void became_leader();
     void lose(std::string_view why);
 
-    base::Loop& loop_;
     std::shared_ptr<Client> client_;
     LeaderElectionOptions options_;
     std::function<void()> started_;

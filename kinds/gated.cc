@@ -65,7 +65,7 @@ const Plan& plan_of(const codec::Descriptor* type) {
                 kGated, [&](const Gated& g) { return g.type == d->name() && g.field == f.name; });
             if (row != std::end(kGated)) {
                 plan->own.emplace_back(&f, row);
-            } else if (f.message != nullptr) {
+            } else if (f.message != nullptr && f.nested_kind == nullptr) {
                 const Plan& inner = plan_of(f.message);
                 if (!inner.own.empty() || !inner.inner.empty())
                     plan->inner.emplace_back(&f, &inner);

@@ -97,7 +97,7 @@ void check_metric(const MetricSpec& metric, const Place& at) {
                                             "Resource"};
     const Place type = at / "type";
     if (metric.type().empty()) type.required("must specify a metric source type");
-    const bool is_known = type.is_one_of(metric.type(), kTypes);
+    type.is_one_of(metric.type(), kTypes);
     int count = 0;
     const auto look = [&](bool is_set, const auto& source, const char* field) {
         if (is_set && ++count == 1) check(source, at / field);
@@ -107,8 +107,6 @@ void check_metric(const MetricSpec& metric, const Place& at) {
     look(metric.has_pods(), metric.pods(), "pods");
     look(metric.has_resource(), metric.resource(), "resource");
     look(metric.has_containerresource(), metric.containerresource(), "containerResource");
-    // Upstream tells it twice.
-    if (!is_known) type.is_one_of(metric.type(), kTypes);
     const auto fits = [&](const char* named, bool is_set, const char* field) {
         if (metric.type() == named && !is_set)
             (at / field).required("must populate information for the given metric source");

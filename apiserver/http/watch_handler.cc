@@ -40,6 +40,18 @@ const char* type_name(WatchItem::Type type) {
     return "";
 }
 
+// What stands before an event's object.
+const net::SharedBytes& head_of(WatchItem::Type type) {
+    using Type = WatchItem::Type;
+    static const auto kHeads = [] {
+        std::map<Type, net::SharedBytes> out;
+        for (const Type one : {Type::kAdded, Type::kModified, Type::kDeleted, Type::kBookmark})
+            out[one] = net::share(std::string(R"({"type":")") + type_name(one) + R"(","object":)");
+        return out;
+    }();
+    return kHeads.at(type);
+}
+
 // A bookmark is an empty object of the kind that carries only its version.
 std::unique_ptr<api::Message> bookmark_object(const RequestContext& context,
                                               const WatchItem& item) {
@@ -75,16 +87,15 @@ struct Sink {
 // Sends one item. The object's own bytes are shared with every other stream that sends them.
 base::Status send_item(const Sink& sink, RequestContext& context, const WatchItem& item,
                        bool* first_table) {
-    const api::TypeMeta type{context.resource->api_version(), std::string(context.resource->kind)};
     const bool bookmark = item.type == WatchItem::Type::kBookmark;
+    api::TypeMeta type;
+    if (bookmark) type = {context.resource->api_version(), std::string(context.resource->kind)};
     if (context.accepted.format == Format::kProtobuf) {
         net::SharedBytes object =
             bookmark ? net::share(api::encode_envelope(type, *bookmark_object(context, item)))
                      : item.object->protobuf();
         return sink.send_protobuf(api::protobuf_watch_frame(type_name(item.type), *object));
     }
-    const auto head =
-        net::share(std::string("{\"type\":\"") + type_name(item.type) + "\",\"object\":");
     static const auto kTail = net::share("}\n");
     net::SharedBytes body;
     if (context.accepted.as == "Table") {
@@ -113,7 +124,7 @@ base::Status send_item(const Sink& sink, RequestContext& context, const WatchIte
     } else {
         body = item.object->json();
     }
-    return sink.send({head, std::move(body), kTail});
+    return sink.send({head_of(item.type), std::move(body), kTail});
 }
 
 base::Status send_error(const Sink& sink, const RequestContext& context, const base::Error& error) {
@@ -190,22 +201,37 @@ base::Task<void> send_all(Sink sink, std::shared_ptr<RequestContext> context,
                           std::shared_ptr<CacheWatch> watch, bool bookmarks) {
     auto& exchange = *context->exchange;
     bool first_table = true;
-    for (;;) {
-        auto item = co_await watch->next();
-        if (!item) break;
-        if (item->type == WatchItem::Type::kBookmark && !bookmarks) continue;
-        if (auto sent = send_item(sink, *context, *item, &first_table); !sent) {
-            exchange.reset(net::ResetCode::kEnhanceYourCalm);
-            co_return base::Status();
+    base::Status sent;
+    const auto send = [&](const WatchItem& item) {
+        if (item.type != WatchItem::Type::kBookmark || bookmarks)
+            sent = send_item(sink, *context, item, &first_table);
+        if (!sent) watch->cancel();
+    };
+    const auto send_ready = [&] {
+        while (exchange.queued_bytes() <= kPiece) {
+            const auto item = watch->take();
+            if (!item) return;
+            send(*item);
         }
-        if (exchange.queued_bytes() > kPiece) {
+    };
+    for (;;) {
+        watch->offer_to(send_ready);
+        const auto item = co_await watch->next();
+        watch->offer_to(nullptr);
+        if (!item) break;
+        send(*item);
+        send_ready();
+        if (sent && exchange.queued_bytes() > kPiece) {
             if (auto drained = co_await exchange.drained(kPiece / 2); !drained)
                 co_return base::Status();
         }
     }
+    if (!sent) {
+        exchange.reset(net::ResetCode::kEnhanceYourCalm);
+        co_return base::Status();
+    }
     if (!watch->ended())
-        if (auto sent = send_error(sink, *context, watch->ended().error()); !sent)
-            co_return base::Status();
+        if (!send_error(sink, *context, watch->ended().error())) co_return base::Status();
     sink.finish();
     co_return base::Status();
 }

@@ -79,7 +79,8 @@ void CacheWatch::push(WatchItem item) {
     queued_bytes_ += bytes;
     if (item.object) item.held = item.object->decoded();
     queue_.push_back({std::move(item), bytes});
-    wake();
+    if (waiting_ && reader_) reader_();
+    if (!queue_.empty()) wake();
 }
 
 void CacheWatch::end(base::Status why) {
@@ -152,7 +153,7 @@ std::optional<WatchItem> CacheWatch::pop() {
     queue_.pop_front();
     queued_bytes_ -= first.bytes;
     if (initial_ > 0) --initial_;
-    first.item.object = std::move(shown);
+    first.item.object = last_shown_ = std::move(shown);
     first.item.previous = std::move(previous);
     return std::move(first.item);
 }

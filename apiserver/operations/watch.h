@@ -51,6 +51,9 @@ class CacheWatch final : public ObjectCache::Subscriber {
     base::Awaitable<std::optional<WatchItem>> next();
     // The next item if there is one already that nobody has to convert.
     std::optional<WatchItem> take();
+    // While next() waits, new items are first offered to `reader`, which take()s what it can use at
+    // once: that is cheaper than waking a coroutine for each. Null: to nobody.
+    void offer_to(std::function<void()> reader) { reader_ = std::move(reader); }
     // Ends a pending next(), too.
     void cancel();
     // Why it is over; OK for cancel().
@@ -89,6 +92,9 @@ class CacheWatch final : public ObjectCache::Subscriber {
     std::size_t initial_ = 0;
     base::Timer bookmark_;
     base::UniqueFunction<void(int)> waiting_;
+    std::function<void()> reader_;
+    // Held, so that the other watchers of this version share the view, and its JSON.
+    CachedPtr last_shown_;
     bool over_ = false;
     base::Status ended_;
 };

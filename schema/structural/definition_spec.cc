@@ -52,7 +52,7 @@ class Checker {
     }
     // `mixed_case`: of which only the lower case form must be a label.
     void label(std::string path, std::string_view value, bool mixed_case = false) {
-        if (value.empty()) return;
+        if (value.empty() && !path.ends_with(']')) return;
         const std::string wrong = bad_dns1035_label(mixed_case ? lower(value) : value);
         constexpr auto kMixed = "may have mixed case, but should otherwise match: ";
         if (!wrong.empty()) invalid(std::move(path), value, (mixed_case ? kMixed : "") + wrong);

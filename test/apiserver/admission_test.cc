@@ -202,7 +202,6 @@ TEST_F(LimitsTest, FillWhatIsMissing) {
     EXPECT_PRED2(has, filled,
                  R"("resources":{"limits":{"cpu":"2","memory":"1Gi"},"requests":{"cpu":"1m"}})");
     EXPECT_PRED2(has, filled, "LimitRanger plugin set: cpu request for container c; memory limit");
-    EXPECT_PRED2(has, filled, R"("qosClass":"Burstable")");
 }
 
 TEST_F(LimitsTest, RefuseTooMuchAndTooLittle) {

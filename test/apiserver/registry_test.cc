@@ -204,12 +204,18 @@ TEST_F(RegistryTest, APartOfAPodIsWrittenWithoutTheRest) {
         R"({"metadata":{"labels":{"x":"y"}},"spec":{"nodeName":"other","containers":[{"name":"c","image":"j","resources":{"limits":{"cpu":"1"}}}],"ephemeralContainers":[{"name":"e","image":"k"}]}})";
     const auto debugged = replace("Pod", "p", both, "ephemeralcontainers");
     EXPECT_HAS(debugged, R"("ephemeralContainers":[{"name":"e","image":"k")");
+    create("Node", R"({"metadata":{"name":"m"},"status":{"allocatable":{"cpu":"600m"}}})");
+    sync();
+    EXPECT_HAS(replace("Pod", "p", both, "resize"),
+               "didn't have enough allocatable resources: cpu");
+    replace("Node", "m", R"({"status":{"allocatable":{"cpu":"1"}}})", "status");
+    sync();
     const auto resized = replace("Pod", "p", both, "resize");
     EXPECT_HAS(resized, R"("cpu":"1")");
     for (const auto& pod : {debugged, resized}) {
         EXPECT_HAS(pod, R"("nodeName":"m")");
         EXPECT_HAS(pod, R"("image":"i")");
-        EXPECT_LACKS(pod, "labels");
+        EXPECT_LACKS(pod, R"("labels")");
     }
     // What it then is may be sent back.
     EXPECT_LACKS(replace("Pod", "p", resized), "Forbidden");

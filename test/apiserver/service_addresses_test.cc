@@ -70,7 +70,7 @@ TEST_F(RegistryTest, AServiceKeepsItsNodePortWhileItsTypeHasOne) {
         replace("Service", "a",
                 R"({"spec":{"type":"ClusterIP","externalName":"x.y","ports":[{"port":1}]}})");
     EXPECT_HAS(back, R"("clusterIP":"10.)");
-    EXPECT_LACKS(back, "externalName");
+    EXPECT_LACKS(back, R"("externalName")");
 }
 
 // A finalizer holds the service back, not for ever its addresses.

@@ -8,7 +8,7 @@ from servers import object_of
 
 
 def sorted_faults(body):
-    """A Status whose causes are in one order: where several things are wrong at once, upstream tells them in another order each time. Of a message that says no
+    """A Status whose causes are in one order, each once: where several things are wrong at once, upstream tells them in another order each time. Of a message that says no
     more than its causes do, only what stands before them is left."""
     causes = (body.get("details") or {}).get("causes") if isinstance(body, dict) and body.get("kind") == "Status" else None
     if not causes:
@@ -16,7 +16,7 @@ def sorted_faults(body):
     message = body["message"]
     if all(f"{c.get('field')}: {c['message']}" in message for c in causes):
         message = message.partition(" is invalid: ")[0]
-    causes = sorted(causes, key=lambda c: json.dumps(c, sort_keys=True))
+    causes = [json.loads(c) for c in sorted({json.dumps(c, sort_keys=True) for c in causes})]
     return {**body, "message": message, "details": {**body["details"], "causes": causes}}
 
 

@@ -67,7 +67,7 @@ def allocated(where, upstream, ours):
 
 
 def own_cell(where, upstream, ours):
-    return ".cells[" in where and all(re.fullmatch(r"\d{4}-.*Z|10\.[\d.]+|\d+:\d+/TCP", str(cell)) for cell in (upstream, ours))
+    return ".cells[" in where and all(re.fullmatch(r"\d{4}-.*Z|AGE|(\d+[ydhms])+|10\.[\d.]+|\d+:\d+/TCP", str(cell)) for cell in (upstream, ours))
 
 
 def why_allowed(where, upstream, ours):
@@ -88,7 +88,7 @@ PLACES = (
     (owners_of_odd_kinds, "nobody owns the template's generation of a daemon set, or a time that the server sets; signing requests have owners"),
     (dropped_field, "who sets a field whose feature gate is off is told that it was dropped"),
     (allocated, "each server chooses addresses and ports, and has its own users"),
-    (own_cell, "dates and addresses in tables are each server's own"),
+    (own_cell, "dates, ages and addresses in tables are each server's own"),
     (why_allowed, "a review says why administrators may do all, and nothing of selectors that no authorizer looks at"),
     (shown_value, "upstream shows lists, objects and their changes as its inner types have them; field and reason are the same"),
     (checked_default, "upstream's check of a default takes unknown metadata out of the definition; ours takes it out where the default is used"),

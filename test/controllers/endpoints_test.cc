@@ -87,7 +87,7 @@ std::set<std::string> members(const EndpointSlice& slice) {
 
 TEST_F(EndpointsTest, SlicesHoldAHundredEachAndKeepTheirMembers) {
     const auto zone_of = [](const std::string& node) { return "zone of " + node; };
-    const auto ready = [this](const std::string& name) {
+    const auto ready = [](const std::string& name) {
         auto one = pod(name, "n1");
         one->mutable_status()->set_podip("10.0.0.1");
         return one;

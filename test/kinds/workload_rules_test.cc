@@ -127,7 +127,7 @@ TEST(JobRules, HoldItsStatusTogether) {
     const std::string met = "{type: SuccessCriteriaMet, status: 'True'}";
     EXPECT_EQ(change("{}", begins + ", active: 2, ready: 1}"), "");
     EXPECT_EQ(change("{}", begins + ", active: 1, ready: 2}"),
-              "status.ready: Invalid value: cannot set more ready pods than active");
+              "status.ready: Invalid value: 2: cannot set more ready pods than active");
     EXPECT_EQ(change("{}", begins + ", completionTime: '2026-01-01T00:00:09Z', conditions: [" +
                                met + ", {type: Complete, status: 'True'}]}"),
               "");
@@ -135,9 +135,10 @@ TEST(JobRules, HoldItsStatusTogether) {
               "status.conditions: Invalid value: cannot set Failed=True condition without the "
               "FailureTarget=true condition");
     EXPECT_EQ(change("{failed: 2}", "{failed: 1}"),
-              "status.failed: Invalid value: cannot decrease the failed counter");
+              "status.failed: Invalid value: 1: cannot decrease the failed counter");
     EXPECT_EQ(change(begins + "}", "{startTime: '2026-01-01T00:00:07Z'}"),
-              "status.startTime: Invalid value: field is immutable for unsuspended job once set");
+              "status.startTime: Invalid value: \"2026-01-01T00:00:07Z\": field is immutable for "
+              "unsuspended job once set");
 }
 
 TEST(CronJobRules, KnowSchedulesAndZones) {
@@ -200,7 +201,7 @@ TEST(SetRules, SayWhatIsWrong) {
                                "{spec: {" + set + more + "}}");
     };
     EXPECT_EQ(change(", replicas: 7, minReadySeconds: 3, ordinals: {start: 2}"), "");
-    EXPECT_TRUE(change(", serviceName: s").starts_with("spec: Forbidden: updates to statefulset"));
+    EXPECT_TRUE(change(", serviceName: s").starts_with("spec.serviceName: Invalid value"));
 }
 
 }  // namespace

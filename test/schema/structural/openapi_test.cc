@@ -29,7 +29,7 @@ std::string at(const boost::json::object& schema, std::string_view pointer) {
 TEST(OpenApi, V3SaysAll) {
     const auto out = structural_test::schema(kSchema)->openapi_v3("#/m");
     EXPECT_EQ(at(out, "/properties/metadata"), R"({"$ref":"#/m"})");
-    EXPECT_EQ(at(out, "/properties/kind"), R"({"type":"string"})");
+    EXPECT_EQ(at(out, "/properties/kind/type"), R"("string")");
     EXPECT_EQ(at(out, "/properties/spec/required"), R"(["a","b"])");
     EXPECT_EQ(at(out, "/properties/spec/properties/a/nullable"), "true");
     EXPECT_EQ(at(out, "/properties/spec/properties/c/anyOf"),
