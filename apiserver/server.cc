@@ -277,7 +277,8 @@ base::Task<void> ApiServer::dispatch_resource(std::shared_ptr<RequestContext> co
         if (sub == nullptr && resource.custom != nullptr)
             co_return api::not_found(resource.qualified(), info.name);
         if (sub == nullptr) co_return api::no_such_path();
-        if (std::find(sub->verbs.begin(), sub->verbs.end(), info.verb) == sub->verbs.end())
+        const bool is_passed_on = sub->name == "proxy" && context->exchange->method() == "OPTIONS";
+        if (!is_passed_on && std::ranges::count(sub->verbs, info.verb) == 0)
             co_return api::method_not_supported(resource.qualified(), info.verb);
         const bool same_kind = info.subresource == "status" || info.subresource == "finalize" ||
                                info.subresource == "approval" ||

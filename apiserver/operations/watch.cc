@@ -89,6 +89,7 @@ void CacheWatch::end(base::Status why) {
     ended_ = std::move(why);
     cache_.unsubscribe(this);
     bookmark_.cancel();
+    last_shown_.reset();
     wake();
 }
 
@@ -153,7 +154,8 @@ std::optional<WatchItem> CacheWatch::pop() {
     queue_.pop_front();
     queued_bytes_ -= first.bytes;
     if (initial_ > 0) --initial_;
-    first.item.object = last_shown_ = std::move(shown);
+    if (reader_) last_shown_ = shown;
+    first.item.object = std::move(shown);
     first.item.previous = std::move(previous);
     return std::move(first.item);
 }

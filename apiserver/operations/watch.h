@@ -93,7 +93,8 @@ class CacheWatch final : public ObjectCache::Subscriber {
     base::Timer bookmark_;
     base::UniqueFunction<void(int)> waiting_;
     std::function<void()> reader_;
-    // Held, so that the other watchers of this version share the view, and its JSON.
+    // What `reader_` took last, so that the next watchers share its view and JSON. A view must not
+    // outlive its definition: such watches end when that changes.
     CachedPtr last_shown_;
     bool over_ = false;
     base::Status ended_;

@@ -13,6 +13,7 @@ from upstream import program, source
 # By a part of their names.
 LEFT_OUT = {
     r"MinimumKubeletVersion:1\.3[5-9]|FeatureGate:ClusterTrustBundleProjection": "the kubelet is of 1.34",
+    "should not write to root filesystem": "it compares the words of a shell that is bash here",
     "AllowPrivilegeEscalation": "its image is not made",
 }
 
