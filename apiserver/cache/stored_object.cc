@@ -131,6 +131,35 @@ std::unique_ptr<api::Message> from_text(const api::ResourceInfo& resource, std::
     return form == &resource ? std::move(out) : api::convert(*out, resource);
 }
 
+// Of an object, and of those that it holds, takes out what does not fit ObjectMeta.
+void drop_wrong_metadata(json::object* object) {
+    for (auto& member : *object)
+        if (auto* inner = member.value().if_object()) drop_wrong_metadata(inner);
+    auto* metadata = object->if_contains("metadata");
+    if (metadata == nullptr || !metadata->is_object() || !object->contains("kind") ||
+        !object->contains("apiVersion"))
+        return;
+    api::meta::ObjectMeta kept;
+    for (const auto& member : metadata->get_object()) {
+        json::object alone;
+        alone[member.key()] = member.value();
+        if (api::meta::ObjectMeta one; api::from_value(alone, &one)) kept.MergeFrom(one);
+    }
+    *metadata = api::to_value(kept);
+}
+
+// Early servers stored the metadata of custom objects unchecked. Such an object must still be seen.
+std::unique_ptr<api::Message> from_unchecked(const api::ResourceInfo& resource,
+                                             std::string_view text) {
+    auto value = api::parse_json(text);
+    if (!value || !value->is_object()) return nullptr;
+    drop_wrong_metadata(&value->get_object());
+    auto out = new_of(resource);
+    if (!api::from_value(*value, out.get()) || api::meta_of(*out).name().empty()) return nullptr;
+    if (api::meta_of(*out).generation() == 0) api::mutable_meta(out.get())->set_generation(1);
+    return out;
+}
+
 }  // namespace
 
 std::unique_ptr<api::Message> decode_stored(const api::ResourceInfo& resource,
@@ -138,7 +167,7 @@ std::unique_ptr<api::Message> decode_stored(const api::ResourceInfo& resource,
     if (api::is_envelope(bytes)) return from_envelope(resource, bytes);
     if (resource.message_name != api::kCustomObject) return from_text(resource, bytes);
     auto out = new_of(resource);
-    return api::from_json(bytes, out.get()) ? std::move(out) : nullptr;
+    return api::from_json(bytes, out.get()) ? std::move(out) : from_unchecked(resource, bytes);
 }
 
 }  // namespace apiserver

@@ -10,7 +10,9 @@
 #include "apiserver/registry/registry.h"
 #include "base/log.h"
 #include "kinds/apiextensions.h"
+#include "kinds/kind.h"
 #include "schema/structural/definition.h"
+#include "schema/structural/node.h"
 
 namespace apiserver {
 namespace {
@@ -19,6 +21,34 @@ constexpr base::Millis kAgain{250};
 
 const api::ResourceInfo& definition_resource() {
     return api::resource_of<CustomResourceDefinition>();
+}
+
+// Only v1beta1 took schemas that are not structural, and only where nothing is pruned. Answers
+// whether the status has changed.
+bool tell_of_structure(CustomResourceDefinition* definition) {
+    constexpr const char* kType = "NonStructuralSchema";
+    const auto& spec = definition->spec();
+    auto* conditions = definition->mutable_status()->mutable_conditions();
+    if (!spec.preserveunknownfields()) {
+        const auto found =
+            std::ranges::find_if(*conditions, [&](const auto& c) { return c.type() == kType; });
+        if (found == conditions->end()) return false;
+        conditions->erase(found);
+        return true;
+    }
+    std::vector faults{
+        api::FieldError::invalid_raw("spec.preserveUnknownFields", "true", "must be false")};
+    for (int i = 0; i < spec.versions_size(); ++i) {
+        if (!spec.versions(i).schema().has_openapiv3schema()) continue;
+        const auto& schema = spec.versions(i).schema().openapiv3schema();
+        const std::string path = fmt::format("spec.versions[{}].schema.openAPIV3Schema", i);
+        if (auto part = api::structural::unsupported_part(schema); !part.empty())
+            faults.push_back(api::FieldError::forbidden(path, std::move(part)));
+        else
+            api::structural::check_structure(schema, path, &faults);
+    }
+    return api::set_condition(conditions, kType, "True", "Violations", kinds::text_of(faults),
+                              api::wall_now());
 }
 
 }  // namespace
@@ -71,6 +101,7 @@ bool accept_names(CustomResourceDefinition* definition, const std::vector<Defini
                                      approval.reason == "ApprovedAnnotation" ? "True" : "False",
                                      approval.reason, approval.message, now) ||
                   changed;
+    changed = tell_of_structure(definition) || changed;
     // Once established it stays so: its objects are there.
     if (api::has_condition(*definition, "Established")) return changed;
     const auto established = [&](bool yes, const char* why, const char* text) {

@@ -22,9 +22,6 @@ LEFT_OUT = {
     "TestCBORStorageEnablement": "there is no CBOR",
     "TestCBORServingEnablement": "there is no CBOR",
     "TestApplyScaleSubresource": "it expects the name of the test's own program as a field manager",
-    "TestInvalidObjectMetaInStorage": "objects with metadata of wrong types, written past the API, are not shown",
-    "TestNonStructuralSchemaConditionUpdate": "definitions of v1beta1 get no condition NonStructuralSchema",
-    "TestNonStructuralSchemaConditionForCRDV1Beta1MigratedData": "definitions of v1beta1 get no condition NonStructuralSchema",
 }
 
 
