@@ -23,6 +23,7 @@ LEFT_OUT = {
     "TestCBORServingEnablement": "there is no CBOR",
     "TestApplyScaleSubresource": "it expects the name of the test's own program as a field manager",
 }
+NOT_RUN = "^TestEtcdStorage$"  # it waits for an etcd on port 2379
 
 
 def prepare(version):
@@ -43,7 +44,8 @@ def main():
     options.add_argument("--run", default=".", help="as go test takes it")
     args = options.parse_args()
     directory = prepare(args.version)
-    command = ["go", "test", "-gcflags=all=-dwarf=false", "-json", "-vet=off", "-count=1", "-timeout=60m", "-run", args.run, "./test/integration", "./test/integration/conversion"]
+    command = ["go", "test", "-gcflags=all=-dwarf=false", "-json", "-vet=off", "-count=1", "-timeout=60m", "-run", args.run, "-skip", NOT_RUN,
+               "./test/integration", "./test/integration/conversion"]
     env = {**os.environ, "CGO_ENABLED": "0", "COXCTL": os.environ.get("COXSWAIN_BUILD", str(SOURCE / "build")) + "/tools/coxctl"}
     ended, said = {}, collections.defaultdict(list)
     with subprocess.Popen(command, cwd=directory, env=env, stdout=subprocess.PIPE, text=True) as tests:

@@ -75,7 +75,7 @@ func start(t servertesting.Logger, flags []string) (*cluster, error) {
 		c.stop()
 		return nil, err
 	}
-	c.config.QPS, c.config.Burst = 1000, 1000
+	c.config.QPS = -1 // no limiter: at a deadline it answers with an error of its own
 	return c, c.makeNamespaces()
 }
 
