@@ -6,6 +6,7 @@
 #include <boost/json.hpp>
 #include <map>
 
+#include "api/codec/yaml.h"
 #include "api/status.h"
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/server.h"
@@ -314,7 +315,10 @@ base::Task<bool> serve_discovery(ApiServer& server, std::shared_ptr<RequestConte
     }
     json::object found = legacy_document(path, all, server);
     if (found.empty()) co_return false;
-    respond_json(*context, 200, json::serialize(found));
+    if (context->accepted.format == Format::kYaml)
+        respond_json(*context, 200, api::to_yaml(found), context->accepted.content_type());
+    else
+        respond_json(*context, 200, json::serialize(found));
     co_return true;
 }
 

@@ -129,6 +129,7 @@ void respond_error(RequestContext& context, const base::Error& error) {
     const api::TypeMeta type{"v1", "Status"};
     response.body =
         net::share(plain.format == Format::kProtobuf ? api::encode_envelope(type, status)
+                   : plain.format == Format::kYaml   ? api::to_yaml(api::to_value(status, type))
                                                      : api::to_json(status, type) + "\n");
     context.exchange->respond(std::move(response));
 }

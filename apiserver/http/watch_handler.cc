@@ -239,6 +239,12 @@ base::Task<void> send_all(Sink sink, std::shared_ptr<RequestContext> context,
 }  // namespace
 
 base::Task<void> handle_watch(ApiServer& server, std::shared_ptr<RequestContext> context) {
+    if (context->accepted.format == Format::kYaml &&
+        context->exchange->header("accept").find(',') == std::string_view::npos) {
+        const std::vector<std::string> streams{"application/json;stream=watch",
+                                               "application/vnd.kubernetes.protobuf;stream=watch"};
+        co_return api::not_acceptable(streams);
+    }
     std::int64_t version = 0;
     CO_TRY(auto options, watch_options(*context, &version));
     options.convert = server.registry().converter().for_watch(*context->resource);

@@ -2,6 +2,7 @@
 
 #include <boost/json.hpp>
 
+#include "api/codec/yaml.h"
 #include "base/bytes.h"
 
 namespace api::openapi {
@@ -52,12 +53,12 @@ Writer named(std::string_view name, const Writer& value) {
     return out;
 }
 
-// "x-…": YAML in an Any; JSON is YAML.
+// "x-…": YAML in an Any.
 void extensions(Writer* out, int field, const json::object& o) {
     for (const auto& [key, value] : o) {
         if (!std::string_view(key).starts_with("x-")) continue;
         Writer any;
-        any.text(2, json::serialize(value));
+        any.text(2, to_yaml(value));
         out->message(field, named(key, any));
     }
 }

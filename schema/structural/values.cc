@@ -121,7 +121,10 @@ class Checker {
         const Before before{nullptr, old == nullptr ? nullptr : &node, old};
         Result out =
             as_value ? value(object, node, before, Path()) : fields(object, node, before, Path());
-        if (!out.valid() && old != nullptr && is_unchanged(object, *old, &node)) out.errors.clear();
+        if (!out.valid() && old != nullptr && is_unchanged(object, *old, &node))
+            std::erase_if(out.errors, [](const FieldError& e) {
+                return e.path != "apiVersion" && e.path != "kind";
+            });
         return out;
     }
 

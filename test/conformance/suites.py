@@ -21,6 +21,7 @@ LEFT_OUT = {
     "TestWebhookConverterWithoutWatchCache": BY_DESIGN,
     "TestCBORStorageEnablement": "there is no CBOR",
     "TestCBORServingEnablement": "there is no CBOR",
+    "TestRatchetingDropFields": "it turns a feature gate off",
     "TestApplyScaleSubresource": "it expects the name of the test's own program as a field manager",
 }
 NOT_RUN = "^TestEtcdStorage$"  # it waits for an etcd on port 2379

@@ -275,9 +275,7 @@ TEST(OpenApi, VersionTwoIsTheSameInProtobuf) {
     EXPECT_EQ(count("_ref: "), references);
     EXPECT_EQ(count("name: \"x-kubernetes-action\""), operations);
     EXPECT_NE(text.find("_ref: \"#/definitions/io.k8s.api.core.v1.PodSpec\""), std::string::npos);
-    EXPECT_NE(text.find("yaml: "
-                        "\"{\\\"group\\\":\\\"apps\\\",\\\"version\\\":\\\"v1\\\",\\\"kind\\\":"
-                        "\\\"Deployment\\\"}\""),
+    EXPECT_NE(text.find(R"(yaml: "group: apps\nkind: Deployment\nversion: v1\n")"),
               std::string::npos);
 }
 
