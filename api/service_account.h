@@ -26,6 +26,9 @@ inline constexpr std::string_view kLegacyTokenIssuer = "kubernetes/serviceaccoun
 inline constexpr const char* kTokenSecretType = "kubernetes.io/service-account-token";
 inline constexpr const char* kAccountNameAnnotation = "kubernetes.io/service-account.name";
 inline constexpr const char* kAccountUidAnnotation = "kubernetes.io/service-account.uid";
+// Of such secrets; their values are days.
+inline constexpr const char* kLastUsedLabel = "kubernetes.io/legacy-token-last-used";
+inline constexpr const char* kInvalidSinceLabel = "kubernetes.io/legacy-token-invalid-since";
 
 struct TokenClaims {
     struct Ref {

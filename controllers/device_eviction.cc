@@ -37,7 +37,7 @@ bool selects(const Rule& rule, const Allocated& device) {
     return api::is_for(rule, device.driver(), device.pool(), device.device());
 }
 
-// When who has the device must go; max(): never.
+// When the pods that use the device must go; max(): never.
 WallTime end_of_use(const Allocated& device, const DeviceTaint& taint) {
     constexpr std::int64_t kLongest = std::int64_t{100} * 365 * 24 * 3600;
     if (taint.effect() != kNoExecute) return WallTime::max();

@@ -3,6 +3,7 @@
 #include "api/codec/scalars.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/references.h"
+#include "api/service_account.h"
 #include "api/status.h"
 
 namespace controllers {
@@ -12,8 +13,6 @@ using api::core::Secret;
 using api::core::ServiceAccount;
 
 constexpr const char* kTracking = "kube-apiserver-legacy-service-account-token-tracking";
-constexpr const char* kLastUsed = "kubernetes.io/legacy-token-last-used";
-constexpr const char* kInvalidSince = "kubernetes.io/legacy-token-invalid-since";
 constexpr std::chrono::days kPeriod{365};
 
 // "2001-02-03": such texts are in the order of their days.
@@ -42,7 +41,7 @@ class LegacyTokens final : public api::Controller {
         if (tracking && (*tracking)->data().contains("since") &&
             is_long_ago((*tracking)->data().at("since"))) {
             api::ListOptions tokens;
-            tokens.field_selector = "type=kubernetes.io/service-account-token";
+            tokens.field_selector = std::string("type=") + api::kTokenSecretType;
             CO_TRY(const api::List list,
                    co_await client_->list(api::resource_of<Secret>(), "", tokens));
             for (const auto& secret : api::Informer::all_as<Secret>(list.items))
@@ -61,14 +60,14 @@ class LegacyTokens final : public api::Controller {
     bool is_forgotten(const Secret& secret) const {
         const auto& m = secret.metadata();
         const std::string made = day_of(api::from_time(m.creationtimestamp()));
-        const auto account = accounts_.get_as<ServiceAccount>(api::key_of(
-            m.namespace_(), api::annotation(secret, "kubernetes.io/service-account.name")));
+        const auto account = accounts_.get_as<ServiceAccount>(
+            api::key_of(m.namespace_(), api::annotation(secret, api::kAccountNameAnnotation)));
         const auto mounts_it = [&](const api::ObjectPtr& pod) {
             return api::references_of(api::as<api::core::Pod>(*pod).spec())
                 .secrets.contains({"", m.name()});
         };
         // What people have made is not listed in its account.
-        return is_long_ago(made) && is_long_ago(api::label(secret, kLastUsed, made)) &&
+        return is_long_ago(made) && is_long_ago(api::label(secret, api::kLastUsedLabel, made)) &&
                account != nullptr &&
                std::ranges::any_of(account->secrets(),
                                    [&](const auto& one) { return one.name() == m.name(); }) &&
@@ -77,11 +76,12 @@ class LegacyTokens final : public api::Controller {
 
     base::Task<void> retire(api::Ptr<Secret> secret) {
         const auto& m = secret->metadata();
-        if (!m.labels().contains(kInvalidSince)) {
+        if (!m.labels().contains(api::kInvalidSinceLabel)) {
             auto next = api::copy(*secret);
-            (*next->mutable_metadata()->mutable_labels())[kInvalidSince] = day_of(clock_());
+            (*next->mutable_metadata()->mutable_labels())[api::kInvalidSinceLabel] =
+                day_of(clock_());
             CO_TRY_VOID(co_await client_->update<Secret>(std::move(next)));
-        } else if (is_long_ago(api::label(*secret, kInvalidSince))) {
+        } else if (is_long_ago(api::label(*secret, api::kInvalidSinceLabel))) {
             api::DeleteOptions options;
             options.resource_version = m.resourceversion();
             CO_TRY_VOID(

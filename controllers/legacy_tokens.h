@@ -1,9 +1,8 @@
 #pragma once
 // Clears away the secrets with tokens that Kubernetes before 1.24 made for each service account.
 // One that nobody has used for a year, and that no pod mounts, is labelled as invalid, and deleted
-// after another year. Years count from the day in the config map
-// kube-apiserver-legacy-service-account-token-tracking at the earliest, which only clusters have
-// that were moved here.
+// after another year. It does nothing until a year after the day in the config map
+// kube-apiserver-legacy-service-account-token-tracking. Only imported clusters have that map.
 
 #include <functional>
 #include <memory>

@@ -34,14 +34,10 @@ struct Check {
     const JobStatus& now() const { return job.status(); }
     const JobStatus& was() const { return old.status(); }
     void fault(const char* field, const std::string& why) const {
+        if (std::string_view(field) == "conditions") return (at / field).invalid_json("", why);
         const auto status = api::to_value(now());
         const auto* value = status.as_object().if_contains(field);
-        const bool is_shown = std::string_view(field) != "conditions";
-        (at / field)
-            .invalid_json(!is_shown          ? ""
-                          : value == nullptr ? "0"
-                                             : api::json_text(*value),
-                          why);
+        (at / field).invalid_json(value == nullptr ? "0" : api::json_text(*value), why);
     }
 
     void counters() const {

@@ -63,7 +63,8 @@ base::Status check_attester(const Admitting& write) {
     using Bundle = api::certificates::ClusterTrustBundle;
     const auto& spec = write.object_as<Bundle>()->spec();
     const Bundle* old = write.old_as<Bundle>();
-    // Labels choose bundles, too. The garbage collector changes neither.
+    // Pods select bundles by label, so changing labels needs the right, too. Other metadata does
+    // not.
     const bool is_same = old != nullptr && old->spec().trustbundle() == spec.trustbundle() &&
                          api::labels_text(old->metadata().labels()) ==
                              api::labels_text(api::meta_of(write.subject()).labels());

@@ -5,6 +5,7 @@
 
 #include "api/bootstrap_token.h"
 #include "api/proto/core_v1_config.pb.h"
+#include "api/service_account.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/proxy/headers.h"
@@ -14,8 +15,6 @@
 namespace apiserver {
 
 namespace {
-
-constexpr const char* kLastUsed = "kubernetes.io/legacy-token-last-used";
 
 std::int64_t seconds_now() {
     return std::chrono::duration_cast<std::chrono::seconds>(api::wall_now().time_since_epoch())
@@ -37,7 +36,7 @@ base::Awaitable<void> label_as_used(Registry* registry, std::string namespace_na
         [today](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
         auto out = api::clone(current);
         auto* m = api::mutable_meta(out.get());
-        (*m->mutable_labels())[kLastUsed] = today;
+        (*m->mutable_labels())[api::kLastUsedLabel] = today;
         m->clear_resourceversion();
         return out;
     };
@@ -81,7 +80,7 @@ void ApiServer::note_legacy_token(const api::TokenClaims& claims) {
     if (!found) return;
     const std::string today = day(0);
     const auto held = found->object();
-    const auto last = api::label(*held, kLastUsed);
+    const auto last = api::label(*held, api::kLastUsedLabel);
     // Another server's clock may be ahead.
     if (last == today || last == day(1)) return;
     if (noted_day_ != today) noted_.clear();

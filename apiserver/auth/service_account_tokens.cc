@@ -164,7 +164,7 @@ base::Status check_legacy(const api::TokenClaims& claims, std::string_view token
     if (held == secret->data().end() || held->second.size() != token.size() ||
         CRYPTO_memcmp(held->second.data(), token.data(), token.size()) != 0)
         return gone("Token does not match server's copy");
-    if (!api::label(*secret, "kubernetes.io/legacy-token-invalid-since").empty())
+    if (!api::label(*secret, api::kInvalidSinceLabel).empty())
         return gone(fmt::format("the token in secret {}/{} has been marked invalid",
                                 claims.namespace_name, claims.secret->name));
     return {};

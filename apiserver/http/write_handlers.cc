@@ -223,10 +223,9 @@ bool tells_deleted(const api::ResourceInfo& resource) {
     static const std::set<std::string_view> kCore{
         "persistentvolumeclaims", "persistentvolumes", "pods",    "podtemplates",
         "resourcequotas",         "serviceaccounts",   "services"};
-    return resource.group.empty() ? kCore.contains(resource.plural)
-           : resource.group == "storage.k8s.io"
-               ? resource.plural != "csistoragecapacities"
-               : resource.group == "resource.k8s.io" && resource.plural != "devicetaintrules";
+    if (resource.group == "storage.k8s.io") return resource.plural != "csistoragecapacities";
+    if (resource.group == "resource.k8s.io") return resource.plural != "devicetaintrules";
+    return resource.group.empty() && kCore.contains(resource.plural);
 }
 
 }  // namespace

@@ -26,7 +26,7 @@ class Selection {
     // Of an object as it is stored.
     bool matches(const Cached& object) const;
     // Where a webhook converts objects, only the version that is asked for has the fields to select
-    // by. What matches() has then to match in that version, too.
+    // by. An object must then pass both matches() and, once converted, matches_shown().
     bool needs_shown() const { return !shown_fields_.empty(); }
     bool matches_shown(const Cached& object) const;
 

@@ -15,6 +15,7 @@
 #include "kinds/core/claims.h"
 #include "kinds/core/core.h"
 #include "kinds/core/volumes.h"
+#include "kinds/core/warnings.h"
 #include "kinds/shared.h"
 #include "kinds/storage.h"
 
@@ -303,27 +304,13 @@ void prepare_volume(Volume* volume) {
         volume->metadata().creationtimestamp();
 }
 
-constexpr std::pair<std::string_view, const char*> kOldLabels[] = {
-    {"app.kubernetes.io/created-by", "deprecated since v1.9"},
-    {"beta.kubernetes.io/arch", "deprecated since v1.14; use \"kubernetes.io/arch\" instead"},
-    {"beta.kubernetes.io/instance-type",
-     "deprecated since v1.17; use \"node.kubernetes.io/instance-type\" instead"},
-    {"beta.kubernetes.io/os", "deprecated since v1.14; use \"kubernetes.io/os\" instead"},
-    {"failure-domain.beta.kubernetes.io/region",
-     "deprecated since v1.17; use \"topology.kubernetes.io/region\" instead"},
-    {"failure-domain.beta.kubernetes.io/zone",
-     "deprecated since v1.17; use \"topology.kubernetes.io/zone\" instead"},
-    {"node-role.kubernetes.io/master", "use \"node-role.kubernetes.io/control-plane\" instead"},
-    {"scheduler.alpha.kubernetes.io/preferAvoidPods",
-     "deprecated since v1.22; use Taints and Tolerations instead"}};
-
 Warnings volume_warnings(const Volume& volume, const Volume* /*old*/) {
     Warnings out;
     const auto warn_of_key = [&](const char* key, const char* text) {
         if (volume.metadata().annotations().contains(key))
             out.push_back(fmt::format("metadata.annotations[{}]: {}", key, text));
     };
-    warn_of_key("volume.beta.kubernetes.io/storage-class",
+    warn_of_key(api::kStorageClassKey,
                 "deprecated since v1.8; use \"storageClassName\" attribute instead");
     warn_of_key("volume.beta.kubernetes.io/mount-options",
                 "deprecated since v1.31; use \"mountOptions\" attribute instead");
@@ -335,13 +322,11 @@ Warnings volume_warnings(const Volume& volume, const Volume* /*old*/) {
     for (int i = 0; i < terms.size(); ++i)
         for (int k = 0; k < terms[i].matchexpressions_size(); ++k) {
             const std::string& key = terms[i].matchexpressions(k).key();
-            const auto* old = std::ranges::find(kOldLabels, std::string_view(key),
-                                                &std::pair<std::string_view, const char*>::first);
-            if (old != std::end(kOldLabels))
+            if (const auto text = old_label(key); !text.empty())
                 out.push_back(fmt::format(
                     "spec.nodeAffinity.required.nodeSelectorTerms[{}].matchExpressions[{}].key: {} "
                     "is {}",
-                    i, k, key, old->second));
+                    i, k, key, text));
         }
     const auto& source = volume.spec().persistentvolumesource();
     const std::pair<bool, const char*> kOld[] = {

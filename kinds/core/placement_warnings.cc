@@ -11,9 +11,6 @@ namespace kinds {
 
 namespace core = api::core;
 
-namespace {
-
-// What to say of labels that nodes had once; "" for all others.
 std::string_view old_label(std::string_view key) {
     constexpr std::pair<std::string_view, std::string_view> kOld[] = {
         {"beta.kubernetes.io/arch", "deprecated since v1.14; use \"kubernetes.io/arch\" instead"},
@@ -32,6 +29,8 @@ std::string_view old_label(std::string_view key) {
     const auto* found = std::ranges::find(kOld, key, [](const auto& entry) { return entry.first; });
     return found == std::end(kOld) ? std::string_view() : found->second;
 }
+
+namespace {
 
 void warn_of_key(const std::string& key, const Place& at, Notes* notes) {
     if (const auto text = old_label(key); !text.empty()) notes->add(at, "{} is {}", key, text);

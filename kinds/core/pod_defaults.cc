@@ -17,7 +17,7 @@ using Resources = google::protobuf::Map<std::string, api::resource::Quantity>;
 
 // Whether an image is named without a tag and a digest, or by "latest".
 bool is_latest(std::string_view image) {
-    // Nor is what names no image at all.
+    // Text that names no image has no tag.
     if (image.empty() || image.find(' ') != std::string_view::npos) return false;
     if (const auto at = image.find('@'); at != std::string_view::npos)
         return image.substr(0, at).ends_with(":latest");

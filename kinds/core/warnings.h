@@ -50,6 +50,9 @@ void warn_of_fractions(const Amounts& amounts, const Place& at, Notes* notes) {
     }
 }
 
+// What to say of labels that nodes had once; "" for all others.
+std::string_view old_label(std::string_view key);
+
 void warn_of_placement(const api::core::PodSpec& pod, const Place& spec, Notes* notes);
 // Selectors that select nothing.
 void warn_of_affinity(const api::core::PodSpec& pod, const Place& spec, Notes* notes);
