@@ -193,7 +193,7 @@ base::Task<void> DaemonSets::act(std::string key, DaemonView view, DaemonStep st
         const int count = static_cast<int>(step.create.size());
         made = co_await owned_.create(key, view.set, count, std::move(make));
     }
-    if (more) queue().add(key);
+    if (more && made.status && removed.status) queue().add(key);
     if (!made.status) co_return made.status;
     co_return removed.status;
 }

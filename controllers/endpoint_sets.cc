@@ -105,7 +105,7 @@ Subsets subsets_of(const Service& service, const PodList& pods) {
         auto* address =
             is_ready(*pod) || all ? subset.add_addresses() : subset.add_notreadyaddresses();
         address->set_ip(pod->status().podip());
-        address->set_nodename(pod->spec().nodename());
+        if (!pod->spec().nodename().empty()) address->set_nodename(pod->spec().nodename());
         if (sets_hostname(service, *pod)) address->set_hostname(pod->spec().hostname());
         fill_target(*pod, address->mutable_targetref());
     }

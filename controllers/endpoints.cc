@@ -208,6 +208,7 @@ class SliceController final : public ServiceController {
             CO_TRY_VOID(co_await wait_for_cache(key, there));
             for (const auto& result : made)
                 if (!result) co_return result.error();
+            queue().add(key);
             co_return base::Status();
         }
         SliceList needless;
@@ -238,7 +239,6 @@ class SliceController final : public ServiceController {
     base::Task<void> wait_for_cache(std::string key, std::size_t count) {
         for (int i = 0; i < 400 && slices_.by_index("service", key).size() < count; ++i)
             CO_TRY_VOID(co_await base::sleep_for(base::Millis(5)));
-        queue().add(key);
         co_return base::Status();
     }
 

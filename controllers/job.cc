@@ -163,7 +163,7 @@ base::Task<void> Jobs::report(std::string key, JobView view, JobTally tally, Job
     const bool ended = end && declare_end(*end, count, api::wall_now(), &status);
     CO_TRY(view.job, co_await write(view.job, std::move(status)));
     if (ended) tell_end(*view.job, *end);
-    if (count.more) queue().add(key);
+    if (count.more && gone) queue().add(key);
     co_return gone;
 }
 

@@ -25,8 +25,9 @@ class Quotas final : public api::Controller {
         : Controller("resourcequota-controller", loop, kWorkers),
           client_(std::move(client)),
           quotas_(informers.of<ResourceQuota>()) {
-        quotas_.on_change([this](const api::ObjectPtr& /*before*/, const api::ObjectPtr& now) {
-            if (now != nullptr && !is_counted(api::as<ResourceQuota>(*now)))
+        quotas_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
+            // At first sight, too: what went while nobody led is still in its status.
+            if (now != nullptr && (before == nullptr || !is_counted(api::as<ResourceQuota>(*now))))
                 queue().add(api::key_of(*now));
         });
         for (const auto* resource : built_in_kinds())
