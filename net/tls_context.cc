@@ -128,8 +128,11 @@ base::Status use_limits(SSL_CTX* ctx, const TlsLimits& limits) {
         std::string& list = own == name ? of_tls13 : of_tls12;
         list += (list.empty() ? "" : ":") + own;
     }
+    // OpenSSL's three in Go's order: the fastest first.
+    if (of_tls13.empty())
+        of_tls13 = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
     if ((!of_tls12.empty() && SSL_CTX_set_cipher_list(ctx, of_tls12.c_str()) != 1) ||
-        (!of_tls13.empty() && SSL_CTX_set_ciphersuites(ctx, of_tls13.c_str()) != 1))
+        SSL_CTX_set_ciphersuites(ctx, of_tls13.c_str()) != 1)
         return tls_error("the cipher suites");
     return {};
 }
@@ -221,10 +224,10 @@ base::Status TlsContext::load_server(SSL_CTX* ctx) {
 
 base::Status TlsContext::load_client(SSL_CTX* ctx) {
     TRY_VOID(use_limits(ctx, client_tls_.limits));
-    if (client_tls_.ca.empty())
-        SSL_CTX_set_default_verify_paths(ctx);
-    else
+    if (!client_tls_.ca.empty())
         TRY_VOID(use_ca(ctx, client_tls_.ca, false));
+    else if (!client_tls_.skip_verify)  // reading the system's authorities holds the loop up
+        SSL_CTX_set_default_verify_paths(ctx);
     if (!client_tls_.certificate.empty()) {
         TRY(const std::int64_t end, use_certificate(ctx, client_tls_.certificate, client_tls_.key));
         TRY_VOID(use_end(client_tls_.certificate, end));
