@@ -38,6 +38,9 @@ endif
 # What the simulator and the fuzzers run for minutes is optimized where the rest is not (the sanitized build).
 hot = get_option('optimization') == '0' ? ['optimization=1'] : []
 
+# Generated messages carry no sanitizer and little optimisation: they are most of what there is to compile and least of what there is to debug.
+generated = ['warning_level=0', 'werror=false', 'b_sanitize=none', 'debug=false'] + (get_option('optimization') == '0' ? [] : ['optimization=1'])
+
 if get_option('planted_bugs')
   add_project_arguments('-DCOXSWAIN_PLANTED_BUGS', language: 'cpp')
 endif
@@ -98,6 +101,13 @@ endif
 
 # Every #include names its file from the top of the tree, so an include line shows the room it reaches into.
 inc_root = include_directories('.')
+
+joined = get_option('joined')
+join = [find_program('tools/join_sources.py'), meson.project_build_root()]
+if joined
+  # Both would take a file's neighbours in its unit for a part of it.
+  add_project_arguments(cpp.get_supported_arguments(['-Wno-shadow', '-Wno-subobject-linkage']), language: 'cpp')
+endif
 
 subdir('base')
 subdir('net')

@@ -139,7 +139,7 @@
  {},
  "/registry/csidrivers", "storage.k8s.io/v1", "hL6j/rwBV5w=", "k8s.io.api.storage.v1.CSIDriver"},
 {"storage.k8s.io", "v1", "CSINode", "csinodes", "csinode", {}, {}, false, {"create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"},
- {},
+ {{"status", "", "CSINode", {"get", "patch", "update"}}},
  "/registry/csinodes", "storage.k8s.io/v1", "Pe62DkZtjuo=", "k8s.io.api.storage.v1.CSINode"},
 {"storage.k8s.io", "v1", "CSIStorageCapacity", "csistoragecapacities", "csistoragecapacity", {}, {}, true, {"create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"},
  {},

@@ -5,6 +5,7 @@
 #include "api/codec/json.h"
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
+#include "apiserver/audit/log.h"
 #include "apiserver/auth/impersonation.h"
 #include "apiserver/discovery/store_probe.h"
 #include "apiserver/http/handlers.h"
@@ -40,6 +41,7 @@ base::Result<std::uint16_t> ApiServer::start() {
     TRY_VOID(authenticator_.load_tokens(options_.tokens_csv));
     TRY(tokens_, ServiceAccountTokens::open(std::move(options_.service_accounts)));
     TRY_VOID(registry_.admission().choose(options_.enabled_admission, options_.disabled_admission));
+    TRY(audit_log_, audit::Log::open(options_.audit));
     registry_.admission().mount_tokens = tokens_.can_sign();
     registry_.admission().service_range = options_.service_range;
     net::ServerHandlers handlers;
@@ -53,7 +55,8 @@ base::Result<std::uint16_t> ApiServer::start() {
     auto port = http_->listen();
     if (!port) {
         http_.reset();
-        return port.error();
+        return port.error().with_context(
+            "--listen-api " + net::Endpoint{options_.http.address, options_.http.port}.to_string());
     }
     if (options_.advertise_port == 0) options_.advertise_port = *port;
     caches_.start();
@@ -147,8 +150,8 @@ void ApiServer::track(const std::shared_ptr<CacheWatch>& watch, const api::Resou
 void ApiServer::end_watches(const CustomResourceDefinition& of) {
     for (const auto& tracked : watches_) {
         const auto* resource = tracked.resource;
-        if (resource == nullptr || resource->custom == nullptr ||
-            resource->group != of.spec().group() || resource->plural != of.spec().names().plural())
+        if (resource == nullptr || resource->group != of.spec().group() ||
+            resource->plural != of.spec().names().plural())
             continue;
         if (const auto watch = tracked.watch.lock()) watch->cancel();
     }
@@ -178,12 +181,14 @@ void ApiServer::count_request(const RequestContext& context) {
                                                   "list",   "patch",  "update",           "watch"};
     const auto known = std::find(std::begin(kVerbs), std::end(kVerbs), context.info.verb);
     const std::string_view verb = known == std::end(kVerbs) ? "other" : *known;
-    auto& counter = requests_[{context.resource, verb}];
+    const int code = context.exchange->status();
+    auto& counter = requests_[{context.resource, verb, code}];
     if (counter == nullptr)
         counter = &base::metrics().counter(
-            "apiserver_request_total", "Requests by verb and resource.",
+            "apiserver_request_total", "Requests by verb, resource and status code.",
             {{"verb", std::string(verb)},
-             {"resource", context.resource == nullptr ? "" : context.resource->qualified()}});
+             {"resource", context.resource == nullptr ? "" : context.resource->qualified()},
+             {"code", std::to_string(code)}});
     counter->add();
 }
 
@@ -198,6 +203,7 @@ base::Awaitable<void> ApiServer::serve(std::shared_ptr<net::Exchange> exchange) 
     context->workers = &workers_;
     auto done = co_await dispatch(context);
     if (!done) respond_error(*context, done.error());
+    if (context->trail) context->trail->end();
     count_request(*context);
     if (context->info.verb != "watch")
         latency.observe(
@@ -211,7 +217,12 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
     // Who asks for errors in protobuf gets them so, even if nothing else is acceptable.
     if (auto accepted = negotiate(context->exchange->header("accept")))
         context->accepted = std::move(*accepted);
-    CO_TRY(context->user, co_await authenticate(context->exchange));
+    auto user = co_await authenticate(context->exchange);
+    if (user) context->user = std::move(*user);
+    if (audit_log_)
+        context->trail =
+            audit::Trail::begin(*audit_log_, *context->exchange, context->info, context->user);
+    if (!user) co_return user.error();
     // What a load balancer asks must be answered before there are any roles.
     const bool open =
         context->info.path == "/healthz" || context->info.path.starts_with("/livez") ||
@@ -226,14 +237,26 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
             co_return api::service_unavailable(
                 "the API server is not ready: the store's content is not loaded");
     }
-    CO_TRY(context->user,
-           impersonate(authorizer().rbac(), context->user, context->exchange->request().headers));
-    CO_TRY_VOID(authorizer().check(context->user, access_request(context->info)));
+    CO_TRY_VOID(authorize(*context));
     if (auto other = api_services_->find(context->info.path))
         co_return co_await api_services_->pass_on(context, std::move(other),
                                                   std::string(context->exchange->target()));
     if (context->info.is_resource) co_return co_await dispatch_resource(context);
     co_return co_await serve_other(context);
+}
+
+base::Status ApiServer::authorize(RequestContext& context) const {
+    TRY(context.user,
+        impersonate(authorizer().rbac(), context.user, context.exchange->request().headers));
+    const AccessRequest request = access_request(context.info);
+    if (auto* trail = context.trail.get()) {
+        if (!context.exchange->header("impersonate-user").empty())
+            trail->impersonates(context.user);
+        const auto decision = authorizer().authorize(context.user, request);
+        trail->annotate("authorization.k8s.io/decision", decision.allowed ? "allow" : "forbid");
+        trail->annotate("authorization.k8s.io/reason", decision.reason);
+    }
+    return authorizer().check(context.user, request);
 }
 
 base::Task<void> ApiServer::serve_other(std::shared_ptr<RequestContext> context) {
@@ -251,16 +274,16 @@ base::Task<void> ApiServer::dispatch_resource(std::shared_ptr<RequestContext> co
         context->resource = definitions_.find(info.api_group, info.api_version, info.resource);
     if (context->resource == nullptr) co_return api::no_such_path();
     const auto& resource = *context->resource;
+    const kinds::KindRules& rules = kinds::rules_of(resource);
     if (!resource.namespaced && !info.namespace_.empty() && info.resource != "namespaces")
         co_return api::no_such_path();
     if (info.resource == "namespaces") context->info.namespace_.clear();
     // Of all namespaces at once objects are read, and nothing else.
     if (resource.namespaced && info.namespace_.empty() && info.verb != "list" &&
         info.verb != "watch") {
-        if (resource.custom != nullptr || !info.name.empty()) co_return api::no_such_path();
+        if (rules.facts().unstructured || !info.name.empty()) co_return api::no_such_path();
         co_return api::method_not_supported(resource.qualified(), info.verb);
     }
-    const kinds::KindRules& rules = kinds::rules_of(resource);
     if (auto warning = rules.deprecation(resource); !warning.empty())
         context->warnings.push_back(std::move(warning));
     const Forms forms{rules.facts().protobuf, !is_review(resource)};
@@ -274,7 +297,7 @@ base::Task<void> ApiServer::dispatch_resource(std::shared_ptr<RequestContext> co
 
     if (!info.subresource.empty()) {
         const auto* sub = resource.subresource(info.subresource);
-        if (sub == nullptr && resource.custom != nullptr)
+        if (sub == nullptr && rules.facts().unstructured)
             co_return api::not_found(resource.qualified(), info.name);
         if (sub == nullptr) co_return api::no_such_path();
         const bool is_passed_on = sub->name == "proxy" && context->exchange->method() == "OPTIONS";

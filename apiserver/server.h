@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "api/address_range.h"
+#include "apiserver/audit/options.h"
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/auth/service_account_tokens.h"
 #include "apiserver/auth/user.h"
@@ -53,6 +54,7 @@ struct ApiServerOptions {
     std::string advertise_address;
     std::uint16_t advertise_port = 0;
     KubeletOptions kubelets;
+    audit::Options audit;
     std::string version = api::kKubernetesVersion;
     // Paths on the same port that are no affair of Kubernetes: who asks is not looked at.
     std::string other_paths;  // their prefix; "": there are none
@@ -113,6 +115,8 @@ class ApiServer {
   private:
     base::Awaitable<void> serve(std::shared_ptr<net::Exchange> exchange);
     base::Task<void> dispatch(std::shared_ptr<RequestContext> context);
+    // Afterwards `context.user` is whom the request acts as.
+    base::Status authorize(RequestContext& context) const;
     base::Task<void> dispatch_resource(std::shared_ptr<RequestContext> context);
     base::Task<User> authenticate(std::shared_ptr<net::Exchange> exchange);
     base::Task<Authenticated> authenticate_service_account(std::string token,
@@ -129,6 +133,7 @@ class ApiServer {
     base::Loop& loop_;
     std::shared_ptr<kvstore::Client> store_;
     ApiServerOptions options_;
+    std::unique_ptr<audit::Log> audit_log_;  // null: there is none
     Authenticator authenticator_;
     ServiceAccountTokens tokens_;
     // Secrets whose tokens were used today, and labelled so.
@@ -150,7 +155,7 @@ class ApiServer {
         const api::ResourceInfo* resource = nullptr;
     };
     std::vector<Tracked> watches_;
-    std::map<std::pair<const api::ResourceInfo*, std::string_view>, base::Counter*> requests_;
+    std::map<std::tuple<const api::ResourceInfo*, std::string_view, int>, base::Counter*> requests_;
     bool bootstrapped_ = false;
     bool stopping_ = false;
     bool leaving_ = false;

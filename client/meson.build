@@ -1,6 +1,7 @@
 # client: what watches and changes objects needs: the client, informers, queues, leader election, events. Asio-heavy, so with a precompiled header.
-client_lib = static_library('client',
-  'batch.cc', 'controller.cc', 'events.cc', 'http_client.cc', 'informer.cc', 'leader_election.cc', 'workqueue.cc',
+sources = files(
+  'batch.cc', 'controller.cc', 'events.cc', 'http_client.cc', 'informer.cc', 'leader_election.cc', 'workqueue.cc')
+client_lib = static_library('client', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/client_pch.h',
   dependencies: [api_dep, net_dep])
 client_dep = declare_dependency(link_with: client_lib, dependencies: [api_dep, net_dep])

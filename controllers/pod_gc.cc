@@ -17,12 +17,13 @@ using api::core::Pod;
 class PodGc final : public api::Controller {
   public:
     PodGc(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
-          base::Millis quarantine)
+          base::Millis quarantine, std::size_t most_finished)
         : Controller("pod-garbage-collector", loop, 4),
           client_(std::move(client)),
           nodes_(informers.of<Node>()),
           pods_(informers.of<Pod>()),
-          quarantine_(quarantine) {
+          quarantine_(quarantine),
+          most_finished_(most_finished) {
         index_by_node(pods_);
         pods_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
             note_finished(before, now);
@@ -54,10 +55,10 @@ class PodGc final : public api::Controller {
         if (before != nullptr) finished_.erase(rank(*before));
         if (now != nullptr && is_finished(*api::as<Pod>(now)) && !api::is_deleting(*now))
             finished_.insert(rank(*now));
-        if (finished_.size() > kMaxFinishedPods) queue().add(finished_.begin()->second);
+        if (finished_.size() > most_finished_) queue().add(finished_.begin()->second);
     }
     bool is_surplus(const Pod& pod) const {
-        return finished_.size() > kMaxFinishedPods && *finished_.begin() == rank(pod);
+        return finished_.size() > most_finished_ && *finished_.begin() == rank(pod);
     }
 
     // An administrator says so of a machine that is off: nobody there will end its pods.
@@ -114,14 +115,16 @@ class PodGc final : public api::Controller {
     api::Informer& nodes_;
     api::Informer& pods_;
     base::Millis quarantine_;
+    std::size_t most_finished_;
     std::set<Finished> finished_;
 };
 
 }  // namespace
 
 std::unique_ptr<api::Controller> make_pod_gc(base::Loop& loop, std::shared_ptr<api::Client> client,
-                                             api::Informers& informers, base::Millis quarantine) {
-    return std::make_unique<PodGc>(loop, std::move(client), informers, quarantine);
+                                             api::Informers& informers, base::Millis quarantine,
+                                             std::size_t most_finished) {
+    return std::make_unique<PodGc>(loop, std::move(client), informers, quarantine, most_finished);
 }
 
 }  // namespace controllers

@@ -15,6 +15,7 @@ inline constexpr std::size_t kMaxFinishedPods = 12500;
 
 // Upstream's quarantine is 40 s.
 std::unique_ptr<api::Controller> make_pod_gc(base::Loop& loop, std::shared_ptr<api::Client> client,
-                                             api::Informers& informers, base::Millis quarantine);
+                                             api::Informers& informers, base::Millis quarantine,
+                                             std::size_t most_finished = kMaxFinishedPods);
 
 }  // namespace controllers

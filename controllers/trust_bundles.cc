@@ -7,6 +7,7 @@
 #include "api/util.h"
 #include "base/sha256.h"
 #include "controllers/own_informer.h"
+#include "kinds/pem.h"
 
 namespace controllers {
 namespace {
@@ -56,13 +57,14 @@ class TrustBundlePublisher final : public api::Controller {
 
   private:
     base::Task<void> reconcile(std::string key) override {
-        if (wait_for(bundles_, queue(), key) || authority_.pem().empty()) co_return base::Status();
-        const std::string name = name_of(authority_.pem());
+        const std::string anchors = kinds::authorities_in(authority_.pem());
+        if (wait_for(bundles_, queue(), key) || anchors.empty()) co_return base::Status();
+        const std::string name = name_of(anchors);
         if (bundles_.get(name) == nullptr) {
             auto bundle = std::make_shared<ClusterTrustBundle>();
             bundle->mutable_metadata()->set_name(name);
             bundle->mutable_spec()->set_signername(kSigner);
-            bundle->mutable_spec()->set_trustbundle(authority_.pem());
+            bundle->mutable_spec()->set_trustbundle(anchors);
             const auto made = co_await client_->create<ClusterTrustBundle>(std::move(bundle));
             if (!made && !api::is_already_exists(made.error())) co_return made.error();
         }
@@ -81,12 +83,15 @@ class TrustBundlePublisher final : public api::Controller {
     Authority::Listener listener_;
 };
 
+using Clock = std::function<std::chrono::system_clock::time_point()>;
+
 class PodCertificateCleaner final : public api::Controller {
   public:
     PodCertificateCleaner(base::Loop& loop, std::shared_ptr<api::Client> client,
-                          api::Informers& informers)
+                          api::Informers& informers, Clock clock)
         : Controller("pod-certificate-cleaner", loop, 1),
           client_(std::move(client)),
+          clock_(std::move(clock)),
           requests_(informers.of<PodCertificateRequest>()) {
         requests_.on_change([this](const auto& before, const auto& now) {
             if (before == nullptr) queue().add(api::key_of(*now));
@@ -99,7 +104,7 @@ class PodCertificateCleaner final : public api::Controller {
         if (request == nullptr) co_return base::Status();
         const auto& m = request->metadata();
         const auto left = std::chrono::ceil<base::Millis>(api::from_time(m.creationtimestamp()) +
-                                                          kKept - api::wall_now());
+                                                          kKept - clock_());
         if (left > base::Millis(0)) {
             queue().add_after(key, left);
             co_return base::Status();
@@ -110,6 +115,7 @@ class PodCertificateCleaner final : public api::Controller {
     }
 
     std::shared_ptr<api::Client> client_;
+    Clock clock_;
     api::Informer& requests_;
 };
 
@@ -123,8 +129,10 @@ std::unique_ptr<api::Controller> make_trust_bundle_publisher(base::Loop& loop,
 
 std::unique_ptr<api::Controller> make_pod_certificate_cleaner(base::Loop& loop,
                                                               std::shared_ptr<api::Client> client,
-                                                              api::Informers& informers) {
-    return std::make_unique<PodCertificateCleaner>(loop, std::move(client), informers);
+                                                              api::Informers& informers,
+                                                              Clock clock) {
+    return std::make_unique<PodCertificateCleaner>(loop, std::move(client), informers,
+                                                   std::move(clock));
 }
 
 }  // namespace controllers

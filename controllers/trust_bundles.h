@@ -15,8 +15,8 @@ std::unique_ptr<api::Controller> make_trust_bundle_publisher(base::Loop& loop,
                                                              std::shared_ptr<api::Client> client,
                                                              Authority& authority);
 // Deletes PodCertificateRequests, which are answered within minutes or not at all.
-std::unique_ptr<api::Controller> make_pod_certificate_cleaner(base::Loop& loop,
-                                                              std::shared_ptr<api::Client> client,
-                                                              api::Informers& informers);
+std::unique_ptr<api::Controller> make_pod_certificate_cleaner(
+    base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
+    std::function<std::chrono::system_clock::time_point()> clock);
 
 }  // namespace controllers

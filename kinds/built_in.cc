@@ -9,6 +9,7 @@
 #include "api/codec/equal.h"
 #include "kinds/columns.h"
 #include "kinds/groups.h"
+#include "kinds/object_type.h"
 #include "kinds/ratchet.h"
 #include "kinds/scale.h"
 #include "kinds/selectable.h"
@@ -61,7 +62,7 @@ class BuiltInRules final : public KindRules {
 
     api::ObjectPtr shown(const Resource& resource, api::ObjectPtr stored,
                          std::int64_t /*revision*/) const override {
-        return api::convert(*stored, resource);
+        return api::in_version(std::move(stored), resource);
     }
 
     std::string deprecation(const Resource& /*resource*/) const override {
@@ -151,6 +152,10 @@ class BuiltInRules final : public KindRules {
 
     const api::apply::Type& type(const Resource& resource) const override {
         return api::apply::type_of(resource.prototype().GetDescriptor());
+    }
+
+    api::cel::TypePtr expression_type(const Resource& resource) const override {
+        return message_type(resource.prototype().GetDescriptor());
     }
 
     api::apply::Difference compare(const Resource& resource, const api::Message& before,

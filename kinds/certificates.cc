@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "api/human_duration.h"
@@ -14,6 +15,7 @@
 #include "kinds/core/signer_name.h"
 #include "kinds/groups.h"
 #include "kinds/pem.h"
+#include "kinds/pod_certificates.h"
 
 namespace kinds {
 
@@ -236,14 +238,23 @@ void check_bundle(const Bundle& bundle, const Place& at) {
     };
     const auto blocks = pem_blocks(spec.trustbundle());
     if (blocks.empty()) refuse("at least one trust anchor must be provided");
+    std::map<std::string_view, std::vector<std::size_t>> places;
     for (std::size_t i = 0; i < blocks.size(); ++i) {
+        const auto facts = facts_of_certificate(blocks[i].bytes);
         if (blocks[i].type != "CERTIFICATE")
             refuse(fmt::format("entry {} has bad block type: {}", i, blocks[i].type));
         else if (blocks[i].has_headers)
             refuse(fmt::format("entry {} has PEM block headers", i));
-        else if (!bad_certificate(blocks[i].bytes).empty())
+        else if (!facts)
             refuse(fmt::format("entry {} does not parse as X.509", i));
+        else if (!facts->is_authority)
+            refuse(fmt::format("entry {} does not have the CA bit set", i));
+        else
+            places[blocks[i].bytes].push_back(i);
     }
+    for (const auto& [anchor, all] : places)
+        if (all.size() > 1)
+            refuse(fmt::format("duplicate trust anchor (indices [{}])", fmt::join(all, " ")));
 }
 
 void check_bundle_update(const Bundle& now, const Bundle& old, const Place& at) {
@@ -259,9 +270,7 @@ Cells bundle_cells(const Bundle& bundle, const CellContext& /*context*/) {
 }  // namespace
 
 Rows certificates_kinds() {
-    return {{"podcertificaterequests",
-             {.defaults = {.constants = {{"certificates.v1.PodCertificateRequestSpec",
-                                          "maxExpirationSeconds", "86400"}}}}},
+    return {{"podcertificaterequests", pod_certificate_rules()},
             {"clustertrustbundles",
              {.facts = {.bad_name = api::bad_path_segment},
               .check = typed<check_bundle>,

@@ -2,6 +2,7 @@
 
 #include "api/codec/json.h"
 #include "api/status.h"
+#include "kinds/object_type.h"
 #include "kinds/scale.h"
 #include "schema/apply/message_types.h"
 #include "schema/custom_resource.h"
@@ -29,7 +30,9 @@ class CustomRules final : public KindRules {
         : KindRules({.generation = true,
                      .unconditional_update = false,
                      .protobuf = false,
-                     .strategic_merge = false}) {}
+                     .strategic_merge = false,
+                     .status_alone = true,
+                     .unstructured = true}) {}
 
     std::string encode(const Resource& resource, const api::Message& object) const override {
         return api::to_json(object,
@@ -128,6 +131,10 @@ class CustomRules final : public KindRules {
 
     const api::apply::Type& type(const Resource& resource) const override {
         return resource.custom->type();
+    }
+
+    api::cel::TypePtr expression_type(const Resource& resource) const override {
+        return custom_type(*resource.custom);
     }
 
     api::apply::Difference compare(const Resource& resource, const api::Message& before,

@@ -26,6 +26,7 @@ constexpr Gated kGated[] = {
     {"AtomicWriteVolumeUserFields", "ProjectedVolumeSource", "defaultUser"},
     {"AtomicWriteVolumeUserFields", "SecretVolumeSource", "defaultUser"},
     {"AtomicWriteVolumeUserFields", "ServiceAccountTokenProjection", "user"},
+    {"CSIVolumeHealth", "CSINodeStatus", "storageHealth"},
     {"CSIVolumeHealth", "PersistentVolumeClaimStatus", "healthStatus"},
     {"CSIVolumeHealth", "PodStatus", "volumeHealth"},
     {"ContainerStopSignals", "Lifecycle", "stopSignal"},

@@ -17,6 +17,7 @@
 #include "kinds/cells.h"
 #include "kinds/place.h"
 #include "schema/apply/merge.h"
+#include "schema/cel/type.h"
 
 namespace kinds {
 
@@ -39,6 +40,10 @@ struct Facts {
     bool protobuf = true;
     // Strategic merge patches go by what a built-in type says of its fields.
     bool strategic_merge = true;
+    // A write of the status changes nothing else, not even labels.
+    bool status_alone = false;
+    // Upstream has no Go type for it, which shows in the words of some answers.
+    bool unstructured = false;
     // What is wrong with metadata.name, "" for nothing.
     Place::Rule bad_name = api::bad_dns1123_subdomain;
 };
@@ -90,6 +95,8 @@ class KindRules {
     const Resource* in_version(const Resource& resource, const std::string& api_version) const;
     // How its fields are merged, and whose they are.
     virtual const api::apply::Type& type(const Resource& resource) const = 0;
+    // What expressions can know of its objects beforehand.
+    virtual api::cel::TypePtr expression_type(const Resource& resource) const = 0;
     // `before` and `after` are as they are stored.
     virtual api::apply::Difference compare(const Resource& resource, const api::Message& before,
                                            const api::Message& after) const = 0;

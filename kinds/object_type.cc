@@ -79,7 +79,8 @@ class MessageTypes {
     std::vector<const codec::Descriptor*> within_;
 };
 
-// What the schema's own rules see, with all of the metadata.
+}  // namespace
+
 cel::TypePtr custom_type(const api::CustomResource& custom) {
     const auto& known = custom.schema().root().rule_type;
     if (known == nullptr || known->kind != Kind::kObject) return cel::make_type(Kind::kDyn);
@@ -88,11 +89,8 @@ cel::TypePtr custom_type(const api::CustomResource& custom) {
     return std::make_shared<const cel::Type>(std::move(out));
 }
 
-}  // namespace
-
-cel::TypePtr object_type(const api::ResourceInfo& resource) {
-    if (resource.custom != nullptr) return custom_type(*resource.custom);
-    return MessageTypes().of(resource.prototype().GetDescriptor());
+cel::TypePtr message_type(const codec::Descriptor* message) {
+    return MessageTypes().of(message);
 }
 
 }  // namespace kinds

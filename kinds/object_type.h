@@ -8,6 +8,8 @@
 namespace kinds {
 
 // kDyn where nothing is known.
-api::cel::TypePtr object_type(const api::ResourceInfo& resource);
+api::cel::TypePtr message_type(const google::protobuf::Descriptor* message);
+// What the schema's own rules see, with all of the metadata.
+api::cel::TypePtr custom_type(const api::CustomResource& custom);
 
 }  // namespace kinds

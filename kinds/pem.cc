@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 
 namespace kinds {
 
@@ -42,6 +43,13 @@ Certificate read_certificate(std::string_view bytes) {
     Certificate out(d2i_X509(nullptr, &at, static_cast<long>(bytes.size())));
     ERR_clear_error();
     return at == begin(bytes) + bytes.size() ? std::move(out) : nullptr;
+}
+
+Request read_request(std::string_view bytes) {
+    const unsigned char* at = begin(bytes);
+    Request out(d2i_X509_REQ(nullptr, &at, static_cast<long>(bytes.size())));
+    ERR_clear_error();
+    return out;
 }
 
 Key read_key(std::string_view bytes) {
@@ -85,8 +93,7 @@ std::string bad_certificate(std::string_view bytes) {
 }
 
 std::string bad_signing_request(std::string_view bytes) {
-    const unsigned char* at = begin(bytes);
-    const Request request(d2i_X509_REQ(nullptr, &at, static_cast<long>(bytes.size())));
+    const Request request = read_request(bytes);
     const Key key(request ? X509_REQ_get_pubkey(request.get()) : nullptr);
     const bool is_signed = key && X509_REQ_verify(request.get(), key.get()) == 1;
     ERR_clear_error();
@@ -126,6 +133,38 @@ void add_name(const GENERAL_NAME& name, SigningRequest* out) {
     if (name.type == GEN_URI) out->uris.push_back(text_of(name.d.uniformResourceIdentifier));
 }
 
+void add_names(const X509_EXTENSIONS* extensions, SigningRequest* out) {
+    const std::unique_ptr<GENERAL_NAMES, Free<GENERAL_NAMES_free>> names(
+        static_cast<GENERAL_NAMES*>(
+            X509V3_get_d2i(extensions, NID_subject_alt_name, nullptr, nullptr)));
+    for (int i = 0; names && i < sk_GENERAL_NAME_num(names.get()); ++i)
+        add_name(*sk_GENERAL_NAME_value(names.get(), i), out);
+    ERR_clear_error();
+}
+
+// `key`: null when it is of an unknown type.
+PublicKey described(const EVP_PKEY* key) {
+    PublicKey out;
+    unsigned char* data = nullptr;
+    const int size = i2d_PUBKEY(key, &data);
+    const Bytes<unsigned char> held(data);
+    if (size > 0) {
+        out.bytes.assign(data, data + size);
+        out.bits = EVP_PKEY_get_bits(key);
+        if (const char* type = EVP_PKEY_get0_type_name(key)) out.type = type;
+        char group[64] = "";
+        EVP_PKEY_get_group_name(key, group, sizeof group, nullptr);
+        if (const char* curve = EC_curve_nid2nist(OBJ_sn2nid(group))) out.curve = curve;
+    }
+    ERR_clear_error();
+    return out;
+}
+
+std::int64_t seconds_of(const ASN1_TIME* time) {
+    std::tm parts{};
+    return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
+}
+
 void free_extensions(STACK_OF(X509_EXTENSION) * extensions) {
     sk_X509_EXTENSION_pop_free(extensions, X509_EXTENSION_free);
 }
@@ -135,10 +174,7 @@ void free_extensions(STACK_OF(X509_EXTENSION) * extensions) {
 std::optional<SigningRequest> read_signing_request(std::string_view pem) {
     const auto blocks = pem_blocks(pem);
     if (blocks.empty()) return std::nullopt;
-    const std::string_view bytes = blocks[0].bytes;
-    const unsigned char* at = begin(bytes);
-    const Request request(d2i_X509_REQ(nullptr, &at, static_cast<long>(bytes.size())));
-    ERR_clear_error();
+    const Request request = read_request(blocks[0].bytes);
     if (!request) return std::nullopt;
     const X509_NAME* subject = X509_REQ_get_subject_name(request.get());
     SigningRequest out;
@@ -147,13 +183,38 @@ std::optional<SigningRequest> read_signing_request(std::string_view pem) {
     out.organizations = parts_of(subject, NID_organizationName);
     const std::unique_ptr<STACK_OF(X509_EXTENSION), Free<free_extensions>> extensions(
         X509_REQ_get_extensions(request.get()));
-    const std::unique_ptr<GENERAL_NAMES, Free<GENERAL_NAMES_free>> names(
-        static_cast<GENERAL_NAMES*>(
-            X509V3_get_d2i(extensions.get(), NID_subject_alt_name, nullptr, nullptr)));
-    for (int i = 0; names && i < sk_GENERAL_NAME_num(names.get()); ++i)
-        add_name(*sk_GENERAL_NAME_value(names.get(), i), &out);
-    ERR_clear_error();
+    add_names(extensions.get(), &out);
     return out;
+}
+
+std::optional<PublicKey> key_of_request(std::string_view bytes) {
+    const Request request = read_request(bytes);
+    if (!request) return std::nullopt;
+    return described(X509_REQ_get0_pubkey(request.get()));
+}
+
+std::optional<CertificateFacts> facts_of_certificate(std::string_view bytes) {
+    const Certificate held = read_certificate(bytes);
+    X509* certificate = held.get();
+    if (certificate == nullptr) return std::nullopt;
+    CertificateFacts out{.key = described(X509_get0_pubkey(certificate)),
+                         .not_before_s = seconds_of(X509_get0_notBefore(certificate)),
+                         .not_after_s = seconds_of(X509_get0_notAfter(certificate)),
+                         .is_authority = (X509_get_extension_flags(certificate) & EXFLAG_CA) != 0};
+    add_names(X509_get0_extensions(certificate), &out.names);
+    return out;
+}
+
+std::string authorities_in(std::string_view pem) {
+    const Bio out(BIO_new(BIO_s_mem()));
+    std::set<std::string> seen;
+    for (const auto& block : pem_blocks(pem))
+        if (const auto facts = facts_of_certificate(block.bytes);
+            facts && facts->is_authority && seen.insert(block.bytes).second)
+            PEM_write_bio_X509(out.get(), read_certificate(block.bytes).get());
+    char* text = nullptr;
+    const long size = BIO_get_mem_data(out.get(), &text);
+    return {text, text + size};
 }
 
 std::string bad_key_pair(std::string_view certificate, std::string_view key) {

@@ -31,6 +31,28 @@ struct SigningRequest {
 };
 // Of a PEM text; nullopt where it has none that can be read.
 std::optional<SigningRequest> read_signing_request(std::string_view pem);
+
+struct PublicKey {
+    std::string type;   // "RSA", "EC", "ED25519", …
+    std::string curve;  // "P-256"; "" when NIST has no name for it
+    int bits = 0;
+    std::string bytes;
+
+    bool operator==(const PublicKey&) const = default;
+};
+struct CertificateFacts {
+    PublicKey key;
+    SigningRequest names;  // the alternative ones
+    std::int64_t not_before_s = 0;
+    std::int64_t not_after_s = 0;
+    bool is_authority = false;
+};
+// Of a block's bytes; nullopt where they cannot be read.
+std::optional<PublicKey> key_of_request(std::string_view bytes);
+std::optional<CertificateFacts> facts_of_certificate(std::string_view bytes);
+// The certificates of authorities in a PEM text, each once: what a trust bundle may hold.
+std::string authorities_in(std::string_view pem);
+
 // Why a certificate and a key do not belong together, in the words of Go's crypto/tls; "" where
 // they do.
 std::string bad_key_pair(std::string_view certificate, std::string_view key);

@@ -20,8 +20,7 @@ class Place {
   public:
     using Words = std::initializer_list<const char*>;
     // What is wrong with a text, "" for nothing: the rules of api/names.h. Each of several faults,
-    // which have "; " between them, is noted by itself. Of several faults, which
-    // have "; " between them, each is noted by itself.
+    // which have "; " between them, is noted by itself.
     using Rule = std::string (*)(std::string_view text);
 
     // "": the object itself.

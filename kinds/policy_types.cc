@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "kinds/expressions.h"
-#include "kinds/object_type.h"
+#include "kinds/kind_rules.h"
 
 namespace kinds {
 
@@ -41,7 +41,7 @@ ExpressionVariables variables_for(const admission::ValidatingAdmissionPolicy& po
     const auto give = [&](std::string_view name, const cel::TypePtr& type) {
         std::ranges::find(out, name, &cel::Variable::name)->type = type;
     };
-    const auto type = object_type(resource);
+    const auto type = rules_of(resource).expression_type(resource);
     give("object", type);
     give("oldObject", type);
     // Each may use those before it.

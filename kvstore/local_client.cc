@@ -31,14 +31,8 @@ class LocalWatcher final : public Watcher, public std::enable_shared_from_this<L
         void deliver(std::int64_t, const WatchBatchPtr& batch) override {
             WatchUpdate update;
             update.revision = batch->revision;
-            auto owner = batch->owners.begin();
-            for (const Event* event : batch->events) {
-                // Owners come in the order of their events.
-                while (event < (*owner)->events.data() ||
-                       event >= (*owner)->events.data() + (*owner)->events.size())
-                    ++owner;
-                update.events.emplace_back(*owner, event);
-            }
+            for (const auto& entry : batch->events)
+                update.events.push_back(entry.event);
             *queued_ += static_cast<std::int64_t>(update.events.size());
             send(std::move(update));
         }

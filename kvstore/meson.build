@@ -1,19 +1,26 @@
 # kvstore: MVCC over LevelDB, the watch hub, leases, the replica, the etcd v3 services and the client.
 subdir('proto')
 
-kv_core_lib = static_library('kvstore_core',
-  'auth/auth_state.cc', 'auth/calls.cc', 'auth/checks.cc', 'auth/key_ranges.cc', 'auth/tokens.cc',
-  'core/alarms.cc', 'core/auto_compactor.cc', 'core/lessor.cc', 'core/member_checks.cc', 'core/shared_ranges.cc', 'core/watch_hub.cc',
-  'mvcc/ballast.cc', 'mvcc/db.cc', 'mvcc/files.cc', 'mvcc/hash.cc', 'mvcc/catalogue.cc', 'mvcc/level.cc', 'mvcc/live_size.cc', 'mvcc/pacer.cc', 'mvcc/range_reader.cc', 'mvcc/reads.cc', 'mvcc/record.cc', 'mvcc/record_cursor.cc', 'mvcc/rests.cc', 'mvcc/schema.cc', 'mvcc/snapshot.cc', 'mvcc/snapshot_parser.cc', 'mvcc/space.cc', 'mvcc/store.cc', 'mvcc/system_env.cc', 'mvcc/tables_env.cc', 'mvcc/unfinished.cc', 'mvcc/validate.cc',
-  'core/shared_compaction.cc',
+sources = files(
+  'auth/auth_state.cc', 'auth/calls.cc', 'auth/checks.cc', 'auth/key_ranges.cc', 'auth/tokens.cc', 'core/alarms.cc', 'core/auto_compactor.cc', 'core/lessor.cc',
+  'core/member_checks.cc', 'core/shared_compaction.cc', 'core/shared_ranges.cc', 'core/watch_hub.cc', 'mvcc/ballast.cc', 'mvcc/catalogue.cc', 'mvcc/db.cc',
+  'mvcc/files.cc', 'mvcc/hash.cc', 'mvcc/level.cc', 'mvcc/live_size.cc', 'mvcc/pacer.cc', 'mvcc/range_reader.cc', 'mvcc/reads.cc', 'mvcc/record.cc',
+  'mvcc/record_cursor.cc', 'mvcc/rests.cc', 'mvcc/schema.cc', 'mvcc/snapshot.cc', 'mvcc/snapshot_parser.cc', 'mvcc/space.cc', 'mvcc/store.cc',
+  'mvcc/system_env.cc', 'mvcc/tables_env.cc', 'mvcc/unfinished.cc', 'mvcc/validate.cc')
+kv_core_lib = static_library('kvstore_core', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: hot, dependencies: [base_dep, kv_proto_dep, dep_leveldb])
 kv_core_dep = declare_dependency(link_with: kv_core_lib, dependencies: [base_dep, kv_proto_dep, dep_leveldb])
 
-kv_backup_lib = static_library('kvstore_backup', 'backup/bolt_file.cc', 'backup/bolt_writer.cc', 'backup/etcd_buckets.cc', 'backup/snapshot_export.cc', 'backup/snapshot_file.cc', 'backup/snapshot_series.cc',
+sources = files(
+  'backup/bolt_file.cc', 'backup/bolt_writer.cc', 'backup/etcd_buckets.cc', 'backup/snapshot_export.cc', 'backup/snapshot_file.cc', 'backup/snapshot_series.cc')
+kv_backup_lib = static_library('kvstore_backup', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   dependencies: [kv_core_dep, dep_openssl])
 kv_backup_dep = declare_dependency(link_with: kv_backup_lib, dependencies: [kv_core_dep, dep_openssl])
 
-kv_node_lib = static_library('kvstore_node', 'machine.cc', 'machine_auth.cc', 'member_token.cc', 'node.cc', 'node_auth.cc', 'node_cluster.cc', 'node_health.cc', 'node_leases.cc', 'node_maintenance.cc', 'timers.cc', 'lanes.cc', 'local_client.cc', 'operation_times.cc',
+sources = files(
+  'lanes.cc', 'local_client.cc', 'machine.cc', 'machine_auth.cc', 'member_token.cc', 'node.cc', 'node_auth.cc', 'node_cluster.cc', 'node_health.cc',
+  'node_leases.cc', 'node_maintenance.cc', 'operation_times.cc', 'timers.cc')
+kv_node_lib = static_library('kvstore_node', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/node_pch.h',
   override_options: hot, dependencies: [base_dep, kv_core_dep])
 kv_node_dep = declare_dependency(link_with: kv_node_lib, dependencies: [kv_core_dep])
@@ -31,11 +38,12 @@ endif
 kv_password_lib = static_library('kvstore_password', 'server/password.cc', dependencies: [base_dep, dep_openssl, dep_crypt])
 kv_password_dep = declare_dependency(link_with: kv_password_lib, dependencies: [dep_openssl, dep_crypt])
 
-kv_server_lib = static_library('kvstore_server', 'history_compactor.cc', 'remote_client.cc',
-  'server/auth_service.cc', 'server/cluster_service.cc', 'server/election_service.cc', 'server/etcd_service.cc', 'server/gate.cc',
-  'server/grpc_metrics.cc', 'server/health_checks.cc', 'server/health_service.cc', 'server/http_paths.cc', 'server/json_codec.cc', 'server/json_gateway.cc', 'server/jwt.cc',
-  'server/lock_service.cc', 'server/maintenance_service.cc', 'server/range_stream.cc', 'server/store_metrics.cc',
-  'server/waiting.cc', 'server/watch_service.cc',
+sources = files(
+  'history_compactor.cc', 'remote_client.cc', 'server/auth_service.cc', 'server/cluster_service.cc', 'server/election_service.cc', 'server/etcd_service.cc',
+  'server/gate.cc', 'server/grpc_metrics.cc', 'server/health_checks.cc', 'server/health_service.cc', 'server/http_paths.cc', 'server/json_codec.cc',
+  'server/json_gateway.cc', 'server/jwt.cc', 'server/leader_calls.cc', 'server/lock_service.cc', 'server/maintenance_service.cc', 'server/membership_watch.cc',
+  'server/range_stream.cc', 'server/store_metrics.cc', 'server/waiting.cc', 'server/watch_service.cc')
+kv_server_lib = static_library('kvstore_server', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'server/pch/server_pch.h',
   dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
 kv_server_dep = declare_dependency(link_with: kv_server_lib, dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])

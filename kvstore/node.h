@@ -18,6 +18,7 @@
 #include "kvstore/core/shared_ranges.h"
 #include "kvstore/machine.h"
 #include "kvstore/replica/replica.h"
+#include "kvstore/settings.h"
 #include "kvstore/timers.h"
 
 namespace coxswainpb {
@@ -51,23 +52,11 @@ class Node {
     using AskLeader =
         std::function<void(const Member& leader, std::string path, std::string message,
                            std::string token, Done<std::string> done)>;
-    struct Options {
-        std::size_t max_request_bytes = 1536 << 10;  // 1.5 MiB, as etcd
-        int max_txn_ops = 128;
-        // Writes are refused, and the alarm NOSPACE is raised, when the database would grow past
-        // this. 0: no limit.
-        std::int64_t quota_bytes = 0;
+    struct Options : Settings {
         AutoCompactor::Options auto_compaction;
         // Lower times to live are raised to this: a lease must outlast an election (etcd: 1.5
         // election timeouts).
         std::int64_t min_lease_ttl_seconds = 2;
-        // How often what is left of longer leases is noted in the log; 0: never.
-        std::int64_t lease_checkpoint_seconds = 300;
-        // Members without a vote at one time.
-        int max_learners = 1;
-        // For what is told of the leader: how long none may be known, and how often it is heard of.
-        std::int64_t election_ms = 500;
-        std::int64_t heartbeat_ms = 100;
         // For what only a leader knows or does: leases' times, membership. Null: such calls fail on
         // followers.
         AskLeader ask_leader;

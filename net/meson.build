@@ -4,9 +4,11 @@ net_args = []
 if dep_nghttp2.type_name() == 'internal' ? dep_nghttp2.version().version_compare('>=1.61.0') : cpp.has_function('nghttp2_option_set_max_continuations', dependencies: dep_nghttp2)
   net_args += '-DCOXSWAIN_HAS_MAX_CONTINUATIONS'
 endif
-net_lib = static_library('net',
-  'client.cc', 'client_duplex.cc', 'client_h1.cc', 'client_h2.cc', 'connector.cc', 'grpc.cc', 'grpc_channel.cc', 'gzip.cc', 'h1_codec.cc',
-  'h2_session.cc', 'http.cc', 'long_headers.cc', 'message_inbox.cc', 'pki.cc', 'server.cc', 'server_h1.cc', 'server_h2.cc', 'tls_context.cc', 'tls_session.cc', 'transport.cc', 'websocket.cc',
+sources = files(
+  'client.cc', 'client_duplex.cc', 'client_h1.cc', 'client_h2.cc', 'connector.cc', 'grpc.cc', 'grpc_channel.cc', 'gzip.cc', 'h1_codec.cc', 'h2_session.cc',
+  'http.cc', 'long_headers.cc', 'message_inbox.cc', 'pki.cc', 'server.cc', 'server_h1.cc', 'server_h2.cc', 'tls_context.cc', 'tls_session.cc', 'transport.cc',
+  'websocket.cc')
+net_lib = static_library('net', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/net_pch.h', cpp_args: net_args,
   dependencies: [base_dep, dep_nghttp2, dependency('zlib', include_type: 'system')])
 net_dep = declare_dependency(link_with: net_lib, dependencies: [base_dep, dep_nghttp2])

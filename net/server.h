@@ -78,6 +78,11 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
     virtual bool closed() const = 0;
     // True once respond() or start() was called.
     virtual bool started() const = 0;
+    // Of the answer; 0 before it has begun, and for respond_grpc().
+    virtual int status() const = 0;
+    // Runs `f` before respond(), start() or an upgrade sends its headers; it may add to them.
+    using OnStart = base::UniqueFunction<void(int status, Headers* headers)>;
+    virtual void on_start(OnStart f) = 0;
     // Runs `f` once when the exchange ends before its answer was written in full (client gone,
     // stream reset, server stopped). Several may be set. At once when that has happened already.
     // Not run after a complete answer: what `f` holds is then dropped.

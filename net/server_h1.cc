@@ -154,7 +154,7 @@ void H1Exchange::append_head(std::string* out, int status, const Headers& header
 
 void H1Exchange::respond(Response response) {
     if (over_ || started_) return;
-    started_ = true;
+    begin_answer(response.status, &response.headers);
     const bool bodiless = response.status == 204 || response.status == 304;
     const std::size_t size = response.body ? response.body->size() : 0;
     std::string head;
@@ -171,7 +171,7 @@ void H1Exchange::respond(Response response) {
 
 void H1Exchange::start(int status, Headers headers) {
     if (over_ || started_) return;
-    started_ = true;
+    begin_answer(status, &headers);
     const bool bodiless = status == 204 || status == 304;
     const bool sized = headers.has("content-length");
     chunked_ = !sized && !bodiless && request_.version == HttpVersion::kHttp11;
@@ -239,7 +239,7 @@ void H1Exchange::done() {
 base::Status H1Exchange::upgrade(Headers headers) {
     if (over_ || started_) return base::cancelled("the exchange is closed");
     if (!protocol_->upgrade()) return base::invalid_argument("the request's body is not read");
-    started_ = true;
+    begin_answer(101, &headers);
     keep_alive_ = no_body_ = false;
     std::string head;
     h1_append_status(&head, HttpVersion::kHttp11, 101);

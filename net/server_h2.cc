@@ -323,7 +323,6 @@ void H2Exchange::body_taken(std::size_t n) {
 
 void H2Exchange::submit(int status, const Headers& headers, std::optional<std::size_t> length,
                         bool body) {
-    started_ = true;
     const std::string code = std::to_string(status);
     const std::string size = length ? std::to_string(*length) : std::string();
     std::vector<nghttp2_nv> fields;
@@ -341,6 +340,7 @@ void H2Exchange::submit(int status, const Headers& headers, std::optional<std::s
 
 void H2Exchange::respond(Response response) {
     if (over_ || started_) return;
+    begin_answer(response.status, &response.headers);
     const std::size_t size = response.body ? response.body->size() : 0;
     const bool bodiless = response.status == 204 || response.status == 304;
     const bool body = size > 0 && !bodiless && !no_body_;
@@ -355,6 +355,7 @@ void H2Exchange::respond(Response response) {
 
 void H2Exchange::start(int status, Headers headers) {
     if (over_ || started_) return;
+    begin_answer(status, &headers);
     if (status == 204 || status == 304) no_body_ = true;
     submit(status, headers, std::nullopt, !no_body_);
 }

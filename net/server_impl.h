@@ -23,6 +23,8 @@ class ExchangeBase : public Exchange {
     base::Task<void> drained(std::size_t below) override;
     bool closed() const override { return over_ || finished_; }
     bool started() const override { return started_; }
+    int status() const override { return status_; }
+    void on_start(OnStart f) override { on_start_ = std::move(f); }
     void on_close(base::UniqueFunction<void()> f) override;
     void interrupt(base::Error why) override;
     bool draining() const override { return connection_ == nullptr || connection_draining(); }
@@ -41,6 +43,11 @@ class ExchangeBase : public Exchange {
     Inbox& inbox() { return inbox_; }
 
   protected:
+    void begin_answer(int status, Headers* headers) {
+        started_ = true;
+        status_ = status;
+        if (on_start_) std::exchange(on_start_, nullptr)(status, headers);
+    }
     // The reader wants the body: the time for "100 Continue".
     virtual void body_wanted() {}
     // `n` bytes were taken out of the inbox.
@@ -63,6 +70,8 @@ class ExchangeBase : public Exchange {
         base::UniqueFunction<void(bool)> wake;
     };
     Inbox inbox_;
+    OnStart on_start_;
+    int status_ = 0;
     std::string collected_;
     std::vector<base::UniqueFunction<void()>> close_functions_;
     std::vector<Waiter> writers_;

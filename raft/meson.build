@@ -1,14 +1,15 @@
 # raft/core is pure: base and the standard library only.
-raft_core_lib = static_library('raft_core',
-  'core/config.cc', 'core/core.cc', 'core/election.cc', 'core/lease.cc', 'core/log.cc',
-  'core/membership.cc', 'core/message.cc', 'core/priority.cc', 'core/read.cc', 'core/replication.cc',
+sources = files(
+  'core/config.cc', 'core/core.cc', 'core/election.cc', 'core/lease.cc', 'core/log.cc', 'core/membership.cc', 'core/message.cc', 'core/priority.cc',
+  'core/read.cc', 'core/replication.cc')
+raft_core_lib = static_library('raft_core', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   include_directories: inc_root, override_options: hot, dependencies: [base_dep])
 raft_core_dep = declare_dependency(link_with: raft_core_lib, include_directories: inc_root,
   dependencies: [base_dep])
 
-raft_wal_lib = static_library('raft_wal',
-  'wal/posix_disk.cc', 'wal/record.cc', 'wal/recovery.cc', 'wal/spare_file.cc', 'wal/vote_file.cc',
-  'wal/wal.cc',
+sources = files(
+  'wal/posix_disk.cc', 'wal/record.cc', 'wal/recovery.cc', 'wal/spare_file.cc', 'wal/vote_file.cc', 'wal/wal.cc')
+raft_wal_lib = static_library('raft_wal', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   include_directories: inc_root, override_options: hot, dependencies: [raft_core_dep])
 raft_wal_dep = declare_dependency(link_with: raft_wal_lib, dependencies: [raft_core_dep])
 
@@ -16,8 +17,9 @@ raft_wire_lib = static_library('raft_wire', 'transport/wire.cc',
   include_directories: inc_root, override_options: hot, dependencies: [raft_core_dep])
 raft_wire_dep = declare_dependency(link_with: raft_wire_lib, dependencies: [raft_core_dep])
 
-raft_transport_lib = static_library('raft_transport',
-  'transport/inbound.cc', 'transport/links.cc', 'transport/snapshot_stream.cc', 'transport/tcp_peers.cc',
+sources = files(
+  'transport/inbound.cc', 'transport/links.cc', 'transport/snapshot_stream.cc', 'transport/tcp_peers.cc')
+raft_transport_lib = static_library('raft_transport', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   include_directories: inc_root, dependencies: [raft_wire_dep, net_dep])
 raft_transport_dep = declare_dependency(link_with: raft_transport_lib, dependencies: [raft_wire_dep, net_dep])
 

@@ -183,24 +183,12 @@ base::Status check_percentage(int value, const std::string& field) {
     return {};
 }
 
-base::Result<file::KubeSchedulerConfiguration> decode(std::string_view text) {
-    file::KubeSchedulerConfiguration out;
-    api::TypeMeta type;
-    api::JsonProblems problems;
-    TRY(const auto value, api::parse_yaml(text, &problems));
-    TRY_VOID(api::from_value(value, &out, &type, &problems));
-    if (type.api_version != "kubescheduler.config.k8s.io/v1")
-        return base::invalid_argument("apiVersion: must be kubescheduler.config.k8s.io/v1");
-    if (type.kind != "KubeSchedulerConfiguration")
-        return base::invalid_argument("kind: must be KubeSchedulerConfiguration");
-    if (!problems.empty()) return base::invalid_argument(api::strict_decoding_error(problems));
-    return out;
-}
-
 }  // namespace
 
 base::Result<Configuration> read_configuration(std::string_view text) {
-    TRY(const auto file, decode(text));
+    file::KubeSchedulerConfiguration file;
+    TRY_VOID(api::read_settings(
+        text, {"kubescheduler.config.k8s.io/v1", "KubeSchedulerConfiguration"}, &file));
     Configuration out;
     using std::chrono::seconds;
     if (file.has_podinitialbackoffseconds())

@@ -99,6 +99,7 @@ struct ApiRole::Impl {
             options.http.tls = config.tls.server(net::ClientAuth::kRequest, config.client_ca);
         options.insecure = config.insecure;
         options.kubelets = kubelet_options(config);
+        options.audit = config.audit;
         options.anonymous = config.anonymous;
         options.advertise_address =
             config.advertise_address.empty() ? listen.host : config.advertise_address;
@@ -113,10 +114,9 @@ struct ApiRole::Impl {
             TRY_VOID(admit_hosts(&options));
         }
         server = std::make_unique<apiserver::ApiServer>(loop, store, std::move(options));
-        auto port = server->start();
-        if (!port) return port.error().with_context("--listen-api " + config.listen_api);
+        TRY(const auto port, server->start());
         LOG_INFO("api", "serving the Kubernetes API on {}{}:{}",
-                 config.insecure ? "http://" : "https://", listen.host, *port);
+                 config.insecure ? "http://" : "https://", listen.host, port);
         return {};
     }
 

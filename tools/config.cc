@@ -251,6 +251,64 @@ base::Status check_hollow_flags(const Config& c) {
     return check_file(to, "--port-forward-to");
 }
 
+base::Status check_store_flags(const Config& c) {
+    TRY_VOID(check_address(c.listen_peer, "--listen-peer", c.insecure));
+    for (const auto& address : c.listen_client)
+        TRY_VOID(check_address(address, "--listen-client", c.insecure));
+    for (const auto& url : c.listen_metrics)
+        TRY_VOID(check_address(url, "--listen-metrics-urls", false));
+    if (c.store.election_ms < 3 * c.store.heartbeat_ms)
+        return base::invalid_argument(
+            fmt::format("--election-ms ({}) must be at least three times --heartbeat-ms ({})",
+                        c.store.election_ms, c.store.heartbeat_ms));
+    for (const auto& endpoint : c.join)
+        if (auto parsed = net::Endpoint::parse(endpoint); !parsed)
+            return base::invalid_argument("--join: " + parsed.error().message);
+    if (!c.join.empty() && !c.initial_cluster.empty())
+        return base::invalid_argument(
+            "--join and --initial-cluster exclude each other: a member joins a cluster or "
+            "begins one");
+    if (!c.advertise_peer.empty())
+        if (auto parsed = net::Endpoint::parse(c.advertise_peer); !parsed)
+            return base::invalid_argument("--advertise-peer: " + parsed.error().message);
+    bool found = c.initial_cluster.empty();
+    for (const auto& member : c.initial_cluster) {
+        const auto equals = member.find('=');
+        if (equals == std::string::npos || equals == 0)
+            return base::invalid_argument("--initial-cluster: \"" + member + "\" is not name=URL");
+        auto url = net::Endpoint::parse(member.substr(equals + 1));
+        if (!url) return base::invalid_argument("--initial-cluster: " + url.error().message);
+        found = found || member.substr(0, equals) == c.name;
+    }
+    if (!found)
+        return base::invalid_argument("--initial-cluster does not name this member, " + c.name);
+    return {};
+}
+
+base::Status check_api_flags(const Config& c) {
+    TRY_VOID(check_address(c.listen_api, "--listen-api", c.insecure));
+    if (!c.token_file.empty()) TRY_VOID(check_file(c.token_file, "--token-auth-file"));
+    TRY_VOID(check_token_flags(c));
+    TRY_VOID(check_kubelet_flags(c));
+    if (auto range = api::parse_range(c.service_range); !range)
+        return base::invalid_argument("--service-cluster-ip-range: " + range.error().message);
+    return {};
+}
+
+base::Status check_controllers_flags(const Config& c) {
+    if (!c.service_account_private_key.empty())
+        TRY_VOID(check_file(c.service_account_private_key, "--service-account-private-key-file"));
+    if (!c.root_ca.empty()) TRY_VOID(check_file(c.root_ca, "--root-ca-file"));
+    if (c.signing_certificate.empty() != c.signing_key.empty())
+        return base::invalid_argument(
+            "--cluster-signing-cert-file and --cluster-signing-key-file belong together");
+    if (!c.signing_key.empty()) {
+        TRY_VOID(check_file(c.signing_certificate, "--cluster-signing-cert-file"));
+        TRY_VOID(check_file(c.signing_key, "--cluster-signing-key-file"));
+    }
+    return {};
+}
+
 }  // namespace
 
 base::Status validate(const Config& c, FlagGroups groups) {
@@ -265,64 +323,13 @@ base::Status validate(const Config& c, FlagGroups groups) {
         if (groups.store) TRY_VOID(check_store_files(c));
     }
     TRY_VOID(check_durations(c, groups));
-    if (groups.store) {
-        TRY_VOID(check_address(c.listen_peer, "--listen-peer", c.insecure));
-        for (const auto& address : c.listen_client)
-            TRY_VOID(check_address(address, "--listen-client", c.insecure));
-        for (const auto& url : c.listen_metrics)
-            TRY_VOID(check_address(url, "--listen-metrics-urls", false));
-        if (c.election_ms < 3 * c.heartbeat_ms)
-            return base::invalid_argument(
-                fmt::format("--election-ms ({}) must be at least three times --heartbeat-ms ({})",
-                            c.election_ms, c.heartbeat_ms));
-        for (const auto& endpoint : c.join)
-            if (auto parsed = net::Endpoint::parse(endpoint); !parsed)
-                return base::invalid_argument("--join: " + parsed.error().message);
-        if (!c.join.empty() && !c.initial_cluster.empty())
-            return base::invalid_argument(
-                "--join and --initial-cluster exclude each other: a member joins a cluster or "
-                "begins one");
-        if (!c.advertise_peer.empty())
-            if (auto parsed = net::Endpoint::parse(c.advertise_peer); !parsed)
-                return base::invalid_argument("--advertise-peer: " + parsed.error().message);
-        bool found = c.initial_cluster.empty();
-        for (const auto& member : c.initial_cluster) {
-            const auto equals = member.find('=');
-            if (equals == std::string::npos || equals == 0)
-                return base::invalid_argument("--initial-cluster: \"" + member +
-                                              "\" is not name=URL");
-            auto url = net::Endpoint::parse(member.substr(equals + 1));
-            if (!url) return base::invalid_argument("--initial-cluster: " + url.error().message);
-            found = found || member.substr(0, equals) == c.name;
-        }
-        if (!found)
-            return base::invalid_argument("--initial-cluster does not name this member, " + c.name);
-    }
+    if (groups.store) TRY_VOID(check_store_flags(c));
     if (groups.store_client)
         for (const auto& endpoint : c.store_endpoints)
             if (auto parsed = net::Endpoint::parse(endpoint); !parsed)
                 return base::invalid_argument("--store: " + parsed.error().message);
-    if (groups.api) {
-        TRY_VOID(check_address(c.listen_api, "--listen-api", c.insecure));
-        if (!c.token_file.empty()) TRY_VOID(check_file(c.token_file, "--token-auth-file"));
-        TRY_VOID(check_token_flags(c));
-        TRY_VOID(check_kubelet_flags(c));
-        if (auto range = api::parse_range(c.service_range); !range)
-            return base::invalid_argument("--service-cluster-ip-range: " + range.error().message);
-    }
-    if (groups.controllers) {
-        if (!c.service_account_private_key.empty())
-            TRY_VOID(
-                check_file(c.service_account_private_key, "--service-account-private-key-file"));
-        if (!c.root_ca.empty()) TRY_VOID(check_file(c.root_ca, "--root-ca-file"));
-        if (c.signing_certificate.empty() != c.signing_key.empty())
-            return base::invalid_argument(
-                "--cluster-signing-cert-file and --cluster-signing-key-file belong together");
-        if (!c.signing_key.empty()) {
-            TRY_VOID(check_file(c.signing_certificate, "--cluster-signing-cert-file"));
-            TRY_VOID(check_file(c.signing_key, "--cluster-signing-key-file"));
-        }
-    }
+    if (groups.api) TRY_VOID(check_api_flags(c));
+    if (groups.controllers) TRY_VOID(check_controllers_flags(c));
     if (groups.api_client)
         if (auto parsed = net::Endpoint::parse(c.api_endpoint); !parsed)
             return base::invalid_argument("--server: " + parsed.error().message);

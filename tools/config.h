@@ -11,9 +11,11 @@
 #include <vector>
 
 #include "api/address_range.h"
+#include "apiserver/audit/options.h"
 #include "base/loop.h"
 #include "base/result.h"
 #include "hosts/host_files.h"
+#include "kvstore/settings.h"
 #include "net/http.h"
 #include "net/tls.h"
 
@@ -60,23 +62,17 @@ struct Config {
     std::string join_user;  // "name:password" of the running cluster's; "": the certificate says it
     std::string advertise_peer;  // URL; from listen_peer when empty
     bool without_fsync = false;
-    std::int64_t quota_backend_bytes = 0;  // as much as the disk holds
+    kvstore::Settings store;
     std::string auto_compaction_mode = "periodic";
     std::string auto_compaction_retention = "0";
-    int max_txn_ops = 128;
-    std::int64_t max_request_bytes = 1536 << 10;
     std::string listen_peer = "127.0.0.1:2380";
     std::vector<std::string> listen_client = {"127.0.0.1:2379"};
     std::vector<std::string> listen_metrics;  // URLs
     std::string advertise_client;             // URL; from listen_client when empty
-    std::int64_t heartbeat_ms = 100;
-    std::int64_t election_ms = 500;
     std::uint32_t leader_priority = 0;
     std::string read_mode = "index";
-    int max_learners = 1;
-    std::int64_t lease_checkpoint_interval = 300;  // seconds
-    std::string auth_token = "simple";             // or "jwt,…", see kvstore/server/jwt.h
-    std::string trusted_ca;                        // of clients who are no members
+    std::string auth_token = "simple";  // or "jwt,…", see kvstore/server/jwt.h
+    std::string trusted_ca;             // of clients who are no members
     bool client_cert_auth = true;
     std::string client_crl;
     std::int64_t auth_token_ttl = 300;  // seconds
@@ -102,6 +98,7 @@ struct Config {
     std::string token_file;
     std::string client_ca;  // of users who have nothing to do with the store
     bool anonymous = true;
+    apiserver::audit::Options audit;
     // Who it is to kubelets; the names are kube-apiserver's.
     std::string kubelet_certificate;  // as to all other servers when empty
     std::string kubelet_key;
@@ -204,5 +201,8 @@ base::Result<base::Millis> parse_duration(const char* flag, const std::string& t
 
 // True for 127.0.0.0/8, ::1 and "localhost".
 bool is_loopback(const std::string& host);
+
+// --audit-…, by kube-apiserver's names.
+void add_audit_flags(CLI::App& app, Config& config);
 
 }  // namespace tools

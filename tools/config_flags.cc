@@ -209,6 +209,117 @@ void add_service_flags(CLI::App& app, Config& c) {
            "the password says");
 }
 
+void add_store_flags(CLI::App& app, Config& c) {
+    flag(app, "data-dir", c.data_dir, "directory of the log and the database");
+    app.add_flag("--unsafe-no-fsync", c.without_fsync,
+                 "never wait for the disk: what was written outlives the process, but not the "
+                 "machine; for tests")
+        ->envname("COXSWAIN_UNSAFE_NO_FSYNC");
+    flag(app, "cluster-token", c.cluster_token, "clusters with different tokens refuse each other");
+    flag(app, "initial-cluster", c.initial_cluster,
+         "name=https://host:port of every member at the very first start; none: this member "
+         "alone")
+        ->delimiter(',');
+    flag(app, "join", c.join,
+         "client URLs of a running cluster that has this member's peer URL (coxctl member add)")
+        ->delimiter(',');
+    flag(app, "join-user", c.join_user,
+         "name:password of a user of that cluster, where users are checked and there is no TLS");
+    flag(app, "advertise-peer", c.advertise_peer,
+         "URL of this member as the other members reach it; default: --listen-peer");
+    flag(app, "quota-backend-bytes", c.store.quota_bytes,
+         "largest size of the database; above it writes are refused; 0: no limit")
+        ->check(CLI::NonNegativeNumber);
+    flag(app, "auto-compaction-mode", c.auto_compaction_mode, "periodic or revision");
+    flag(app, "auto-compaction-retention", c.auto_compaction_retention,
+         "history that stays: hours or a duration (30m), or a number of revisions; 0: all");
+    flag(app, "max-txn-ops", c.store.max_txn_ops, "most operations of a transaction")
+        ->check(CLI::Range(1, 100000));
+    flag(app, "max-request-bytes", c.store.max_request_bytes,
+         "largest request; more than 63 MiB counts as that")
+        ->check(CLI::Range(std::int64_t{1}, std::int64_t{UINT32_MAX}));
+    flag(app, "listen-peer", c.listen_peer, "host:port for the other members");
+    flag(app, "listen-client", c.listen_client, "host:port of the etcd v3 API; may be several")
+        ->delimiter(',');
+    flag(app, "advertise-client", c.advertise_client,
+         "URL of the etcd v3 API as others reach it; default: --listen-client");
+    flag(app, "heartbeat-ms", c.store.heartbeat_ms, "how often a leader is heard of")
+        ->check(CLI::Range(10, 5000));
+    flag(app, "election-ms", c.store.election_ms,
+         "shortest time without a leader before an election; the longest is twice this")
+        ->check(CLI::Range(50, 50000));
+    flag(app, "leader-priority", c.leader_priority,
+         "the leadership goes to the member with the highest one that keeps up");
+    flag(app, "read-mode", c.read_mode,
+         "linearizable reads: index (the leader asks a majority) or lease (it answers alone "
+         "while its lease holds; needs clocks that run alike); the same on all members")
+        ->check(CLI::IsMember({"index", "lease"}));
+    flag(app, "max-learners", c.store.max_learners, "most members without a vote at one time")
+        ->check(CLI::Range(0, 100));
+    flag(app, "lease-checkpoint-interval", c.store.lease_checkpoint_seconds,
+         "seconds between notes of what is left of longer leases, for the next leader; 0: none")
+        ->check(CLI::Range(0, 1000000));
+    add_service_flags(app, c);
+    add_peer_tls_flags(app, c);
+}
+
+void add_api_flags(CLI::App& app, Config& c) {
+    flag(app, "listen-api", c.listen_api, "host:port of the Kubernetes API");
+    flag(app, "advertise-address", c.advertise_address,
+         "IP address of the API in the endpoints of the service kubernetes; default: "
+         "--listen-api's");
+    flag(app, "client-ca-file", c.client_ca,
+         "PEM: who else signed certificates of the API's users; these do not open the store");
+    flag(app, "token-auth-file", c.token_file, "lines of token,user,uid,\"group1,group2\"");
+    add_audit_flags(app, c);
+    toggle(app, "anonymous-auth", c.anonymous,
+           "requests without credentials are system:anonymous; off: they are refused");
+    flag(app, "enable-admission-plugins", c.enabled_admission,
+         "optional plug-ins to add, by upstream's names")
+        ->delimiter(',');
+    flag(app, "disable-admission-plugins", c.disabled_admission,
+         "upstream's names, such as LimitRanger; without controllers, pods need ServiceAccount "
+         "to be off")
+        ->delimiter(',');
+    flag(app, "service-cluster-ip-range", c.service_range,
+         "IPv4 network of the services' addresses; counts when a cluster begins, later its "
+         "ServiceCIDRs do");
+    flag(app, "etcd-compaction-interval", c.compaction_interval,
+         "how often what is older than this goes from the store's history; 0: never");
+    add_kubelet_flags(app, c);
+    add_token_flags(app, c);
+}
+
+void add_controllers_flags(CLI::App& app, Config& c) {
+    flag(app, "service-account-private-key-file", c.service_account_private_key,
+         "PEM: the key that signs the tokens in secrets of service accounts; default: "
+         "--service-account-signing-key-file");
+    flag(app, "root-ca-file", c.root_ca,
+         "PEM: the authority by which pods know the API server; default: --ca-file");
+    flag(app, "cluster-signing-cert-file", c.signing_certificate,
+         "PEM: the authority that signs approved CertificateSigningRequests; the API has to "
+         "know it by --client-ca-file");
+    flag(app, "cluster-signing-key-file", c.signing_key, "PEM: its private key");
+    add_autoscaler_flags(app, c);
+    add_node_range_flags(app, c);
+}
+
+void add_election_flags(CLI::App& app, Config& c) {
+    flag(app, "leader-elect-lease-seconds", c.lease_seconds,
+         "how long a lost leader holds the others back")
+        ->check(CLI::Range(2, 3600));
+    flag(app, "leader-elect-renew-seconds", c.renew_seconds,
+         "how long a leader tries to renew before it gives up")
+        ->check(CLI::Range(1, 3600));
+    flag(app, "leader-elect-retry-seconds", c.retry_seconds, "pause between attempts")
+        ->check(CLI::Range(1, 3600));
+    flag(app, "node-grace-seconds", c.node_grace_seconds,
+         "how long a node may be silent before it counts as lost")
+        ->check(CLI::Range(1, 86400));
+    flag(app, "scheduler-config", c.scheduler_config,
+         "a file with the scheduler's profiles: a KubeSchedulerConfiguration");
+}
+
 }  // namespace
 
 void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
@@ -227,63 +338,7 @@ void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
     flag(app, "key-file", c.tls.key, "PEM: its private key");
     add_tls_flags(app, c);
     flag(app, "name", c.name, "this member's name; the identity in elections");
-    if (groups.store) {
-        flag(app, "data-dir", c.data_dir, "directory of the log and the database");
-        app.add_flag("--unsafe-no-fsync", c.without_fsync,
-                     "never wait for the disk: what was written outlives the process, but not the "
-                     "machine; for tests")
-            ->envname("COXSWAIN_UNSAFE_NO_FSYNC");
-        flag(app, "cluster-token", c.cluster_token,
-             "clusters with different tokens refuse each other");
-        flag(app, "initial-cluster", c.initial_cluster,
-             "name=https://host:port of every member at the very first start; none: this member "
-             "alone")
-            ->delimiter(',');
-        flag(app, "join", c.join,
-             "client URLs of a running cluster that has this member's peer URL (coxctl member add)")
-            ->delimiter(',');
-        flag(
-            app, "join-user", c.join_user,
-            "name:password of a user of that cluster, where users are checked and there is no TLS");
-        flag(app, "advertise-peer", c.advertise_peer,
-             "URL of this member as the other members reach it; default: --listen-peer");
-        flag(app, "quota-backend-bytes", c.quota_backend_bytes,
-             "largest size of the database; above it writes are refused; 0: no limit")
-            ->check(CLI::NonNegativeNumber);
-        flag(app, "auto-compaction-mode", c.auto_compaction_mode, "periodic or revision");
-        flag(app, "auto-compaction-retention", c.auto_compaction_retention,
-             "history that stays: hours or a duration (30m), or a number of revisions; 0: all");
-        flag(app, "max-txn-ops", c.max_txn_ops, "most operations of a transaction")
-            ->check(CLI::Range(1, 100000));
-        flag(app, "max-request-bytes", c.max_request_bytes,
-             "largest request; more than 63 MiB counts as that")
-            ->check(CLI::Range(std::int64_t{1}, std::int64_t{UINT32_MAX}));
-        flag(app, "listen-peer", c.listen_peer, "host:port for the other members");
-        flag(app, "listen-client", c.listen_client, "host:port of the etcd v3 API; may be several")
-            ->delimiter(',');
-        flag(app, "advertise-client", c.advertise_client,
-             "URL of the etcd v3 API as others reach it; default: --listen-client");
-        flag(app, "heartbeat-ms", c.heartbeat_ms, "how often a leader is heard of")
-            ->check(CLI::Range(10, 5000));
-        flag(app, "election-ms", c.election_ms,
-             "shortest time without a leader before an election; the longest is twice this")
-            ->check(CLI::Range(50, 50000));
-        flag(app, "leader-priority", c.leader_priority,
-             "the leadership goes to the member with the highest one that keeps up");
-        flag(app, "read-mode", c.read_mode,
-             "linearizable reads: index (the leader asks a majority) or lease (it answers alone "
-             "while its lease holds; needs clocks that run alike); the same on all members")
-            ->check(CLI::IsMember({"index", "lease"}));
-        flag(app, "max-learners", c.max_learners, "most members without a vote at one time")
-            ->check(CLI::Range(0, 100));
-        flag(app, "lease-checkpoint-interval", c.lease_checkpoint_interval,
-             "seconds between notes of what is left of longer leases, for the next leader; 0: none")
-            ->check(CLI::Range(0, 1000000));
-    }
-    if (groups.store) {
-        add_service_flags(app, c);
-        add_peer_tls_flags(app, c);
-    }
+    if (groups.store) add_store_flags(app, c);
     if (groups.store && groups.api) add_host_flags(app, c);
     if (groups.store || groups.api)
         flag(app, "shutdown-delay-duration", c.shutdown_delay,
@@ -294,63 +349,24 @@ void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
              "host:port of the store's members (Coxswain or etcd); http:// in front: in clear text")
             ->delimiter(',')
             ->required();
-    if (groups.api) {
-        flag(app, "listen-api", c.listen_api, "host:port of the Kubernetes API");
-        flag(app, "advertise-address", c.advertise_address,
-             "IP address of the API in the endpoints of the service kubernetes; default: "
-             "--listen-api's");
-        flag(app, "client-ca-file", c.client_ca,
-             "PEM: who else signed certificates of the API's users; these do not open the store");
-        flag(app, "token-auth-file", c.token_file, "lines of token,user,uid,\"group1,group2\"");
-        toggle(app, "anonymous-auth", c.anonymous,
-               "requests without credentials are system:anonymous; off: they are refused");
-        flag(app, "enable-admission-plugins", c.enabled_admission,
-             "upstream's names; all that there are are on, so this only takes some back from "
-             "--disable-admission-plugins")
-            ->delimiter(',');
-        flag(app, "disable-admission-plugins", c.disabled_admission,
-             "upstream's names, such as LimitRanger; without controllers, pods need ServiceAccount "
-             "to be off")
-            ->delimiter(',');
-        flag(app, "service-cluster-ip-range", c.service_range,
-             "IPv4 network of the services' addresses; counts when a cluster begins, later its "
-             "ServiceCIDRs do");
-        flag(app, "etcd-compaction-interval", c.compaction_interval,
-             "how often what is older than this goes from the store's history; 0: never");
-        add_kubelet_flags(app, c);
-        add_token_flags(app, c);
-    }
-    if (groups.controllers) {
-        flag(app, "service-account-private-key-file", c.service_account_private_key,
-             "PEM: the key that signs the tokens in secrets of service accounts; default: "
-             "--service-account-signing-key-file");
-        flag(app, "root-ca-file", c.root_ca,
-             "PEM: the authority by which pods know the API server; default: --ca-file");
-        flag(app, "cluster-signing-cert-file", c.signing_certificate,
-             "PEM: the authority that signs approved CertificateSigningRequests; the API has to "
-             "know it by --client-ca-file");
-        flag(app, "cluster-signing-key-file", c.signing_key, "PEM: its private key");
-        add_autoscaler_flags(app, c);
-        add_node_range_flags(app, c);
-    }
+    if (groups.api) add_api_flags(app, c);
+    if (groups.controllers) add_controllers_flags(app, c);
     if (groups.api_client)
         flag(app, "server", c.api_endpoint, "URL of the Kubernetes API")->required();
-    if (groups.election) {
-        flag(app, "leader-elect-lease-seconds", c.lease_seconds,
-             "how long a lost leader holds the others back")
-            ->check(CLI::Range(2, 3600));
-        flag(app, "leader-elect-renew-seconds", c.renew_seconds,
-             "how long a leader tries to renew before it gives up")
-            ->check(CLI::Range(1, 3600));
-        flag(app, "leader-elect-retry-seconds", c.retry_seconds, "pause between attempts")
-            ->check(CLI::Range(1, 3600));
-        flag(app, "node-grace-seconds", c.node_grace_seconds,
-             "how long a node may be silent before it counts as lost")
-            ->check(CLI::Range(1, 86400));
-        flag(app, "scheduler-config", c.scheduler_config,
-             "a file with the scheduler's profiles: a KubeSchedulerConfiguration");
-    }
+    if (groups.election) add_election_flags(app, c);
     if (groups.hollow) add_hollow_flags(app, c);
+}
+
+void add_audit_flags(CLI::App& app, Config& config) {
+    auto& audit = config.audit;
+    flag(app, "audit-policy-file", audit.policy_file,
+         "a Policy of audit.k8s.io/v1: which requests are logged");
+    flag(app, "audit-log-path", audit.path,
+         "the file that they are logged to; - is standard output");
+    flag(app, "audit-log-maxsize", audit.max_size_mib,
+         "MiB at which a new file is begun; 0: never");
+    flag(app, "audit-log-maxbackup", audit.max_backups, "how many full files are kept; 0: all");
+    flag(app, "audit-log-maxage", audit.max_age_days, "how many days they are kept; 0: for ever");
 }
 
 }  // namespace tools

@@ -17,8 +17,7 @@ namespace {
 constexpr const char* kWithoutEffect = "Taken, and without effect here";
 // What tests give and do not see the effect of.
 constexpr const char* kNoMatterToApiserver[] = {"allow-privileged",
-                                                "audit-log-path",
-                                                "audit-policy-file",
+
                                                 "default-watch-cache-size",
                                                 "delete-collection-workers",
                                                 "enable-aggregator-routing",
@@ -142,6 +141,7 @@ void add_kube_apiserver_flags(CLI::App& app, Config& c, KubeApiserverFlags& f) {
     flag(app, "client-ca-file", c.client_ca, "PEM: who signed the certificates of users")
         ->check(CLI::ExistingFile);
     flag(app, "token-auth-file", c.token_file, "lines of token,user,uid,\"group1,group2\"");
+    add_audit_flags(app, c);
     toggle(app, "anonymous-auth", c.anonymous,
            "requests without credentials are system:anonymous's");
     flag(app, "authorization-mode", f.authorization_modes, "RBAC, Node");
@@ -191,9 +191,9 @@ void add_etcd_flags(CLI::App& app, Config& c, EtcdFlags& f) {
     flag(app, "listen-peer-urls", f.listen_peer, "where other members would be served");
     flag(app, "initial-advertise-peer-urls", f.advertise_peer, "what they would be told of that");
     app.add_flag("--unsafe-no-fsync", c.without_fsync, "never wait for the disk");
-    flag(app, "quota-backend-bytes", c.quota_backend_bytes, "largest size of the database");
-    flag(app, "max-request-bytes", c.max_request_bytes, "largest request");
-    flag(app, "max-txn-ops", c.max_txn_ops, "most operations of a transaction");
+    flag(app, "quota-backend-bytes", c.store.quota_bytes, "largest size of the database");
+    flag(app, "max-request-bytes", c.store.max_request_bytes, "largest request");
+    flag(app, "max-txn-ops", c.store.max_txn_ops, "most operations of a transaction");
     flag(app, "auto-compaction-mode", c.auto_compaction_mode, "periodic or revision");
     flag(app, "auto-compaction-retention", c.auto_compaction_retention, "history that stays");
     flag(app, "log-level", c.log_level, "debug, info, warn or error")

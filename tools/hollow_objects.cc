@@ -89,6 +89,9 @@ void set_node_status(Node* node, int index, WallTime now) {
     host->set_type("Hostname");
     host->set_address(node->metadata().name());
     status->mutable_daemonendpoints()->mutable_kubeletendpoint()->set_port(10250);
+    status->clear_declaredfeatures();
+    status->add_declaredfeatures("InPlacePodLevelResourcesVerticalScaling");
+    status->add_declaredfeatures("InPlacePodVerticalScalingInitContainers");
     auto* info = status->mutable_nodeinfo();
     info->set_machineid(node->metadata().name());
     info->set_systemuuid(node->metadata().name());

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <algorithm>
-#include <map>
 #include <stop_token>
 #include <utility>
 
@@ -19,6 +18,8 @@
 #include "kvstore/server/etcd_service.h"
 #include "kvstore/server/json_gateway.h"
 #include "kvstore/server/jwt.h"
+#include "kvstore/server/leader_calls.h"
+#include "kvstore/server/membership_watch.h"
 #include "kvstore/server/store_metrics.h"
 #include "net/client.h"
 #include "net/grpc.h"
@@ -35,20 +36,8 @@ constexpr base::Millis kDrain{2000};
 // What a request's message may have beside the request, as for etcd: a little more is told so in
 // its words, and what is larger by gRPC.
 constexpr std::size_t kMessageOverhead = 512 << 10;
-constexpr base::Millis kMemberCheck{500};
 constexpr base::Millis kSnapshotCheck{1000};
 using Clock = std::chrono::system_clock;
-constexpr base::Millis kPublishRetry{500};
-// A new leader's address follows its election by an entry or two of the log.
-constexpr base::Millis kAddressRetry{20};
-constexpr int kAddressRetries = 100;
-constexpr std::size_t kMostWaitingForAddress = 1000;
-// For the leader's answer.
-constexpr base::Millis kAttempt{1000};
-constexpr base::Millis kOnlyAttempt{5000};
-// How many checks in a row must find this member out: a removal that is not committed may be
-// undone.
-constexpr int kChecksToLeave = 4;
 
 std::vector<kvstore::Member> initial_members(const Config& c) {
     std::vector<kvstore::Member> out;
@@ -120,8 +109,8 @@ struct StoreRole::Impl {
             host_options.replica.join_members = identity.others;
         else
             host_options.replica.initial_members = initial_members(config);
-        host_options.replica.heartbeat = base::Millis(config.heartbeat_ms);
-        host_options.replica.election_min = base::Millis(config.election_ms);
+        host_options.replica.heartbeat = base::Millis(config.store.heartbeat_ms);
+        host_options.replica.election_min = base::Millis(config.store.election_ms);
         host_options.replica.leader_priority = config.leader_priority;
         host_options.replica.lease_reads = config.read_mode == "lease";
         host_options.log_directory = config.data_dir + "/log";
@@ -135,24 +124,21 @@ struct StoreRole::Impl {
         }
         TRY(host, kvstore::ReplicaHost::open(loop, std::move(host_options), *machine));
 
-        kvstore::Node::Options node_options;
-        node_options.min_lease_ttl_seconds = (config.election_ms * 3 / 2 + 999) / 1000;
-        node_options.lease_checkpoint_seconds = config.lease_checkpoint_interval;
-        node_options.max_learners = config.max_learners;
-        node_options.quota_bytes = config.quota_backend_bytes;
-        node_options.max_txn_ops = config.max_txn_ops;
+        kvstore::Node::Options node_options{config.store};
+        node_options.min_lease_ttl_seconds = (config.store.election_ms * 3 / 2 + 999) / 1000;
         node_options.max_request_bytes = max_request_bytes();
-        node_options.election_ms = config.election_ms;
-        node_options.heartbeat_ms = config.heartbeat_ms;
         TRY(node_options.auto_compaction,
             kvstore::AutoCompactor::parse(config.auto_compaction_mode,
                                           config.auto_compaction_retention));
+        leader_calls.emplace(loop, host->replica(),
+                             config.insecure ? std::nullopt : std::optional(config.tls.client()));
         node_options.ask_leader = [this](const kvstore::Member& leader, std::string path,
                                          std::string message, std::string token,
                                          kvstore::Done<std::string> done) {
-            ask(leader, {std::move(path), std::move(message), std::move(token), std::move(done)});
+            leader_calls->ask(
+                leader, {std::move(path), std::move(message), std::move(token), std::move(done)});
         };
-        if (!is_member() && !host->replica().members().empty())
+        if (!kvstore::own_member(host->replica()) && !host->replica().members().empty())
             return base::Error(base::Code::kFailedPrecondition,
                                "this member was removed from the cluster; a new one needs an empty "
                                "--data-dir and coxctl member add");
@@ -170,7 +156,7 @@ struct StoreRole::Impl {
     }
 
     std::size_t max_request_bytes() const {
-        return static_cast<std::size_t>(std::min(config.max_request_bytes, kMaxRequestBytes));
+        return std::min<std::size_t>(config.store.max_request_bytes, kMaxRequestBytes);
     }
 
     // The others dial what the membership says, not what this member's flags do.
@@ -226,11 +212,11 @@ struct StoreRole::Impl {
             TRY_VOID(
                 listen_on("--listen-metrics-urls", url, std::move(tls), std::move(monitoring)));
         }
-        publish.emplace(loop);
-        publish->every(kPublishRetry, [this] { publish_urls(); });
-        address.emplace(loop);
-        membership.emplace(loop);
-        membership->every(kMemberCheck, [this] { check_membership(); });
+        membership.emplace(
+            loop, host->replica(),
+            kvstore::MembershipWatch::Options{config.name, client_url(config), [this] {
+                                                  if (on_removed) on_removed();
+                                              }});
         return begin_snapshots();
     }
 
@@ -290,103 +276,14 @@ struct StoreRole::Impl {
         return {};
     }
 
-    bool is_member() const {
-        const auto members = host->replica().members();
-        return std::any_of(members.begin(), members.end(), [this](const kvstore::Member& m) {
-            return m.id == host->replica().id();
-        });
-    }
-
-    void check_membership() {
-        const bool in = is_member();
-        was_member = was_member || in;
-        checks_out = in || !was_member || host->replica().is_leader() ? 0 : checks_out + 1;
-        if (checks_out != kChecksToLeave) return;
-        LOG_ERROR("store", "this member was removed from the cluster; it stops");
-        membership->cancel();
-        if (on_removed) on_removed();
-    }
-
-    // The members' URLs are in the log: this member's own, as they are now, have to get there once.
-    void publish_urls() {
-        if (publishing || host->replica().leader() == raft::kNobody) return;
-        for (const auto& m : host->replica().members()) {
-            if (m.id != host->replica().id()) continue;
-            if (m.client_urls == std::vector<std::string>{client_url(config)})
-                return publish->cancel();
-            publishing = true;
-            kvstore::MembershipChange change;
-            change.kind = kvstore::MembershipChange::Kind::kUpdate;
-            change.member = m;
-            change.member.name = config.name;
-            change.member.client_urls = {client_url(config)};
-            host->replica().change_membership(
-                std::move(change),
-                [this](base::Result<std::vector<kvstore::Member>>) { publishing = false; });
-        }
-    }
-
-    // A call that is passed on to the leader.
-    struct Ask {
-        std::string path;
-        std::string message;
-        std::string token;
-        kvstore::Done<std::string> done;
-        int retries = 0;
-    };
-
-    void ask(const kvstore::Member& leader, Ask call) {
-        if (!leader.client_urls.empty()) return send(leader, std::move(call));
-        if (waiting_for_address.size() == kMostWaitingForAddress)
-            return call.done(base::unavailable("the leader has not published its address yet"));
-        if (waiting_for_address.empty()) address->every(kAddressRetry, [this] { ask_again(); });
-        waiting_for_address.push_back(std::move(call));
-    }
-
-    void ask_again() {
-        const auto leader = host->replica().leader();
-        const auto members = host->replica().members();
-        const auto m = std::ranges::find(members, leader, &kvstore::Member::id);
-        const bool known = m != members.end() && !m->client_urls.empty();
-        for (Ask& call : std::exchange(waiting_for_address, {})) {
-            if (known)
-                send(*m, std::move(call));
-            else if (++call.retries < kAddressRetries)
-                waiting_for_address.push_back(std::move(call));
-            else
-                call.done(base::unavailable("the leader has not published its address"));
-        }
-        if (waiting_for_address.empty()) address->cancel();
-    }
-
-    void send(const kvstore::Member& leader, Ask call) {
-        auto& channel = channels[leader.client_urls.front()];
-        if (!channel) {
-            auto endpoint = net::Endpoint::parse(leader.client_urls.front());
-            if (!endpoint) return call.done(endpoint.error());
-            net::GrpcChannelOptions options;
-            options.endpoints = {*endpoint};
-            if (!config.insecure) options.tls = config.tls.client();
-            channel = std::make_unique<net::GrpcChannel>(loop, std::move(options));
-        }
-        net::Headers metadata;
-        if (!call.token.empty()) metadata.add("token", call.token);
-        const bool is_repeated = call.path.starts_with("/etcdserverpb.Lease/");  // by the node
-        channel->call_async(std::move(call.path), call.message,
-                            is_repeated ? kAttempt : kOnlyAttempt, metadata, std::move(call.done));
-    }
-
     base::Awaitable<void> close() {
-        publish.reset();
         snapshots.reset();
         stopping.request_stop();  // a snapshot that is being saved
         membership.reset();
-        address.reset();
-        for (Ask& call : std::exchange(waiting_for_address, {}))
-            call.done(base::unavailable("this member stops"));
+        if (leader_calls) leader_calls->stop_waiting();
         for (const auto& server : servers)
             co_await server->stop(kDrain);
-        channels.clear();
+        if (leader_calls) leader_calls->hang_up();
         if (host) {
             auto start = [this](base::UniqueFunction<void(int)> resolve) {
                 host->replica().stop([r = std::move(resolve)]() mutable { r(0); });
@@ -400,6 +297,7 @@ struct StoreRole::Impl {
         service.reset();
         metrics.reset();
         node.reset();
+        leader_calls.reset();
         host.reset();
         machine.reset();
     }
@@ -415,19 +313,13 @@ struct StoreRole::Impl {
     std::unique_ptr<kvstore::StoreMetrics> metrics;
     std::unique_ptr<kvstore::JsonGateway> gateway;
     std::vector<std::unique_ptr<net::Server>> servers;
-    std::map<std::string, std::unique_ptr<net::GrpcChannel>> channels;
-    std::optional<base::Timer> publish;
-    std::optional<base::Timer> membership;
-    std::optional<base::Timer> address;
+    std::optional<kvstore::LeaderCalls> leader_calls;
+    std::optional<kvstore::MembershipWatch> membership;
     std::optional<base::Timer> snapshots;
     std::stop_source stopping;
     Times times;
     std::optional<Clock::time_point> next_snapshot;
-    std::vector<Ask> waiting_for_address;
     std::function<void()> on_removed;
-    bool was_member = false;
-    int checks_out = 0;
-    bool publishing = false;
     bool started = false;
 };
 

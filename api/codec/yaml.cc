@@ -352,4 +352,17 @@ base::Result<std::vector<json::value>> parse_yaml_documents(std::string_view tex
     return parse(text, false, nullptr);
 }
 
+base::Status read_settings(std::string_view text, const TypeMeta& type,
+                           google::protobuf::Message* out) {
+    TypeMeta found;
+    JsonProblems problems;
+    TRY(const auto value, parse_yaml(text, &problems));
+    TRY_VOID(from_value(value, out, &found, &problems));
+    if (found.api_version != type.api_version)
+        return base::invalid_argument("apiVersion: must be " + type.api_version);
+    if (found.kind != type.kind) return base::invalid_argument("kind: must be " + type.kind);
+    if (!problems.empty()) return base::invalid_argument(strict_decoding_error(problems));
+    return {};
+}
+
 }  // namespace api

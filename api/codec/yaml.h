@@ -21,6 +21,10 @@ base::Result<boost::json::value> parse_yaml(std::string_view text,
 // All documents, the empty ones left out.
 base::Result<std::vector<boost::json::value>> parse_yaml_documents(std::string_view text);
 
+// A configuration file of this type. Unknown and duplicate fields are errors.
+base::Status read_settings(std::string_view text, const TypeMeta& type,
+                           google::protobuf::Message* out);
+
 // As sigs.k8s.io/yaml writes it: keys sorted, text quoted where it would be read as something else.
 std::string to_yaml(const boost::json::value& value);
 

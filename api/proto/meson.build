@@ -1,5 +1,4 @@
-# The messages, one library. They carry no sanitizer and little optimisation: they are most of what there is to compile
-# and least of what there is to debug.
+# The messages, one library.
 api_proto_names = [
   'admission_v1',
   'admissionregistration_v1',
@@ -61,9 +60,12 @@ foreach name : api_proto_names
   api_proto_sources += target
   api_proto_headers += target[1]
 endforeach
+if joined
+  api_proto_sources = run_command(join, api_proto_files, check: true).stdout().strip().split('\n') + api_proto_headers
+endif
 api_proto_lib = static_library('api_proto', api_proto_sources,
   cpp_pch: 'pch/proto_pch.h',
   include_directories: inc_root, dependencies: [dep_protobuf],
-  override_options: ['warning_level=0', 'werror=false', 'b_sanitize=none', 'debug=false'] + (hot.length() > 0 ? [] : ['optimization=1']))
+  override_options: generated)
 api_proto_dep = declare_dependency(link_with: api_proto_lib, sources: api_proto_headers,
   include_directories: inc_root, dependencies: [dep_protobuf])

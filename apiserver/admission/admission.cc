@@ -30,7 +30,7 @@ constexpr std::string_view kMissing[] = {"AlwaysDeny",
                                          "ImagePolicyWebhook",
                                          "LimitPodHardAntiAffinityTopology",
                                          "NamespaceAutoProvision",
-                                         "NodeDeclaredFeatureValidator",
+
                                          "PodNodeSelector",
                                          "PodTolerationRestriction"};
 

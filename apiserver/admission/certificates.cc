@@ -99,4 +99,25 @@ base::Status check_signature(const Admitting& write) {
     return check(write, "sign");
 }
 
+base::Status check_pod_certificate_signer(const Admitting& write) {
+    using PodRequest = api::certificates::PodCertificateRequest;
+    constexpr std::int64_t kSkewS = 300;
+    const auto& now = *write.object_as<PodRequest>();
+    if (api::equivalent(now.status(), write.old_as<PodRequest>()->status())) return {};
+    const auto refuse = [&](api::FieldError error) {
+        return api::invalid(write.resource, write.write.name, {std::move(error)});
+    };
+    const auto& begins = now.status().notbefore();
+    if (now.status().has_notbefore() &&
+        std::abs(begins.seconds() - api::to_time(api::wall_now()).seconds()) >= kSkewS)
+        return refuse(api::FieldError::invalid_raw(
+            "status.notBefore", api::to_json(begins),
+            "must be set to within 5 minutes of kube-apiserver's current time"));
+    const std::string& signer = now.spec().signername();
+    if (may(write, "sign", signer)) return {};
+    return refuse(api::FieldError::forbidden(
+        "spec.signerName", fmt::format(R"(User "{}" is not permitted to "sign" for signer "{}")",
+                                       write.context.user.name, signer)));
+}
+
 }  // namespace apiserver

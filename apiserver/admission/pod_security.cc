@@ -1,5 +1,5 @@
 // PodSecurity: labels of a namespace say which of the Pod Security Standards its pods have to meet,
-// and of which their writers are warned.
+// of which their writers are warned, and which the audit log looks at.
 
 #include <fmt/format.h>
 
@@ -15,6 +15,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/plugin.h"
+#include "apiserver/audit/trail.h"
 #include "kinds/core/pod_security.h"
 
 namespace apiserver {
@@ -28,6 +29,7 @@ namespace {
 struct Policy {
     SecurityStandard enforced;
     SecurityStandard warned;
+    SecurityStandard audited;
     std::vector<api::FieldError> errors;
 };
 
@@ -59,9 +61,7 @@ Policy policy_of(const api::Labels& labels) {
     Policy out;
     const bool enforces =
         read_mode(labels, "enforce", Level::kRestricted, &out.enforced, &out.errors);
-    // There is no audit log that it would go to.
-    SecurityStandard audited;
-    read_mode(labels, "audit", Level::kPrivileged, &audited, &out.errors);
+    read_mode(labels, "audit", Level::kPrivileged, &out.audited, &out.errors);
     read_mode(labels, "warn", Level::kPrivileged, &out.warned, &out.errors);
     // Who is refused pods is warned of what would make them.
     if (enforces && !labels.contains("pod-security.kubernetes.io/warn") &&
@@ -80,12 +80,28 @@ Policy policy_for(const Admitting& write) {
     return found ? policy_of(api::meta_of(*found->object()).labels()) : Policy();
 }
 
-void warn(const Admitting& write, const SecurityStandard& standard, const api::Labels& annotations,
-          const core::PodSpec& pod) {
-    const auto found = kinds::security_violations(standard, annotations, pod);
-    if (!found.empty())
-        write.warn(fmt::format("would violate PodSecurity \"{}\": {}", standard.to_string(),
-                               kinds::in_words(found)));
+// Of a pod or a template; "" when it meets the standard.
+template <class T>
+std::string complaint(const SecurityStandard& standard, const T& pod) {
+    const auto found =
+        kinds::security_violations(standard, pod.metadata().annotations(), pod.spec());
+    return found.empty() ? ""
+                         : fmt::format("PodSecurity \"{}\": {}", standard.to_string(),
+                                       kinds::in_words(found));
+}
+
+template <class T>
+void warn(const Admitting& write, const Policy& policy, const T& pod) {
+    if (const auto why = complaint(policy.warned, pod); !why.empty())
+        write.warn("would violate " + why);
+}
+
+template <class T>
+void annotate(const Admitting& write, const Policy& policy, const T& pod) {
+    if (write.context.trail == nullptr) return;
+    if (const auto why = complaint(policy.audited, pod); !why.empty())
+        write.context.trail->annotate("pod-security.kubernetes.io/audit-violations",
+                                      "would violate " + why);
 }
 
 using Images = std::map<std::string_view, std::string_view>;
@@ -177,19 +193,22 @@ base::Status check_pod_security(const Admitting& write) {
     const auto* old = write.old_as<core::Pod>();
     if (old != nullptr && images_of(pod.spec()) == images_of(old->spec())) return {};
     const Policy policy = policy_for(write);
-    const auto& annotations = pod.metadata().annotations();
-    const auto found = kinds::security_violations(policy.enforced, annotations, pod.spec());
-    if (!found.empty())
-        return write.refuse(fmt::format("violates PodSecurity \"{}\": {}",
-                                        policy.enforced.to_string(), kinds::in_words(found)));
-    warn(write, policy.warned, annotations, pod.spec());
+    if (write.context.trail != nullptr)
+        write.context.trail->annotate("pod-security.kubernetes.io/enforce-policy",
+                                      policy.enforced.to_string());
+    annotate(write, policy, pod);
+    if (const auto why = complaint(policy.enforced, pod); !why.empty())
+        return write.refuse("violates " + why);
+    warn(write, policy, pod);
     return {};
 }
 
 base::Status warn_of_pod_security(const Admitting& write) {
     const auto* pods = template_of(*write.write.object);
-    if (pods != nullptr)
-        warn(write, policy_for(write).warned, pods->metadata().annotations(), pods->spec());
+    if (pods == nullptr) return {};
+    const Policy policy = policy_for(write);
+    annotate(write, policy, *pods);
+    warn(write, policy, *pods);
     return {};
 }
 

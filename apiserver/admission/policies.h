@@ -12,13 +12,13 @@ class Policies {
   public:
     explicit Policies(Registry& registry) : registry_(registry), bound_(registry.caches()) {}
 
-    // The first objection of a binding that denies, as an error; of those that warn, warnings.
+    // The first objection of a binding that denies, as an error. Others warn, or go to the audit
+    // log.
     base::Task<void> judge(AdmittedWrite write, const WriteContext& context);
 
   private:
-    std::vector<Objection> objections(const ValidatingPolicy& policy, const Binding& binding,
-                                      const AdmittedWrite& write,
-                                      const WriteContext& context) const;
+    Judgement ask(const ValidatingPolicy& policy, const Binding& binding,
+                  const AdmittedWrite& write, const WriteContext& context) const;
 
     Registry& registry_;
     PolicyBindings<ValidatingPolicy, api::admissionregistration::ValidatingAdmissionPolicy,

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <boost/algorithm/string/trim.hpp>
+
 #include "api/patch/patch.h"
 #include "kinds/expressions.h"
 #include "schema/apply/merge.h"
@@ -20,6 +22,11 @@ constexpr std::int64_t kCostLimit = 1'000'000;
 
 cel::TypePtr any() {
     return cel::make_type(cel::Type::Kind::kDyn);
+}
+
+cel::Value value_of(const base::Result<cel::Program>& program, std::span<const cel::Value> values) {
+    return program ? program->run(values, kCostLimit).value
+                   : cel::Value::error(program.error().message);
 }
 
 template <class List>
@@ -90,7 +97,8 @@ Policy::Policy(const PolicyObject& from, std::vector<cel::Variable> variables)
     for (const auto& condition : spec.matchconditions())
         conditions_.push_back({condition.name(), compile(condition.expression())});
     for (const auto& variable : spec.variables())
-        variables_.push_back({variable.name(), compile(variable.expression())});
+        variables_.push_back(
+            {variable.name(), variable.expression(), compile(variable.expression())});
 }
 
 Policy::Compiled Policy::compile(const std::string& expression) const {
@@ -105,13 +113,8 @@ std::string Policy::broken(const std::string& expression, const std::string& why
 void Policy::set_own_variables(const Values& values, cel::Value* own) const {
     std::vector<std::pair<cel::Value, cel::Value>> known;
     for (const auto& variable : variables_) {
-        cel::Value value =
-            cel::Value::error(variable.program ? "" : variable.program.error().message);
-        if (variable.program) {
-            *own = cel::Value::map(known);
-            value = variable.program->run(values, kCostLimit).value;
-        }
-        known.emplace_back(variable.name, std::move(value));
+        *own = cel::Value::map(known);
+        known.emplace_back(variable.name, value_of(variable.program, values));
     }
     *own = cel::Value::map(std::move(known));
 }
@@ -139,6 +142,8 @@ ValidatingPolicy::ValidatingPolicy(
         if (!v.messageexpression().empty()) one.message_program = compile(v.messageexpression());
         validations_.push_back(std::move(one));
     }
+    for (const auto& a : from.spec().auditannotations())
+        annotations_.push_back({a.key(), a.valueexpression(), compile(a.valueexpression())});
 }
 
 std::string ValidatingPolicy::message_of(const Validation& validation, const Values& values) {
@@ -153,28 +158,35 @@ std::string ValidatingPolicy::message_of(const Validation& validation, const Val
                                       : validation.message;
 }
 
-std::vector<Objection> ValidatingPolicy::judge(const PolicyInput& input) const {
+void ValidatingPolicy::judge(const PolicyInput& input, Judgement* out) const {
+    constexpr std::size_t kLongestAnnotation = 10 << 10;
     const Values values = values_of(input);
-    std::vector<Objection> out;
-    const auto fail = [&](std::string why) {
-        if (!ignores_failure()) out.push_back({std::move(why), "Invalid"});
+    const auto fail = [&](Objection why) {
+        if (!ignores_failure()) out->objections.push_back(std::move(why));
     };
     const auto met = is_asked(values);
-    if (!met) fail(met.error().message);
-    if (!met || !*met) return out;
-    for (const auto& validation : validations_) {
-        if (!validation.program) {
-            fail(broken(validation.expression, validation.program.error().message));
-            continue;
-        }
-        const auto outcome = validation.program->run(values, kCostLimit);
-        if (outcome.value.is_true()) continue;
-        if (outcome.value.is_error())
-            fail(broken(validation.expression, outcome.value.error_message()));
-        else
-            out.push_back({message_of(validation, values), validation.reason});
+    if (!met) fail({met.error().message});
+    if (!met || !*met) return;
+    for (std::size_t i = 0; i < validations_.size(); ++i) {
+        const Validation& validation = validations_[i];
+        const auto value = value_of(validation.program, values);
+        if (value.is_error())
+            fail(
+                {.message = broken(validation.expression, value.error_message()), .expression = i});
+        else if (!value.is_true())
+            out->objections.push_back({message_of(validation, values), validation.reason, i});
     }
-    return out;
+    for (const auto& annotation : annotations_) {
+        const auto value = value_of(annotation.program, values);
+        if (value.is_error())
+            fail({.message = broken(annotation.expression, value.error_message()),
+                  .denies_anyway = true});
+        const auto* text = value.as<cel::Value::Text>();
+        if (text == nullptr) continue;
+        auto said = boost::trim_copy(std::string(text->view.substr(0, kLongestAnnotation)));
+        if (!said.empty())
+            out->annotations.emplace_back(name() + "/" + annotation.name, std::move(said));
+    }
 }
 
 MutatingPolicy::MutatingPolicy(const api::admissionregistration::MutatingAdmissionPolicy& from)

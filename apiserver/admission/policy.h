@@ -24,7 +24,14 @@ struct PolicyInput {
 
 struct Objection {
     std::string message;
-    std::string reason;  // of the Status: Invalid, Forbidden, …
+    std::string reason = "Invalid";  // of the Status
+    std::size_t expression = 0;      // which of the validations
+    bool denies_anyway = false;      // whatever the binding's actions are
+};
+
+struct Judgement {
+    std::vector<Objection> objections;
+    std::vector<std::pair<std::string, std::string>> annotations;  // for the audit log
 };
 
 // What policies of both kinds have in common.
@@ -41,6 +48,11 @@ class Policy {
   protected:
     using Compiled = base::Result<api::cel::Program>;
     using Values = std::vector<api::cel::Value>;
+    struct Named {
+        std::string name;
+        std::string expression;
+        Compiled program;
+    };
 
     // `variables`: what its expressions may speak of, the policy's own and types last.
     template <class PolicyObject>
@@ -54,10 +66,6 @@ class Policy {
     static std::string broken(const std::string& expression, const std::string& why);
 
   private:
-    struct Named {
-        std::string name;
-        Compiled program;
-    };
     // `own`: their place among the values.
     void set_own_variables(const Values& values, api::cel::Value* own) const;
 
@@ -73,9 +81,9 @@ class Policy {
 class ValidatingPolicy : public Policy {
   public:
     explicit ValidatingPolicy(const api::admissionregistration::ValidatingAdmissionPolicy& from);
-    // One for each validation that does not hold. What breaks is an objection, unless the policy's
-    // failures are to be ignored.
-    std::vector<Objection> judge(const PolicyInput& input) const;
+    // Adds an objection for each validation that does not hold. What breaks is one, too, unless the
+    // policy's failures are to be ignored.
+    void judge(const PolicyInput& input, Judgement* out) const;
 
   private:
     struct Validation {
@@ -88,6 +96,7 @@ class ValidatingPolicy : public Policy {
     static std::string message_of(const Validation& validation, const Values& values);
 
     std::vector<Validation> validations_;
+    std::vector<Named> annotations_;
 };
 
 class MutatingPolicy : public Policy {

@@ -50,14 +50,6 @@ json::value object_of(const api::ObjectPtr& object, const api::ResourceInfo& sho
     return scale ? api::to_value(*scale, type) : json::value();
 }
 
-json::object user_of(const User& user) {
-    json::object out{{"username", user.name}};
-    if (!user.uid.empty()) out["uid"] = user.uid;
-    if (!user.groups.empty()) out["groups"] = json::value_from(user.groups);
-    if (!user.extra.empty()) out["extra"] = json::value_from(user.extra);
-    return out;
-}
-
 json::value options_of(const AdmittedWrite& write, const WriteContext& context) {
     const std::string_view operation = write.operation;
     if (operation == "CONNECT") return nullptr;
@@ -93,7 +85,7 @@ json::object review_request(const AdmittedWrite& write, const api::ResourceInfo&
                      {"requestResource", resource_of(*write.asked)},
                      {"name", write.name},
                      {"operation", write.operation},
-                     {"userInfo", user_of(context.user)},
+                     {"userInfo", user_info(context.user)},
                      {"object", object_of(write.object, shown, write.subresource)},
                      {"oldObject", object_of(write.old, shown, write.subresource)},
                      {"dryRun", context.dry_run},
@@ -124,6 +116,7 @@ base::Result<Verdict> read_review(std::string_view answer, const std::string& we
             fmt::format("expected response.uid=\"{}\", got \"{}\"", uid, response.uid()));
     Verdict out;
     out.warnings.assign(response.warnings().begin(), response.warnings().end());
+    out.annotations.insert(response.auditannotations().begin(), response.auditannotations().end());
     if (!response.allowed()) {
         out.refusal = refusal_of(response, webhook);
         return out;

@@ -2,6 +2,7 @@
 // AdmissionReviews: what a webhook is asked, and what it answers. Pure.
 
 #include <boost/json/value.hpp>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -19,6 +20,7 @@ struct Verdict {
     std::optional<base::Error> refusal;  // none: it is allowed
     std::optional<boost::json::value> patch;
     std::vector<std::string> warnings;
+    std::map<std::string, std::string> annotations;  // for the audit log
 };
 // An error is no refusal, but an answer that makes no sense. `webhook`: its name.
 base::Result<Verdict> read_review(std::string_view answer, const std::string& webhook,

@@ -20,6 +20,9 @@ struct Webhook {
     bool reinvoked = false;        // called again when others changed the object after it
     base::Millis timeout{};
     std::string review_version;  // of AdmissionReview; "": none that is spoken here
+    // What the audit log knows it by: its configuration's name, and its place among all webhooks.
+    std::string configuration = {};
+    std::size_t index = 0;
 };
 
 Webhook read_webhook(const api::admissionregistration::MutatingWebhook& from);

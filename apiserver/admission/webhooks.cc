@@ -10,6 +10,7 @@
 #include "apiserver/admission/access.h"
 #include "apiserver/admission/changed.h"
 #include "apiserver/admission/seen_as.h"
+#include "apiserver/audit/trail.h"
 #include "base/log.h"
 #include "base/random.h"
 #include "client/batch.h"
@@ -23,10 +24,33 @@ namespace {
 using api::admissionregistration::MutatingWebhookConfiguration;
 using api::admissionregistration::ValidatingWebhookConfiguration;
 
-void warn(const Verdict& verdict, const WriteContext& context) {
+// Passes on what a webhook has to say to the client and to the audit log.
+void pass_on(const Webhook& webhook, const Verdict& verdict, const WriteContext& context) {
     if (context.warnings != nullptr)
         context.warnings->insert(context.warnings->end(), verdict.warnings.begin(),
                                  verdict.warnings.end());
+    if (context.trail != nullptr)
+        for (const auto& [key, value] : verdict.annotations)
+            context.trail->annotate(webhook.name + "/" + key, value);
+}
+
+std::string audit_key(std::string_view what, const Webhook& webhook, const Webhooks::Round* round) {
+    return fmt::format("{}.webhook.admission.k8s.io/round_{:d}_index_{}", what,
+                       round != nullptr && round->is_second, webhook.index);
+}
+
+// A call of a mutating webhook. `patch`: null when it had none.
+void audit_call(const Webhook& webhook, const Webhooks::Round* round, const json::value* patch,
+                bool mutated, audit::Trail* trail) {
+    if (trail == nullptr || round == nullptr) return;
+    const auto note = [&](std::string_view what, const json::object& more) {
+        json::object value{{"configuration", webhook.configuration}, {"webhook", webhook.name}};
+        value.insert(more.begin(), more.end());
+        trail->annotate(audit_key(what, webhook, round), api::json_text(value));
+    };
+    note("mutation", {{"mutated", mutated}});
+    if (patch != nullptr && trail->shows_request())
+        note("patch", {{"patch", *patch}, {"patchType", "JSONPatch"}});
 }
 
 base::Error failed(const Webhook& webhook, const std::string& why) {
@@ -56,8 +80,12 @@ const std::vector<std::shared_ptr<const Webhook>>& Webhooks::current(List* list)
     for (const auto& [key, object] : objects) {
         list->read_from.push_back(object);
         const auto configuration = api::as<Configuration>(object->object());
-        for (const auto& webhook : configuration->webhooks())
-            list->webhooks.push_back(std::make_shared<const Webhook>(read_webhook(webhook)));
+        for (const auto& entry : configuration->webhooks()) {
+            auto webhook = std::make_shared<Webhook>(read_webhook(entry));
+            webhook->configuration = configuration->metadata().name();
+            webhook->index = list->webhooks.size();
+            list->webhooks.push_back(std::move(webhook));
+        }
     }
     return list->webhooks;
 }
@@ -84,7 +112,8 @@ base::Result<const api::ResourceInfo*> Webhooks::wanted_as(const Webhook& webhoo
 }
 
 base::Task<std::optional<Verdict>> Webhooks::ask(std::shared_ptr<const Webhook> webhook,
-                                                 AdmittedWrite write, const WriteContext& context) {
+                                                 AdmittedWrite write, const Round* round,
+                                                 const WriteContext& context) {
     const auto shown = wanted_as(*webhook, write, context);
     if (shown && *shown == nullptr) co_return std::optional<Verdict>();
     if (shown && context.dry_run && webhook->has_side_effects)
@@ -97,8 +126,14 @@ base::Task<std::optional<Verdict>> Webhooks::ask(std::shared_ptr<const Webhook> 
         auto verdict = co_await call(webhook, review_request(write, **shown, context));
         if (verdict) co_return std::move(*verdict);
         error = verdict.error();
+        audit_call(*webhook, round, nullptr, false, context.trail);
     }
     if (!webhook->ignores_failure) co_return failed(*webhook, error->message);
+    if (context.trail != nullptr)
+        context.trail->annotate(
+            audit_key(round != nullptr ? "failed-open.mutation" : "failed-open.validating",
+                      *webhook, round),
+            webhook->name);
     LOG_WARN("apiserver", "failed calling webhook {}, which may be left out: {}", webhook->name,
              error->message);
     co_return std::optional<Verdict>();
@@ -113,23 +148,24 @@ base::Task<bool> Webhooks::mutate(AdmittedWrite write, Round* round, const Write
         if (round->is_second && !round->again.contains(webhook.get())) continue;
         const auto* shown = webhook->filter.wanted_as(write);
         CO_TRY(const AdmittedWrite seen, co_await seen_as(write, shown, registry_.converter()));
-        CO_TRY(const auto verdict, co_await ask(webhook, seen, context));
+        CO_TRY(const auto verdict, co_await ask(webhook, seen, round, context));
         if (!verdict) continue;
-        warn(*verdict, context);
-        if (verdict->refusal) co_return *verdict->refusal;
+        pass_on(*webhook, *verdict, context);
         // Of an object that goes nothing is changed.
-        if (verdict->patch && write.object != nullptr) {
-            const auto patched = patch_object(*verdict->patch, *shown, seen);
-            if (!patched) co_return failed(*webhook, patched.error().message);
-            if (*patched) {
-                if (seen.object != write.object) {
-                    CO_TRY(const auto back, co_await registry_.converter().convert(
-                                                seen.object, *shown, *write.asked));
-                    write.object->CopyFrom(*back);
-                }
-                changed = true;
-                round->again.insert(round->asked.begin(), round->asked.end());
+        const auto* patch = verdict->patch && write.object != nullptr ? &*verdict->patch : nullptr;
+        const auto patched =
+            patch != nullptr ? patch_object(*patch, *shown, seen) : base::Result<bool>(false);
+        audit_call(*webhook, round, patch, patched && *patched, context.trail);
+        if (verdict->refusal) co_return *verdict->refusal;
+        if (!patched) co_return failed(*webhook, patched.error().message);
+        if (*patched) {
+            if (seen.object != write.object) {
+                CO_TRY(const auto back,
+                       co_await registry_.converter().convert(seen.object, *shown, *write.asked));
+                write.object->CopyFrom(*back);
             }
+            changed = true;
+            round->again.insert(round->asked.begin(), round->asked.end());
         }
         if (webhook->reinvoked) round->asked.insert(webhook.get());
         round->again.erase(webhook.get());
@@ -142,9 +178,9 @@ base::Task<bool> Webhooks::mutate(AdmittedWrite write, Round* round, const Write
 base::Task<void> Webhooks::validate_one(std::shared_ptr<const Webhook> webhook, AdmittedWrite write,
                                         const WriteContext& context) {
     CO_TRY(write, co_await seen_as(write, webhook->filter.wanted_as(write), registry_.converter()));
-    CO_TRY(const auto verdict, co_await ask(std::move(webhook), std::move(write), context));
+    CO_TRY(const auto verdict, co_await ask(webhook, std::move(write), nullptr, context));
     if (!verdict) co_return base::Status();
-    warn(*verdict, context);
+    pass_on(*webhook, *verdict, context);
     if (verdict->refusal) co_return *verdict->refusal;
     co_return base::Status();
 }

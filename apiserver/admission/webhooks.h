@@ -47,9 +47,11 @@ class Webhooks {
     base::Result<const api::ResourceInfo*> wanted_as(const Webhook& webhook,
                                                      const AdmittedWrite& write,
                                                      const WriteContext& context) const;
-    // What it answered; nullopt where nobody minds that it did not, or it was not asked.
+    // What it answered; nullopt where nobody minds that it did not, or it was not asked. `round`:
+    // null for a validating one.
     base::Task<std::optional<Verdict>> ask(std::shared_ptr<const Webhook> webhook,
-                                           AdmittedWrite write, const WriteContext& context);
+                                           AdmittedWrite write, const Round* round,
+                                           const WriteContext& context);
     base::Task<void> validate_one(std::shared_ptr<const Webhook> webhook, AdmittedWrite write,
                                   const WriteContext& context);
     base::Task<Verdict> call(std::shared_ptr<const Webhook> webhook, boost::json::object request);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/proto/certificates_v1.pb.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/rbac_v1.pb.h"
@@ -59,6 +60,14 @@ bool uses_resource_claim(const core::Pod& pod, const std::string& claim) {
     return std::any_of(pod.spec().resourceclaims().begin(), pod.spec().resourceclaims().end(),
                        names) ||
            std::any_of(made.begin(), made.end(), names);
+}
+
+// Whether the object that is asked for has the node in its spec.
+template <class T>
+bool is_for(const std::string& node, const AccessRequest& request, CacheSet& caches) {
+    const auto& all = api::resource_of<T>();
+    const auto found = caches.of(all).find(all.storage_key(request.namespace_name, request.name));
+    return found && api::as<T>(*found->object()).spec().nodename() == node;
 }
 
 // What the selector says `field` must be; "" when it leaves that open.
@@ -133,12 +142,10 @@ bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) 
         const auto found = caches_.of(volumes).find(volumes.storage_key("", name));
         return found && claim(api::as<core::PersistentVolume>(*found->object()).spec().claimref());
     }
-    if (object.resource == "volumeattachments") {
-        const auto& all = api::resource_of<api::storage::VolumeAttachment>();
-        const auto found = caches_.of(all).find(all.storage_key("", name));
-        return found &&
-               api::as<api::storage::VolumeAttachment>(*found->object()).spec().nodename() == node;
-    }
+    if (object.resource == "volumeattachments")
+        return is_for<api::storage::VolumeAttachment>(node, object, caches_);
+    if (object.resource == "podcertificaterequests")
+        return is_for<api::certificates::PodCertificateRequest>(node, object, caches_);
     if (by_pod(object.namespace_name, [&](const core::Pod& pod) {
             return api::references_of(pod.spec()).secrets.contains({"", name});
         }))
@@ -221,11 +228,18 @@ AccessDecision NodeAuthorizer::slices(const std::string& node, const AccessReque
                    : denied(
                          "can only list/watch/deletecollection resourceslices with nodeName "
                          "field selector");
-    const auto& all = api::resource_of<dra::ResourceSlice>();
-    const auto found = caches_.of(all).find(all.storage_key("", request.name));
-    if (found && api::as<dra::ResourceSlice>(*found->object()).spec().nodename() == node)
-        return allowed();
+    if (is_for<dra::ResourceSlice>(node, request, caches_)) return allowed();
     return denied(fmt::format("no relationship found between node '{}' and this object", node));
+}
+
+AccessDecision NodeAuthorizer::pod_certificates(const std::string& node,
+                                                const AccessRequest& request) const {
+    if (!request.subresource.empty())
+        return denied("nodes may not access the status subresource of PodCertificateRequests");
+    if (request.verb == "create") return allowed();
+    if (!is_one_of(request.verb, {"list", "watch"})) return read_related(node, request);
+    if (selected(request, "spec.nodeName") == node) return allowed();
+    return denied("can only list/watch podcertificaterequests with nodeName field selector");
 }
 
 AccessDecision NodeAuthorizer::nodes(const std::string& node, const AccessRequest& request) const {
@@ -293,6 +307,9 @@ AccessDecision NodeAuthorizer::authorize(const std::string& node,
     }
     if (request.is_resource && group == "coordination.k8s.io" && resource == "leases")
         return own_named(node, request);
+    if (request.is_resource && group == "certificates.k8s.io" &&
+        resource == "podcertificaterequests")
+        return pod_certificates(node, request);
     // All else that a node needs is the same for all of them.
     const auto& rules = node_rules();
     const bool may = std::any_of(rules.begin(), rules.end(),

@@ -63,6 +63,7 @@ class NodeAuthorizer {
     AccessDecision account_token(const std::string& node, const AccessRequest& request) const;
     AccessDecision own_named(const std::string& node, const AccessRequest& request) const;
     AccessDecision slices(const std::string& node, const AccessRequest& request) const;
+    AccessDecision pod_certificates(const std::string& node, const AccessRequest& request) const;
     AccessDecision nodes(const std::string& node, const AccessRequest& request) const;
     AccessDecision pods(const std::string& node, const AccessRequest& request) const;
 

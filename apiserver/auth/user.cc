@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <boost/algorithm/string.hpp>
+#include <boost/json.hpp>
 #include <boost/tokenizer.hpp>
 
 namespace apiserver {
@@ -81,6 +82,15 @@ base::Result<User> Authenticator::authenticate(const net::PeerIdentity* peer,
     if (!allow_anonymous || is_stranger)
         return base::Error(base::Code::kUnauthenticated, "Unauthorized");
     return User{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
+}
+
+boost::json::object user_info(const User& user) {
+    boost::json::object out;
+    if (!user.name.empty()) out["username"] = user.name;
+    if (!user.uid.empty()) out["uid"] = user.uid;
+    if (!user.groups.empty()) out["groups"] = boost::json::value_from(user.groups);
+    if (!user.extra.empty()) out["extra"] = boost::json::value_from(user.extra);
+    return out;
 }
 
 }  // namespace apiserver

@@ -2,6 +2,7 @@
 // Who a request comes from, and how that is found out: a client certificate (CN is the user, O the
 // groups) or a static bearer token. Pure but for reading the token file.
 
+#include <boost/json/fwd.hpp>
 #include <map>
 #include <string>
 #include <string_view>
@@ -23,6 +24,9 @@ struct User {
     // What the parts of this process act as: system:<component>, in system:masters.
     static User internal(std::string_view component);
 };
+
+// As UserInfo of authentication.k8s.io.
+boost::json::object user_info(const User& user);
 
 struct Authenticated {
     User user;

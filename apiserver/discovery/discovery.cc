@@ -67,8 +67,7 @@ GroupVersions group_versions(ApiServer& server) {
         order.emplace(gv.group, order.size());
     std::stable_sort(out.begin(), out.end(), [&](const auto& a, const auto& b) {
         if (a.group != b.group) return order[a.group] < order[b.group];
-        const bool custom = a.resources[0]->custom != nullptr && b.resources[0]->custom != nullptr;
-        return custom && api::is_preferred_version(a.version, b.version);
+        return api::is_preferred_version(a.version, b.version);
     });
     add_remote(server.api_services(), &out);
     return out;
@@ -221,14 +220,17 @@ bool serve_openapi(ApiServer& server, RequestContext& context, std::string_view 
     auto& documents = server.documents();
     const auto custom = server.definitions().all();
     if (path == "/openapi/v2") {
+        api::ForeignApis others;
+        for (const auto* remote : server.api_services().versions())
+            others.push_back(&remote->openapi_v2);
         const auto accept = context.exchange->header("accept");
         if (accept.find("com.github.proto-openapi.spec.v2") != std::string_view::npos) {
             documents.respond(
-                context, "v2pb", [&] { return api::openapi_v2_protobuf(custom); },
+                context, "v2pb", [&] { return api::openapi_v2_protobuf(custom, others); },
                 "application/com.github.proto-openapi.spec.v2.v1.0+protobuf");
             return true;
         }
-        documents.respond(context, "v2", [&] { return api::openapi_v2_json(custom); });
+        documents.respond(context, "v2", [&] { return api::openapi_v2_json(custom, others); });
         return true;
     }
     if (path == "/openapi/v3") {

@@ -23,6 +23,7 @@ WriteContext RequestContext::write_context() {
     out.manager = info.param("fieldManager");
     if (out.manager.empty()) out.manager = manager_of_agent(exchange->header("user-agent"));
     out.warnings = &warnings;
+    out.trail = trail.get();
     out.term = api::LeaseTerm::parse(exchange->header(api::LeaseTerm::kHeader));
     return out;
 }
@@ -77,6 +78,7 @@ kinds::TableOptions table_options(const RequestContext& context) {
 
 void respond_object(RequestContext& context, int status, const api::Message& object,
                     api::TypeMeta type) {
+    if (context.trail) context.trail->answered(object, type);
     const bool of_resource = context.resource != nullptr && type.kind == context.resource->kind;
     if (context.accepted.as == "Table" && of_resource) {
         // Held by the caller for as long as the table is made.
@@ -96,6 +98,9 @@ void respond_object(RequestContext& context, int status, const api::Message& obj
 }
 
 void respond_cached(RequestContext& context, const Cached& object) {
+    if (context.trail)
+        context.trail->answered(*object.object(), {context.resource->api_version(),
+                                                   std::string(context.resource->kind)});
     if (context.accepted.format == Format::kProtobuf)
         return respond(context, 200, context.accepted.content_type(), object.protobuf());
     respond_text(context, 200, *object.json());
@@ -127,6 +132,7 @@ void respond_error(RequestContext& context, const base::Error& error) {
     if (status.details().retryafterseconds() > 0)
         response.headers.add("retry-after", std::to_string(status.details().retryafterseconds()));
     const api::TypeMeta type{"v1", "Status"};
+    if (context.trail) context.trail->answered(status, type);
     response.body =
         net::share(plain.format == Format::kProtobuf ? api::encode_envelope(type, status)
                    : plain.format == Format::kYaml   ? api::to_yaml(api::to_value(status, type))
@@ -212,6 +218,7 @@ base::Result<DecodedBody> decode_body(RequestContext& context, std::string_view 
         // Go writes zero values, too: the same object must not look different for it.
         if (auto canonical = api::canonicalize(out.object.get()); !canonical)
             return api::bad_request(canonical.error().message);
+        if (context.trail) context.trail->received(*out.object, expected);
         return out;
     }
     api::JsonProblems problems = context.body_problems;
@@ -226,6 +233,7 @@ base::Result<DecodedBody> decode_body(RequestContext& context, std::string_view 
             return not_handled(expected, read.error().message);
     if (auto judged = judge_unknown(context, problems); !judged)
         return not_handled(expected, judged.error().message);
+    if (context.trail) context.trail->received(*out.object, expected);
     return out;
 }
 

@@ -7,6 +7,7 @@
 
 #include "api/codec/json.h"
 #include "api/scheme.h"
+#include "apiserver/audit/trail.h"
 #include "apiserver/auth/user.h"
 #include "apiserver/http/negotiate.h"
 #include "apiserver/http/request_info.h"
@@ -27,6 +28,7 @@ struct RequestContext {
     std::vector<std::string> warnings;            // become Warning headers
     api::JsonProblems body_problems;              // keys that its YAML has twice
     base::WorkerPool* workers = nullptr;          // for what would hold the API loop up
+    std::shared_ptr<audit::Trail> trail;          // null when it is in no audit log
 
     WriteContext write_context();
 };

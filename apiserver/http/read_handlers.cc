@@ -15,6 +15,7 @@
 #include "apiserver/operations/selection.h"
 #include "apiserver/server.h"
 #include "base/bytes.h"
+#include "kinds/kind_rules.h"
 #include "kinds/table.h"
 
 namespace apiserver {
@@ -39,7 +40,8 @@ base::Task<void> respond_json_list(std::shared_ptr<RequestContext> context, List
                                    api::TypeMeta type) {
     const bool yaml = context->accepted.format == Format::kYaml;
     const bool pretty = !yaml && is_pretty(*context);
-    const bool plain = context->resource->custom != nullptr && context->accepted.as.empty();
+    const bool plain =
+        kinds::rules_of(*context->resource).facts().unstructured && context->accepted.as.empty();
     LongAnswer answer(context, yaml ? context->accepted.content_type() : "application/json");
     Indenter indenter;
     std::string out = "{\"kind\":\"" + type.kind + "\",\"apiVersion\":\"" + type.api_version +
@@ -100,6 +102,8 @@ base::Task<void> respond_protobuf_list(std::shared_ptr<RequestContext> context, 
 }  // namespace
 
 base::Task<void> respond_list(std::shared_ptr<RequestContext> context, ListPage page) {
+    api::TypeMeta type{context->resource->api_version(), context->resource->list_kind()};
+    if (context->trail) context->trail->answered_list(page.items, type, list_meta_json(page));
     if (context->accepted.as == "Table") {
         std::vector<api::ObjectPtr> objects;
         for (const auto& item : page.items)
@@ -109,7 +113,6 @@ base::Task<void> respond_list(std::shared_ptr<RequestContext> context, ListPage 
                                               table_options(*context));
         co_return co_await answer.finish(std::move(table));
     }
-    api::TypeMeta type{context->resource->api_version(), context->resource->list_kind()};
     if (!context->accepted.as.empty()) type = {"meta.k8s.io/v1", "PartialObjectMetadataList"};
     if (context->accepted.format == Format::kProtobuf)
         co_return co_await respond_protobuf_list(context, std::move(page), std::move(type));
@@ -129,7 +132,7 @@ base::Status check_list_form(const RequestContext& context) {
     status.set_reason("NotAcceptable");
     status.set_message(
         "you requested PartialObjectMetadata, but the requested object is a list (*" +
-        (resource.custom != nullptr
+        (kinds::rules_of(resource).facts().unstructured
              ? "unstructured.UnstructuredList"
              : fmt::format("{}.{}", group.empty() ? "core" : group, resource.list_kind())) +
         ")");

@@ -99,11 +99,14 @@ base::Task<std::string> read_write(std::shared_ptr<RequestContext> context) {
     if (!body && body.error().code == base::Code::kResourceExhausted)
         co_return api::request_entity_too_large("limit is " + std::to_string(kMaxBody));
     const auto type = media_type(context->exchange->header("content-type"));
-    if (!body || body->empty() || (type != "application/yaml" && type != kApplyType))
-        co_return body;
-    CO_TRY(auto converted, co_await yaml_to_json(context->workers, std::move(*body)));
-    context->body_problems = std::move(converted.duplicates);
-    co_return std::move(converted.json);
+    if (!body || body->empty()) co_return body;
+    if (type == "application/yaml" || type == kApplyType) {
+        CO_TRY(auto converted, co_await yaml_to_json(context->workers, std::move(*body)));
+        context->body_problems = std::move(converted.duplicates);
+        *body = std::move(converted.json);
+    }
+    if (context->trail && context->info.verb == "patch") context->trail->received_patch(*body);
+    co_return body;
 }
 
 base::Task<void> handle_create(ApiServer& server, std::shared_ptr<RequestContext> context) {

@@ -26,7 +26,7 @@ base::Result<Selection> Selection::parse(const api::ResourceInfo& resource,
     for (auto& term : out.fields_.terms()) {
         const auto it = known.find(term.field);
         if (it == known.end()) {
-            if (known.size() == 2 && resource.custom == nullptr)
+            if (known.size() == 2 && !kinds::rules_of(resource).facts().unstructured)
                 return api::bad_request(
                     fmt::format("\"{}\" is not a known field selector: only \"metadata.name\", "
                                 "\"metadata.namespace\"",

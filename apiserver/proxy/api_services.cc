@@ -229,6 +229,9 @@ base::Task<void> ApiServices::ask(api::Ptr<APIService> service, RemoteVersion* o
         out->is_current = resources.has_value();
         // Without one there is only less to read for people.
         if (auto openapi = co_await ask_for_openapi(service)) out->openapi = std::move(*openapi);
+        if (const auto v2 = co_await fetch(service, "/openapi/v2", aggregator()))
+            if (auto part = api::read_foreign_api(v2->text(), path + "/"))
+                out->openapi_v2 = std::move(*part);
         co_return base::Status();
     }
     co_return base::unavailable(fmt::format("failing or missing response from {}: {}", url, why));

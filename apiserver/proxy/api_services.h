@@ -17,6 +17,7 @@
 #include "apiserver/proxy/clients.h"
 #include "apiserver/proxy/front_proxy.h"
 #include "client/controller.h"
+#include "schema/openapi/foreign.h"
 
 namespace apiserver {
 
@@ -32,6 +33,7 @@ struct RemoteVersion {
     boost::json::array resources;  // in the form of aggregated discovery
     bool is_current = false;       // false: the server has not answered when it was last asked
     std::string openapi;           // where its OpenAPI v3 document is; "": it has none
+    api::ForeignApi openapi_v2;
 
     bool operator==(const RemoteVersion&) const = default;
 };

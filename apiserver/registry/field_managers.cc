@@ -35,9 +35,8 @@ const char* not_written(const api::ResourceInfo& resource, std::string_view subr
     return apart && !kept ? "status" : nullptr;
 }
 
-// A custom object's status comes alone: not even labels come with it.
 bool is_status_alone(const api::ResourceInfo& resource, std::string_view subresource) {
-    return subresource == "status" && resource.custom != nullptr;
+    return subresource == "status" && kinds::rules_of(resource).facts().status_alone;
 }
 
 void cut_unwritten(const api::ResourceInfo& resource, std::string_view subresource,

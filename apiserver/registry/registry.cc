@@ -10,6 +10,7 @@
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/custom/converter.h"
 #include "apiserver/registry/attempts.h"
+#include "apiserver/registry/deletion.h"
 #include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/identity.h"
 #include "apiserver/registry/in_term.h"
@@ -93,6 +94,14 @@ base::Error name_is_taken(const api::ResourceInfo& asked, const std::string& nam
     return api::from_status(std::move(status));
 }
 
+// Null when the range is empty.
+CachedPtr object_in(pb::RangeResponse* range, const ObjectCache& cache) {
+    if (range->kvs().empty()) return nullptr;
+    auto* kv = range->mutable_kvs(0);
+    return Cached::make(cache.resource(), std::move(*kv->mutable_key()), kv->mod_revision(),
+                        std::move(*kv->mutable_value()));
+}
+
 // An owner that is named twice is named once.
 void name_owners_once(api::meta::ObjectMeta* m, const WriteContext& context) {
     std::set<std::string> seen;
@@ -148,10 +157,7 @@ base::Task<CachedPtr> Registry::read_store(const api::ResourceInfo& resource, st
     pb::RangeRequest request;
     request.set_key(key);
     CO_TRY(auto answer, co_await store_.range(std::move(request)));
-    if (answer.kvs_size() == 0) co_return CachedPtr();
-    auto* kv = answer.mutable_kvs(0);
-    co_return Cached::make(caches_.of(resource).resource(), std::move(key), kv->mod_revision(),
-                           std::move(*kv->mutable_value()));
+    co_return object_in(&answer, caches_.of(resource));
 }
 
 base::Task<std::int64_t> Registry::event_lease() {
@@ -165,17 +171,29 @@ base::Task<std::int64_t> Registry::event_lease() {
     co_return lease_id_;
 }
 
+base::Task<std::optional<std::int64_t>> Registry::commit(const api::ResourceInfo& resource,
+                                                         std::string key, pb::TxnRequest txn,
+                                                         std::int64_t at_revision,
+                                                         std::optional<api::LeaseTerm> term,
+                                                         CachedPtr* found) {
+    auto* compare = txn.add_compare();
+    compare->set_key(key);
+    compare->set_target(pb::Compare::MOD);
+    compare->set_result(pb::Compare::EQUAL);
+    compare->set_mod_revision(at_revision);
+    txn.add_failure()->mutable_request_range()->set_key(std::move(key));
+    CO_TRY(auto done, co_await commit_in_term(store_, caches_, std::move(txn), std::move(term)));
+    if (done.succeeded()) co_return std::optional<std::int64_t>(done.header().revision());
+    *found = object_in(done.mutable_responses(0)->mutable_response_range(), caches_.of(resource));
+    co_return std::optional<std::int64_t>();
+}
+
 base::Task<std::optional<std::int64_t>> Registry::write(const api::ResourceInfo& resource,
                                                         std::string key, std::string value,
                                                         std::int64_t at_revision,
                                                         std::optional<api::LeaseTerm> term,
                                                         CachedPtr* found) {
     pb::TxnRequest txn;
-    auto* compare = txn.add_compare();
-    compare->set_key(key);
-    compare->set_target(pb::Compare::MOD);
-    compare->set_result(pb::Compare::EQUAL);
-    compare->set_mod_revision(at_revision);
     auto* put = txn.add_success()->mutable_request_put();
     put->set_key(key);
     put->set_value(std::move(value));
@@ -183,8 +201,8 @@ base::Task<std::optional<std::int64_t>> Registry::write(const api::ResourceInfo&
         CO_TRY(const std::int64_t lease, co_await event_lease());
         put->set_lease(lease);
     }
-    txn.add_failure()->mutable_request_range()->set_key(key);
-    auto answer = co_await commit_in_term(store_, caches_, std::move(txn), std::move(term));
+    auto answer = co_await commit(resource, std::move(key), std::move(txn), at_revision,
+                                  std::move(term), found);
     if (!answer) {
         // The events' lease may have been lost with a restored store: the next attempt makes
         // another.
@@ -194,46 +212,24 @@ base::Task<std::optional<std::int64_t>> Registry::write(const api::ResourceInfo&
         // Not busy: it takes nothing until somebody makes room, and clients are to say so at once.
         if (answer.error().message == "etcdserver: mvcc: database space exceeded")
             co_return base::internal_error(answer.error().message);
-        co_return answer.error();
     }
-    if (answer->succeeded()) co_return std::optional<std::int64_t>(answer->header().revision());
-    auto* range = answer->mutable_responses(0)->mutable_response_range();
-    found->reset();
-    if (range->kvs_size() > 0)
-        *found = Cached::make(caches_.of(resource).resource(), std::move(key),
-                              range->kvs(0).mod_revision(),
-                              std::move(*range->mutable_kvs(0)->mutable_value()));
-    co_return std::optional<std::int64_t>();
+    co_return answer;
 }
 
 base::Task<bool> Registry::erase(const api::ResourceInfo& resource, std::string key,
                                  std::int64_t at_revision, std::set<std::string> held,
                                  std::optional<api::LeaseTerm> term, CachedPtr* found) {
     pb::TxnRequest txn;
-    auto* compare = txn.add_compare();
-    compare->set_key(key);
-    compare->set_target(pb::Compare::MOD);
-    compare->set_result(pb::Compare::EQUAL);
-    compare->set_mod_revision(at_revision);
     txn.add_success()->mutable_request_delete_range()->set_key(key);
     // At once, so that who makes it anew finds its address free. A transaction takes only so many.
     constexpr int kAtOnce = 100;
     while (!held.empty() && txn.success_size() < kAtOnce)
         txn.add_success()->mutable_request_delete_range()->set_key(
             held.extract(held.begin()).value());
-    txn.add_failure()->mutable_request_range()->set_key(key);
-    CO_TRY(auto answer, co_await commit_in_term(store_, caches_, std::move(txn), std::move(term)));
-    if (answer.succeeded()) {
-        co_await admission_->release(std::move(held), nullptr);
-        co_return true;
-    }
-    auto* range = answer.mutable_responses(0)->mutable_response_range();
-    found->reset();
-    if (range->kvs_size() > 0)
-        *found = Cached::make(caches_.of(resource).resource(), std::move(key),
-                              range->kvs(0).mod_revision(),
-                              std::move(*range->mutable_kvs(0)->mutable_value()));
-    co_return false;
+    CO_TRY(const auto erased, co_await commit(resource, std::move(key), std::move(txn), at_revision,
+                                              std::move(term), found));
+    if (erased) co_await admission_->release(std::move(held), nullptr);
+    co_return erased.has_value();
 }
 
 base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& resource,
@@ -316,10 +312,7 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
                                                std::string subresource, Transform transform,
                                                WriteContext context) {
     // A custom object is changed as the version that is asked for shows it.
-    CachedPtr shown = current;
-    if (asked.custom != nullptr) {
-        CO_TRY(shown, co_await converter_->show(current, asked));
-    }
+    CO_TRY(const CachedPtr shown, co_await converter_->show(current, resource));
     const api::ObjectPtr old = shown->object();
     const std::string& name = api::meta_of(*old).name();
     Changed out;
@@ -399,8 +392,7 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
         const std::shared_ptr<api::Message> object = changed->object;
         auto* m = api::mutable_meta(object.get());
         // The last finalizer of an object that is being deleted is gone: so is the object.
-        const bool gone = api::is_deleting(*object) && !blocked_by_finalizers(*object) &&
-                          m->deletiongraceperiodseconds() == 0;
+        const bool gone = is_due(*object);
         // A write that changes nothing is none: it makes no revision and no event.
         if (context.dry_run || (changed->same && !gone)) {
             m->set_resourceversion(std::to_string(current->revision()));

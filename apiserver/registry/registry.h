@@ -23,6 +23,9 @@ namespace apiserver {
 class Admission;
 class Authorizer;
 class Converter;
+namespace audit {
+class Trail;
+}
 
 // On whose behalf, and how, something is written.
 struct WriteContext {
@@ -36,6 +39,8 @@ struct WriteContext {
     std::optional<api::LeaseTerm> term = std::nullopt;
     // Warnings for the client, as they come up.
     std::vector<std::string>* warnings = nullptr;
+    // Null when the request is in no audit log.
+    audit::Trail* trail = nullptr;
 
     // Of what the API server writes by itself.
     static WriteContext own();
@@ -115,8 +120,14 @@ class Registry {
                                       WriteContext context);
     base::Awaitable<api::ObjectPtr> last_seen(CachedPtr current, const api::ResourceInfo& asked);
     base::Task<CachedPtr> read_store(const api::ResourceInfo& resource, std::string key);
-    // Writes `value` over what is at `at_revision` (0: nothing). Answers its own revision, or
+    // Carries `txn` out if the key is at `at_revision` (0: not there). Answers its own revision, or
     // nullopt when something else is there; `found` is then what.
+    base::Task<std::optional<std::int64_t>> commit(const api::ResourceInfo& resource,
+                                                   std::string key, etcdserverpb::TxnRequest txn,
+                                                   std::int64_t at_revision,
+                                                   std::optional<api::LeaseTerm> term,
+                                                   CachedPtr* found);
+    // The same with a put.
     base::Task<std::optional<std::int64_t>> write(const api::ResourceInfo& resource,
                                                   std::string key, std::string value,
                                                   std::int64_t at_revision,

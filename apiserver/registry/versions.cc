@@ -1,13 +1,11 @@
 // Objects on their way in and out of the registry, where the version that is asked for is not the
 // one that is stored.
 
-#include <cstdlib>
-
 #include "api/status.h"
+#include "api/util.h"
 #include "apiserver/registry/registry.h"
 #include "kinds/kind_rules.h"
 #include "schema/conversion/conversion.h"
-#include "schema/custom_resource.h"
 
 namespace apiserver {
 
@@ -23,10 +21,8 @@ std::unique_ptr<api::Message> to_version(std::unique_ptr<api::Message> object,
 // What was written, as whoever reads it gets it: other versions of a custom resource may not know
 // all of it.
 api::ObjectPtr as_read(const api::ResourceInfo& resource, api::ObjectPtr object) {
-    if (resource.custom == nullptr) return api::in_version(std::move(object), resource);
-    const std::string& revision = api::meta_of(*object).resourceversion();
-    return api::complete_custom(resource, std::move(object),
-                                std::strtoll(revision.c_str(), nullptr, 10));
+    const std::int64_t revision = api::version_of(*object);
+    return kinds::rules_of(resource).shown(resource, std::move(object), revision);
 }
 
 }  // namespace

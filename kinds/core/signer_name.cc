@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/names.h"
+#include "kinds/text.h"
 
 namespace kinds {
 
@@ -38,6 +39,26 @@ void check_signer(std::string_view name, const Place& at) {
         at.invalid(domain, "should be a domain with at least two segments separated by dots");
     check_parts(name.substr(slash + 1), at, api::bad_dns1123_subdomain);
     if (name.size() > kLongest) at.too_long(kLongest);
+}
+
+void check_user_annotations(const api::Labels& annotations, const Place& at) {
+    constexpr std::size_t kMost = 256 << 10;
+    std::size_t size = 0;
+    for (const auto& [key, value] : annotations) {
+        size += key.size() + value.size();
+        const std::string lower = lowered(key);
+        if (key.empty())
+            at.required();
+        else if (at.obeys(lower, api::bad_qualified_name) && lower.find('/') == lower.npos)
+            at.invalid(lower, "must be a domain-prefixed key (such as \"acme.io/foo\")");
+    }
+    if (size > kMost) at.too_long(kMost);
+}
+
+std::int32_t longest_pod_certificate_s(const std::string& signer) {
+    constexpr std::int32_t kDay = 24 * 3600;
+    const std::string domain = "." + signer.substr(0, signer.find('/'));
+    return domain.ends_with(".kubernetes.io") ? kDay : 91 * kDay;
 }
 
 }  // namespace kinds

@@ -10,7 +10,6 @@
 #include "kinds/core/environment.h"
 #include "kinds/core/signer_name.h"
 #include "kinds/shared.h"
-#include "kinds/text.h"
 
 namespace kinds {
 
@@ -84,32 +83,16 @@ void check_token(const core::ServiceAccountTokenProjection& token, const Place& 
     (projected / "path").needs(token.path(), bad_free_path);
 }
 
-void check_user_annotations(const api::Labels& annotations, const Place& at) {
-    constexpr std::size_t kMost = 256 << 10;
-    std::size_t size = 0;
-    for (const auto& [key, value] : annotations) {
-        size += key.size() + value.size();
-        const std::string lower = lowered(key);
-        if (key.empty())
-            at.required();
-        else if (at.obeys(lower, api::bad_qualified_name) && lower.find('/') == lower.npos)
-            at.invalid(lower, "must be a domain-prefixed key (such as \"acme.io/foo\")");
-    }
-    if (size > kMost) at.too_long(kMost);
-}
-
 void check_certificate(const core::PodCertificateProjection& c, const Place& at) {
-    constexpr std::int32_t kLeast = 3600, kMost = 91 * 24 * 3600, kMostOfOwn = 24 * 3600;
     check_signer(c.signername(), at / "signerName");
     check_user_annotations(c.userannotations(), at / "userAnnotations");
     (at / "keyType")
         .is_one_of(c.keytype(),
                    {"RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"});
     if (c.has_maxexpirationseconds()) {
-        const std::string domain = "." + c.signername().substr(0, c.signername().find('/'));
-        const std::int32_t most = domain.ends_with(".kubernetes.io") ? kMostOfOwn : kMost;
+        const std::int32_t most = longest_pod_certificate_s(c.signername());
         const Place place = at / "maxExpirationSeconds";
-        if (c.maxexpirationseconds() < kLeast)
+        if (c.maxexpirationseconds() < kShortestPodCertificateS)
             place.invalid_number(c.maxexpirationseconds(),
                                  "if provided, maxExpirationSeconds must be >= 3600");
         if (c.maxexpirationseconds() > most)

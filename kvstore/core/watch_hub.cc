@@ -107,8 +107,7 @@ void WatchHub::be_synced(Watcher& w) {
 void WatchHub::offer(Group& group, const RevisionEventsPtr& owner, const Event& event) {
     auto& batch = group.batch;
     if (batch.events.empty()) offered_.push_back(&group);
-    batch.events.push_back(&event);
-    if (batch.owners.empty() || batch.owners.back() != owner) batch.owners.push_back(owner);
+    batch.events.push_back({owner->revision, {owner, &event}});
     if (group.want_previous > 0 && event.replaced != 0 && event.previous.empty())
         event.previous = store_.version(event.key, event.replaced);
 }
@@ -116,19 +115,12 @@ void WatchHub::offer(Group& group, const RevisionEventsPtr& owner, const Event& 
 // What of a batch a watcher is handed: all of it, as most are, or what it wants. Null: nothing.
 WatchBatchPtr WatchHub::part_of(const WatchBatchPtr& batch, const Watcher& w) {
     if (batch->events.empty()) return nullptr;
-    if (w.wants_all() && w.next_revision <= batch->owners.front()->revision) return batch;
+    if (w.wants_all() && w.next_revision <= batch->events.front().revision) return batch;
     auto some = std::make_shared<WatchBatch>();
     some->revision = batch->revision;
-    auto owner = batch->owners.begin();
-    for (const Event* event : batch->events) {
-        // Owners come in the order of their events.
-        while (event < (*owner)->events.data() ||
-               event >= (*owner)->events.data() + (*owner)->events.size())
-            ++owner;
-        if (!w.wants(*event) || (*owner)->revision < w.next_revision) continue;
-        some->events.push_back(event);
-        if (some->owners.empty() || some->owners.back() != *owner) some->owners.push_back(*owner);
-    }
+    for (const auto& entry : batch->events)
+        if (w.wants(*entry.event) && entry.revision >= w.next_revision)
+            some->events.push_back(entry);
     return some->events.empty() ? nullptr : some;
 }
 
@@ -137,7 +129,7 @@ void WatchHub::hand(Watcher& w, const WatchBatchPtr& all) {
     if (w.is_behind || w.next_revision > all->revision) return;
     // A sink that is not ready gets none of it, and reads it from history later.
     if (!w.sink->ready()) {
-        w.next_revision = std::max(w.next_revision, all->owners.front()->revision);
+        w.next_revision = std::max(w.next_revision, all->events.front().revision);
         return fall_behind(w);
     }
     const auto batch = part_of(all, w);
@@ -214,9 +206,9 @@ WatchHub::Missed WatchHub::read_history(const Watcher& w) {
     request.want = [&w](std::string_view key) { return w.interval.contains(key); };
     auto batch = std::make_shared<WatchBatch>();
     for (auto& revision : store_.history(request, &out.next)) {
-        batch->owners.push_back(std::make_shared<const RevisionEvents>(std::move(revision)));
-        for (const auto& event : batch->owners.back()->events)
-            batch->events.push_back(&event);
+        const auto owner = std::make_shared<const RevisionEvents>(std::move(revision));
+        for (const auto& event : owner->events)
+            batch->events.push_back({owner->revision, {owner, &event}});
     }
     batch->revision = out.next - 1;
     out.batch = std::move(batch);

@@ -30,9 +30,11 @@ namespace kvstore {
 struct WatchBatch {
     // The newest revision that the batch covers: everything up to it has been delivered.
     std::int64_t revision = 0;
-    // Point into what `owners` keeps alive.
-    std::vector<const Event*> events;
-    std::vector<RevisionEventsPtr> owners;
+    struct Entry {
+        std::int64_t revision = 0;
+        std::shared_ptr<const Event> event;  // keeps all events of its revision alive
+    };
+    std::vector<Entry> events;
     // For sinks to keep what they make of it for the next watcher: without and with what the events
     // replaced. Empty until somebody fills it in.
     mutable std::array<std::shared_ptr<const std::string>, 2> encoded;

@@ -1,5 +1,6 @@
 #include "kvstore/mvcc/level.h"
 
+#include <leveldb/write_batch.h>
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
@@ -81,7 +82,7 @@ base::Status Database::Level::open() {
     if (!found.ok() && !found.IsNotFound()) return to_error(found, "open " + options.directory);
     env_.be_patient(options.make_room);
     // Simulated, it merges whenever it is asked.
-    if (!options.run_scheduled)
+    if (!is_simulated())
         env_.hold_back({[this] { return should_merge(); }, [this] { return may_rest(); }});
     return {};
 }
@@ -155,6 +156,25 @@ std::uint64_t Database::Level::memory() const {
 std::uint64_t Database::Level::number(const char* property) const {
     std::string text;
     return db_->GetProperty(property, &text) ? std::strtoull(text.c_str(), nullptr, 10) : 0;
+}
+
+base::Status Database::Level::write_memtable() {
+    leveldb::WriteBatch empty;
+    if (is_simulated()) {
+        // A write of no batch begins a new memtable; the one before becomes a table.
+        before_waiting();
+        (void)db_->Write(leveldb::WriteOptions(), nullptr);
+        before_waiting();
+    } else {
+        // The same, and waits for it, while others go on writing. No table has such a key.
+        const leveldb::Slice nowhere;
+        const TablesEnv::Unheld unheld(env());
+        db_->CompactRange(&nowhere, &nowhere);
+    }
+    // LevelDB answers every write with what went wrong in the background.
+    const auto status = db_->Write(leveldb::WriteOptions(), &empty);
+    if (!status.ok()) return to_error(status, "sync " + options.directory);
+    return {};
 }
 
 }  // namespace kvstore

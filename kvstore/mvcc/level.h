@@ -35,6 +35,10 @@ class Database::Level {
     Level& operator=(const Level&) = delete;
 
     base::Status open();
+    // Then LevelDB has no thread, and does its work in before_waiting().
+    bool is_simulated() const { return options.run_scheduled != nullptr; }
+    // Makes a table of it, and waits for that.
+    base::Status write_memtable();
     void before_waiting() const {
         if (options.run_scheduled) options.run_scheduled();
     }

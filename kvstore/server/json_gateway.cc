@@ -109,6 +109,8 @@ class JsonExchange final : public net::Exchange {
     base::Task<void> drained(std::size_t below) override { return inner_->drained(below); }
     bool closed() const override { return inner_->closed(); }
     bool started() const override { return started_ || inner_->started(); }
+    int status() const override { return inner_->status(); }
+    void on_start(OnStart f) override { inner_->on_start(std::move(f)); }
     void on_close(base::UniqueFunction<void()> f) override { inner_->on_close(std::move(f)); }
     void interrupt(base::Error why) override { inner_->interrupt(std::move(why)); }
     bool draining() const override { return inner_->draining(); }

@@ -49,7 +49,7 @@ class OneChange final : public WatchSink, public std::enable_shared_from_this<On
 
     bool ready() const override { return static_cast<bool>(resolve_); }
     void deliver(std::int64_t, const WatchBatchPtr& batch) override {
-        for (const Event* event : batch->events) {
+        for (const auto& [at, event] : batch->events) {
             Change change;
             change.deleted = event->is_delete;
             if (!change.kv.ParseFromString(event->record))

@@ -118,7 +118,7 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
             auto& encoded = batch->encoded[watch.previous ? 1 : 0];
             if (!encoded) {
                 std::string events;
-                for (const Event* event : batch->events)
+                for (const auto& [at, event] : batch->events)
                     append_event(&events, *event, watch.previous);
                 encoded = net::share(std::move(events));
             }
@@ -278,7 +278,7 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
     // one: whether the client reads too slowly is no question between them.
     void send_fragments(std::int64_t id, const WatchBatch& batch, bool previous) {
         std::string events;
-        for (const Event* event : batch.events) {
+        for (const auto& [at, event] : batch.events) {
             if (events.size() >= kFragmentBytes) {
                 append_head(id, batch.revision, events.size(), true);
                 buffer_ += std::exchange(events, {});

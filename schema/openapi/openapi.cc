@@ -254,15 +254,20 @@ json::object info() {
     return {{"title", "Kubernetes"}, {"version", kKubernetesVersion}};
 }
 
-json::object v2_document(const ResourceList& custom) {
+json::object v2_document(const ResourceList& custom, const ForeignApis& others) {
     Schemas schemas(Dialect::kV2);
     Paths paths(Dialect::kV2, &schemas);
     for_all(custom, [&](const ResourceInfo& r) { paths.add(r); });
     json::object found = paths.take();
+    json::object definitions = schemas.take();
+    for (const auto* other : others) {
+        found.insert(other->paths.begin(), other->paths.end());
+        definitions.insert(other->definitions.begin(), other->definitions.end());
+    }
     return {{"swagger", "2.0"},
             {"info", info()},
             {"paths", std::move(found)},
-            {"definitions", schemas.take()}};
+            {"definitions", std::move(definitions)}};
 }
 
 }  // namespace
@@ -306,12 +311,12 @@ std::string openapi_v3_index(const ResourceList& custom) {
     return json::serialize(json::object{{"paths", std::move(paths)}});
 }
 
-std::string openapi_v2_json(const ResourceList& custom) {
-    return json::serialize(v2_document(custom));
+std::string openapi_v2_json(const ResourceList& custom, const ForeignApis& others) {
+    return json::serialize(v2_document(custom, others));
 }
 
-std::string openapi_v2_protobuf(const ResourceList& custom) {
-    return openapi::v2_to_protobuf(v2_document(custom));
+std::string openapi_v2_protobuf(const ResourceList& custom, const ForeignApis& others) {
+    return openapi::v2_to_protobuf(v2_document(custom, others));
 }
 
 }  // namespace api

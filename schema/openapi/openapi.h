@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "api/scheme.h"
+#include "schema/openapi/foreign.h"
 
 namespace api {
 
@@ -21,11 +22,13 @@ std::optional<std::string> openapi_v3(std::string_view path, const ResourceList&
 // {"paths":{"api/v1":{"serverRelativeURL":"/openapi/v3/api/v1?hash=…"},…}}
 std::string openapi_v3_index(const ResourceList& custom = {});
 
-// The whole API as Swagger 2.0 in JSON.
-std::string openapi_v2_json(const ResourceList& custom = {});
+// The whole API as Swagger 2.0 in JSON. Of definitions with the same name ours counts, or else the
+// first.
+using ForeignApis = std::vector<const ForeignApi*>;
+std::string openapi_v2_json(const ResourceList& custom = {}, const ForeignApis& others = {});
 // The same as gnostic's openapi.v2.Document in Protobuf. Clients ask for it as
 // application/com.github.proto-openapi.spec.v2@v1.0+protobuf and read it as
 // application/com.github.proto-openapi.spec.v2.v1.0+protobuf ('@' is not allowed in a type).
-std::string openapi_v2_protobuf(const ResourceList& custom = {});
+std::string openapi_v2_protobuf(const ResourceList& custom = {}, const ForeignApis& others = {});
 
 }  // namespace api

@@ -41,6 +41,22 @@ const json::object* object_at(const json::object& o, std::string_view key) {
     return v == nullptr ? nullptr : v->if_object();
 }
 
+// Parts of the document come from other servers: what has the wrong shape counts as empty.
+const json::object& fields_of(const json::value& value) {
+    static const json::object kNone;
+    return value.is_object() ? value.get_object() : kNone;
+}
+const json::array& list_at(const json::object& o, std::string_view key) {
+    static const json::array kNone;
+    const auto* v = o.if_contains(key);
+    return v != nullptr && v->is_array() ? v->get_array() : kNone;
+}
+
+void strings_field(Writer* out, int field, const json::object& o, std::string_view key) {
+    for (const auto& one : list_at(o, key))
+        if (one.is_string()) out->text(field, one.get_string());
+}
+
 void string_field(Writer* out, int field, const json::object& o, std::string_view key) {
     if (const auto value = string_at(o, key); !value.empty()) out->text(field, value);
 }
@@ -68,10 +84,7 @@ Writer schema(const json::object& o) {
     string_field(&out, 1, o, "$ref");
     string_field(&out, 2, o, "format");
     string_field(&out, 4, o, "description");
-    if (const auto* required = o.if_contains("required");
-        required != nullptr && required->is_array())
-        for (const auto& name : required->get_array())
-            out.text(19, name.get_string());
+    strings_field(&out, 19, o, "required");
     if (const auto* inner = object_at(o, "additionalProperties")) {
         Writer item;
         item.message(1, schema(*inner));
@@ -90,7 +103,7 @@ Writer schema(const json::object& o) {
     if (const auto* properties = object_at(o, "properties")) {
         Writer all;
         for (const auto& [name, value] : *properties)
-            all.message(1, named(name, schema(value.get_object())));
+            all.message(1, named(name, schema(fields_of(value))));
         out.message(25, all);
     }
     extensions(&out, 31, o);
@@ -99,7 +112,7 @@ Writer schema(const json::object& o) {
 
 // A ParametersItem.
 Writer parameter(const json::object& o) {
-    const bool required = o.contains("required") && o.at("required").as_bool();
+    const bool required = o.contains("required") && o.at("required") == true;
     const auto in = string_at(o, "in");
     Writer kind;
     if (in == "body") {
@@ -128,7 +141,7 @@ Writer parameter(const json::object& o) {
 Writer responses(const json::object& o) {
     Writer out;
     for (const auto& [code, value] : o) {
-        const auto& response = value.get_object();
+        const auto& response = fields_of(value);
         Writer inner;
         string_field(&inner, 1, response, "description");
         if (const auto* s = object_at(response, "schema")) {
@@ -145,12 +158,11 @@ Writer responses(const json::object& o) {
 
 Writer operation(const json::object& o) {
     Writer out;
-    for (const auto& tag : o.at("tags").as_array())
-        out.text(1, tag.get_string());
+    strings_field(&out, 1, o, "tags");
     string_field(&out, 5, o, "operationId");
-    for (const auto& p : o.at("parameters").as_array())
-        out.message(8, parameter(p.get_object()));
-    out.message(9, responses(o.at("responses").as_object()));
+    for (const auto& p : list_at(o, "parameters"))
+        out.message(8, parameter(fields_of(p)));
+    if (const auto* all = object_at(o, "responses")) out.message(9, responses(*all));
     extensions(&out, 13, o);
     return out;
 }
@@ -166,9 +178,8 @@ Writer path_item(const json::object& o) {
     for (const auto& method : kMethods)
         if (const auto* found = object_at(o, method.name))
             out.message(method.field, operation(*found));
-    if (const auto* parameters = o.if_contains("parameters"))
-        for (const auto& p : parameters->as_array())
-            out.message(9, parameter(p.get_object()));
+    for (const auto& p : list_at(o, "parameters"))
+        out.message(9, parameter(fields_of(p)));
     return out;
 }
 
@@ -185,11 +196,11 @@ std::string v2_to_protobuf(const json::object& document) {
     }
     Writer paths;
     for (const auto& [path, item] : document.at("paths").as_object())
-        paths.message(2, named(path, path_item(item.get_object())));
+        paths.message(2, named(path, path_item(fields_of(item))));
     out.message(8, paths);
     Writer definitions;
     for (const auto& [name, value] : document.at("definitions").as_object())
-        definitions.message(1, named(name, schema(value.get_object())));
+        definitions.message(1, named(name, schema(fields_of(value))));
     out.message(9, definitions);
     return out.take();
 }

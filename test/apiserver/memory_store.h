@@ -13,6 +13,16 @@ class MemoryStore : public kvstore::Client {
   public:
     const std::map<std::string, mvccpb::KeyValue>& keys() const { return keys_; }
     bool full = false;  // takes no puts
+    std::int64_t revision() const { return revision_; }
+    // For the test itself: each is a revision.
+    void set(const std::string& key, const std::string& value) {
+        ++revision_;
+        store(key, value);
+    }
+    void erase(const std::string& key) {
+        ++revision_;
+        if (keys_.erase(key) > 0) on_change(key, nullptr);
+    }
 
     base::Task<etcdserverpb::RangeResponse> range(etcdserverpb::RangeRequest request) override {
         etcdserverpb::RangeResponse out;
@@ -40,7 +50,8 @@ class MemoryStore : public kvstore::Client {
         if (writes) ++revision_;
         for (const auto& operation : operations) {
             auto* response = out.add_responses();
-            if (operation.has_request_put()) store(operation.request_put());
+            if (operation.has_request_put())
+                store(operation.request_put().key(), operation.request_put().value());
             if (operation.has_request_delete_range()) {
                 const std::string& key = operation.request_delete_range().key();
                 if (keys_.erase(key) > 0) on_change(key, nullptr);
@@ -82,17 +93,16 @@ class MemoryStore : public kvstore::Client {
     void request_progress() override {}
 
   protected:
-    std::int64_t revision() const { return revision_; }
     // `now`: null when it is gone.
     virtual void on_change(const std::string& /*key*/, const mvccpb::KeyValue* /*now*/) {}
 
   private:
-    void store(const etcdserverpb::PutRequest& request) {
-        auto& kv = keys_[request.key()];
-        kv.set_key(request.key());
-        kv.set_value(request.value());
+    void store(const std::string& key, const std::string& value) {
+        auto& kv = keys_[key];
+        kv.set_key(key);
+        kv.set_value(value);
         kv.set_mod_revision(revision_);
-        on_change(request.key(), &kv);
+        on_change(key, &kv);
     }
 
     std::map<std::string, mvccpb::KeyValue> keys_;

@@ -3,7 +3,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "test/client/on_loop.h"
-#include "test/support/fake_client.h"
+#include "test/support/memory_api.h"
 
 namespace {
 
@@ -46,7 +46,7 @@ class InformerTest : public ::testing::Test {
         EXPECT_TRUE(co_await test::eventually(there)) << line;
     }
     base::Loop loop{"test"};
-    std::shared_ptr<api::FakeClient> client = std::make_shared<api::FakeClient>();
+    std::shared_ptr<test::MemoryApi> client = std::make_shared<test::MemoryApi>();
     std::unique_ptr<api::Informer> informer;
     Seen seen;
 };
@@ -75,7 +75,6 @@ TEST_F(InformerTest, ListsThenFollowsTheWatch) {
 TEST_F(InformerTest, ResumesAClosedWatchFromTheLastVersionWithoutAList) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         co_await synced();
-        client->send_bookmarks();
         client->close_watches();
         client->put(config("a", "meanwhile"));
         co_await saw("+a/meanwhile");
@@ -95,6 +94,7 @@ TEST_F(InformerTest, ListsAgainWhenItsVersionHasExpired) {
         client->close_watches();
         co_await saw("-a/lost");
         co_await saw("+a/fresh");
+        EXPECT_EQ(informer->lists(), 2);
         co_await informer->stop();
     });
 }
@@ -102,8 +102,7 @@ TEST_F(InformerTest, ListsAgainWhenItsVersionHasExpired) {
 TEST_F(InformerTest, KeepsTryingWhileTheServerFails) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         int failures = 3;
-        client->reactor =
-            [&failures](const api::FakeClient::Action&) -> std::optional<base::Error> {
+        client->reactor = [&failures](const test::Call&) -> std::optional<base::Error> {
             if (failures-- > 0) return base::unavailable("not now");
             return std::nullopt;
         };

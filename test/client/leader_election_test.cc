@@ -4,7 +4,7 @@
 #include "api/status.h"
 #include "client/events.h"
 #include "test/client/on_loop.h"
-#include "test/support/fake_client.h"
+#include "test/support/memory_api.h"
 
 namespace {
 
@@ -41,7 +41,7 @@ class LeaderElectionTest : public ::testing::Test {
   protected:
     LeaderElectionTest() { loop.start(); }
     base::Loop loop{"test"};
-    std::shared_ptr<api::FakeClient> client = std::make_shared<api::FakeClient>();
+    std::shared_ptr<test::MemoryApi> client = std::make_shared<test::MemoryApi>();
 };
 
 TEST_F(LeaderElectionTest, OneLeadsAndHandsOverWhenItStops) {
@@ -67,8 +67,7 @@ TEST_F(LeaderElectionTest, OneLeadsAndHandsOverWhenItStops) {
 TEST_F(LeaderElectionTest, AClusterThatOnlyJustBeginsIsLedSoon) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         int refused = 0;
-        client->reactor =
-            [&refused](const api::FakeClient::Action& action) -> std::optional<base::Error> {
+        client->reactor = [&refused](const test::Call& action) -> std::optional<base::Error> {
             if (action.verb != "create" || refused == 3) return std::nullopt;
             ++refused;
             return api::not_found("namespaces", "kube-system");
@@ -140,7 +139,7 @@ TEST_F(LeaderElectionTest, WhoCannotRenewStopsLeadingAndComesBack) {
         Candidate a(loop, client, "a");
         a.elector.start();
         EXPECT_TRUE(co_await test::eventually([&a] { return a.elector.leading(); }));
-        client->reactor = [](const api::FakeClient::Action&) -> std::optional<base::Error> {
+        client->reactor = [](const test::Call&) -> std::optional<base::Error> {
             return base::unavailable("no quorum");
         };
         EXPECT_TRUE(co_await test::eventually([&a] { return a.stopped == 1; }));
@@ -158,7 +157,7 @@ TEST_F(LeaderElectionTest, AnAnswerThatComesTooLateIsNoLease) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         Candidate a(loop, client, "a");
         int answers = 0;
-        client->reactor = [&answers](const api::FakeClient::Action&) -> std::optional<base::Error> {
+        client->reactor = [&answers](const test::Call&) -> std::optional<base::Error> {
             ++answers;
             std::this_thread::sleep_for(base::Millis(350));  // the deadline is 300
             return std::nullopt;
@@ -194,7 +193,7 @@ TEST_F(LeaderElectionTest, EventsThatRepeatCountUpInOne) {
         api::EventRecorder events(loop, client, options);
         events.start();
         auto map = std::make_shared<api::core::ConfigMap>();
-        map->mutable_metadata()->set_namespace_("a");
+        map->mutable_metadata()->set_namespace_("default");
         map->mutable_metadata()->set_name("m");
         const auto about = client->put(map);
         for (int i = 0; i < 3; ++i)

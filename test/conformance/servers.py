@@ -11,7 +11,7 @@ import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 import upstream  # noqa: E402
-from harness import Cluster, eventually, free_port, run  # noqa: E402
+from harness import COXSWAIN, Cluster, equal, eventually, free_port, run  # noqa: E402
 from stores import Store, root, spawn  # noqa: E402
 
 # What each server makes up itself. That it is there is compared, what it is is not.
@@ -101,6 +101,13 @@ class Api:
     def get(self, path):
         return self.ask({"method": "GET", "path": path})
 
+    def expect(self, status, method, path, body=None, **headers):
+        """The answer as it is. Patches are merge patches; in the names of headers, _ is -."""
+        headers = {"Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json", **{k.replace("_", "-"): v for k, v in headers.items()}}
+        got, _, said = self.send(method, path, headers, body and json.dumps(body).encode())
+        equal(got, status, f"{method} {path}: {said}")
+        return json.loads(said or "null")
+
     def answers(self, path):
         return self.get(path)["status"] == 200
 
@@ -136,7 +143,7 @@ def key_pair(path, subject):
 class LoneApi(Api):
     """A kube-apiserver without controllers, upstream's or ours by that name, on a store of its own."""
 
-    def __init__(self, name, program):
+    def __init__(self, name, program, *more_flags):
         directory = f"{root}/{name}"
         os.mkdir(directory)
         os.symlink(program, directory + "/kube-apiserver")
@@ -148,8 +155,14 @@ class LoneApi(Api):
                  "endpoint-reconciler-type": "none", "tls-cert-file": cert, "tls-private-key-file": key, "client-ca-file": cert, "authorization-mode": "RBAC",
                  "service-account-issuer": "https://example.test", "service-account-key-file": cert, "service-account-signing-key-file": key,
                  "service-cluster-ip-range": "10.96.0.0/12", "allow-privileged": "true", "disable-admission-plugins": "ServiceAccount,DefaultTolerationSeconds"}
-        spawn([directory + "/kube-apiserver", *(f"--{flag}={value}" for flag, value in flags.items())], name + ".log")
+        self.command = [directory + "/kube-apiserver", *(f"--{flag}={value}" for flag, value in flags.items()), *more_flags]
+        self.process = spawn(self.command, name + ".log")
         eventually(f"{name} is ready", lambda: self.answers("/readyz") and self.answers("/api/v1/namespaces/default/services/kubernetes"), seconds=120, pause=0.2)
+
+
+def judged_api(*flags):
+    """For tests whose expectations upstream can confirm: ours, or with the argument `upstream` its kube-apiserver."""
+    return LoneApi("judged", upstream.program("kube-apiserver") if sys.argv[1:] == ["upstream"] else COXSWAIN, *flags)
 
 
 class CustomApi(Api):

@@ -52,25 +52,25 @@ TEST(AggregatedRules, ComeSelectorBySelectorRoleByRoleAndOnce) {
 class ClusterRoleTest : public test::Cluster {
   protected:
     std::string rules(const std::string& name) const {
-        return resources_of(fake_->find<ClusterRole>(name)->rules());
+        return resources_of(server_->find<ClusterRole>(name)->rules());
     }
 };
 
 TEST_F(ClusterRoleTest, AnAggregatedRoleHoldsWhatOthersHold) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        fake_->put(aggregated("all", {"for-all"}));
-        fake_->put(aggregated("some", {"for-some"}, {"for-all"}));
-        fake_->put(role("pods", {"pods"}, {"for-some"}));
+        server_->put(aggregated("all", {"for-all"}));
+        server_->put(aggregated("some", {"for-some"}, {"for-all"}));
+        server_->put(role("pods", {"pods"}, {"for-some"}));
         std::vector<std::unique_ptr<api::Controller>> one;
         one.push_back(controllers::make_cluster_role_aggregation(loop_, client_, *informers_));
         co_await start(std::move(one));
         EXPECT_TRUE(co_await test::eventually([this] { return rules("all") == "pods"; }));
-        fake_->put(role("nodes", {"nodes"}, {"for-some"}));
+        server_->put(role("nodes", {"nodes"}, {"for-some"}));
         EXPECT_TRUE(co_await test::eventually([this] { return rules("all") == "nodes pods"; }));
-        fake_->put(role("pods", {"pods"}));
+        server_->put(role("pods", {"pods"}));
         EXPECT_TRUE(co_await test::eventually([this] { return rules("all") == "nodes"; }));
         EXPECT_EQ(rules("some"), "nodes");
-        fake_->erase(api::resource_of<ClusterRole>(), "nodes");
+        server_->erase(api::resource_of<ClusterRole>(), "nodes");
         EXPECT_TRUE(co_await test::eventually([this] { return rules("all").empty(); }));
         co_await stop();
     });

@@ -19,7 +19,7 @@ class DeploymentTest : public test::Cluster {
         co_await start(std::move(all));
         run_kubelet();
     }
-    api::Ptr<Deployment> web() const { return fake_->find<Deployment>("default/web"); }
+    api::Ptr<Deployment> web() const { return server_->find<Deployment>("default/web"); }
     bool done() const {
         const auto d = web();
         const auto* progress = controllers::condition_of(d->status(), "Progressing");
@@ -51,7 +51,7 @@ TEST_F(DeploymentTest, MakesAReplicaSetAndSaysHowItGoes) {
         co_await begin();
         (void)co_await client_->create<Deployment>(deployment("web", 3));
         co_await complete();
-        const auto sets = fake_->all<ReplicaSet>();
+        const auto sets = server_->all<ReplicaSet>();
         EXPECT_EQ(sets.size(), 1U);
         const auto hash = std::string(api::label(*sets[0], "pod-template-hash"));
         EXPECT_EQ(sets[0]->metadata().name(), "web-" + hash);
@@ -74,7 +74,7 @@ TEST_F(DeploymentTest, RollsKeepingEnoughAvailableAndUndoesByTheOldTemplate) {
         co_await complete();
         std::size_t most = 0;
         std::size_t fewest = 100;
-        fake_->reactor = [&](const api::FakeClient::Action& a) -> std::optional<base::Error> {
+        server_->reactor = [&](const test::Call& a) -> std::optional<base::Error> {
             if (a.resource != "pods") return std::nullopt;
             std::size_t ready = 0;
             for (const auto& pod : pods("web"))
@@ -90,13 +90,13 @@ TEST_F(DeploymentTest, RollsKeepingEnoughAvailableAndUndoesByTheOldTemplate) {
         EXPECT_TRUE(all_run("v2"));
         EXPECT_LE(most, 10U);   // 8 + 25 %
         EXPECT_GE(fewest, 6U);  // 8 - 25 %
-        fake_->reactor = nullptr;
+        server_->reactor = nullptr;
         co_await set_image("v1");
         EXPECT_TRUE(co_await test::eventually(
             [this] { return api::annotation(*web(), controllers::kRevision) == "3"; }));
         co_await complete();
         EXPECT_TRUE(all_run("v1"));
-        const auto sets = fake_->all<ReplicaSet>();
+        const auto sets = server_->all<ReplicaSet>();
         EXPECT_EQ(sets.size(), 2U);
         std::set<std::string> revisions;
         for (const auto& rs : sets)
@@ -113,20 +113,20 @@ TEST_F(DeploymentTest, KeepsTheSurgeWhileItsCacheIsBehind) {
         (void)co_await client_->create<Deployment>(deployment("web", 8));
         co_await complete();
         int most = 0;
-        fake_->reactor = [&](const api::FakeClient::Action&) -> std::optional<base::Error> {
+        server_->reactor = [&](const test::Call&) -> std::optional<base::Error> {
             int sum = 0;
-            for (const auto& rs : fake_->all<ReplicaSet>())
+            for (const auto& rs : server_->all<ReplicaSet>())
                 sum += rs->spec().replicas();
             most = std::max(most, sum);
             return std::nullopt;
         };
         for (const char* image : {"v2", "v3", "v4"}) {
-            fake_->hold(&api::resource_of<ReplicaSet>());
+            server_->hold(&api::resource_of<ReplicaSet>());
             co_await set_image(image);
             (void)co_await base::sleep_for(base::Millis(100));
             co_await set_image(image + std::string("-again"));
             (void)co_await base::sleep_for(base::Millis(100));
-            fake_->hold(nullptr);
+            server_->hold(nullptr);
         }
         EXPECT_TRUE(co_await test::eventually([this] { return done() && all_run("v4-again"); }));
         EXPECT_LE(most, 10);  // 8 + 25 %
@@ -142,7 +142,7 @@ TEST_F(DeploymentTest, RecreateEndsAllOldPodsFirst) {
         (void)co_await client_->create<Deployment>(d);
         co_await complete();
         bool mixed = false;
-        fake_->reactor = [&](const api::FakeClient::Action& a) -> std::optional<base::Error> {
+        server_->reactor = [&](const test::Call& a) -> std::optional<base::Error> {
             if (a.verb == "create" && a.resource == "pods")
                 for (const auto& pod : pods("web"))
                     mixed = mixed || pod->spec().containers(0).image() == "v1";
@@ -170,13 +170,13 @@ TEST_F(DeploymentTest, RecreateGoesOnWhenItIsScaledWithTwoReplicaSets) {
         (*old->mutable_metadata()->mutable_labels())["app"] = "web";
         (*old->mutable_metadata()->mutable_annotations())[controllers::kDesiredReplicas] = "3";
         *old->mutable_metadata()->add_ownerreferences() = api::controller_ref(*web());
-        fake_->put(old);
+        server_->put(old);
         auto larger = api::copy(*web());
         larger->mutable_spec()->set_replicas(5);
         larger->mutable_metadata()->set_generation(2);
-        fake_->put(larger);
+        server_->put(larger);
         auto shrunk = [this] {
-            return fake_->find<ReplicaSet>("default/web-old")->spec().replicas() == 0;
+            return server_->find<ReplicaSet>("default/web-old")->spec().replicas() == 0;
         };
         EXPECT_TRUE(co_await test::eventually(shrunk));
         co_await complete();
@@ -198,7 +198,7 @@ TEST_F(DeploymentTest, ScalesAndPausesAndKeepsOnlySoManyOldReplicaSets) {
             co_await complete();
         }
         EXPECT_TRUE(
-            co_await test::eventually([this] { return fake_->all<ReplicaSet>().size() == 2; }));
+            co_await test::eventually([this] { return server_->all<ReplicaSet>().size() == 2; }));
         auto bigger = api::copy(*web());
         bigger->mutable_spec()->set_replicas(5);
         (void)co_await client_->update<Deployment>(bigger);
@@ -263,13 +263,13 @@ TEST_F(DeploymentTest, ReleasesAReplicaSetWhoseLabelsNoLongerMatch) {
         co_await begin();
         (void)co_await client_->create<Deployment>(deployment("web", 2));
         co_await complete();
-        const auto old = fake_->all<ReplicaSet>()[0];
+        const auto old = server_->all<ReplicaSet>()[0];
         auto next = api::copy(*old);
         (*next->mutable_metadata()->mutable_labels())["app"] = "kept-aside";
-        fake_->put(next);
+        server_->put(next);
         auto released = [&] {
-            const auto now = fake_->find<ReplicaSet>(api::key_of(*old));
-            return api::controller_of(*now) == nullptr && fake_->all<ReplicaSet>().size() == 2 &&
+            const auto now = server_->find<ReplicaSet>(api::key_of(*old));
+            return api::controller_of(*now) == nullptr && server_->all<ReplicaSet>().size() == 2 &&
                    pods("web").size() == 4;
         };
         EXPECT_TRUE(co_await test::eventually(released));
@@ -281,7 +281,7 @@ TEST_F(DeploymentTest, WhilePausedTheLastTemplateGrowsFromNothing) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         co_await begin();
         (void)co_await client_->create<Deployment>(deployment("web", 0));
-        auto made = [this] { return fake_->all<ReplicaSet>().size() == 1; };
+        auto made = [this] { return server_->all<ReplicaSet>().size() == 1; };
         EXPECT_TRUE(co_await test::eventually(made));
         co_await complete();
         auto next = api::copy(*web());

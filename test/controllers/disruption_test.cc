@@ -90,11 +90,11 @@ class DisruptionTest : public test::Cluster {
         run_kubelet();
     }
     bool says(const std::string& wanted) const {
-        const auto& s = fake_->find<PodDisruptionBudget>("default/b")->status();
+        const auto& s = server_->find<PodDisruptionBudget>("default/b")->status();
         return numbers(s) == wanted;
     }
     std::string reason() const {
-        const auto& s = fake_->find<PodDisruptionBudget>("default/b")->status();
+        const auto& s = server_->find<PodDisruptionBudget>("default/b")->status();
         return s.conditions_size() == 1 ? s.conditions(0).status() + s.conditions(0).reason() : "";
     }
 };
@@ -103,17 +103,17 @@ TEST_F(DisruptionTest, TheStatusFollowsPodsAndTheirOwners) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         auto b = budget("web");
         *b->mutable_spec()->mutable_maxunavailable() = api::int_or_string(1);
-        fake_->put(b);
-        fake_->put(replica_set("web", 3));
+        server_->put(b);
+        server_->put(replica_set("web", 3));
         co_await begin();
         EXPECT_TRUE(co_await test::eventually([this] { return says("3 2 3 1"); }));
         EXPECT_EQ(reason(), "TrueSufficientPods");
-        auto fewer = api::copy(*fake_->find<api::apps::ReplicaSet>("default/web"));
+        auto fewer = api::copy(*server_->find<api::apps::ReplicaSet>("default/web"));
         fewer->mutable_spec()->set_replicas(1);
-        fake_->put(fewer);
+        server_->put(fewer);
         EXPECT_TRUE(co_await test::eventually([this] { return says("1 0 1 1"); }));
         // A pod of nobody does not count.
-        fake_->put(pod("alone", false));
+        server_->put(pod("alone", false));
         auto owned = pod("strange", true);
         auto* owner = owned->mutable_metadata()->add_ownerreferences();
         owner->set_apiversion("batch/v1");
@@ -121,9 +121,9 @@ TEST_F(DisruptionTest, TheStatusFollowsPodsAndTheirOwners) {
         owner->set_name("j");
         owner->set_uid("j");
         owner->set_controller(true);
-        fake_->put(owned);
+        server_->put(owned);
         EXPECT_TRUE(co_await test::eventually([this] { return reason() == "FalseSyncFailed"; }));
-        const auto& s = fake_->find<PodDisruptionBudget>("default/b")->status();
+        const auto& s = server_->find<PodDisruptionBudget>("default/b")->status();
         EXPECT_EQ(s.conditions(0).message(), "jobs.batch does not implement the scale subresource");
         co_await stop();
     });
@@ -136,8 +136,8 @@ TEST_F(DisruptionTest, MembersFollowSelectorsAndLabels) {
         std::set<std::string> told;
         pods.on_change(
             [&](const auto& before, const auto& now) { told = members.on_change(before, now); });
-        fake_->put(pod("a"));
-        fake_->put(pod("b", true, "other"));
+        server_->put(pod("a"));
+        server_->put(pod("b", true, "other"));
         std::vector<std::unique_ptr<api::Controller>> none;
         co_await start(std::move(none));
         EXPECT_TRUE(co_await test::eventually([&] { return pods.size() == 2; }));
@@ -150,15 +150,15 @@ TEST_F(DisruptionTest, MembersFollowSelectorsAndLabels) {
         EXPECT_EQ(members.of("default/all").size(), 2U);
         EXPECT_TRUE(members.of("elsewhere/all").empty());
 
-        fake_->put(pod("b"));
+        server_->put(pod("b"));
         EXPECT_TRUE(
             co_await test::eventually([&] { return members.of("default/web").size() == 2; }));
         EXPECT_EQ(told, (std::set<std::string>{"default/all", "default/web"}));
-        fake_->put(pod("a", true, "other"));
+        server_->put(pod("a", true, "other"));
         EXPECT_TRUE(
             co_await test::eventually([&] { return members.of("default/web").size() == 1; }));
         EXPECT_EQ(told.size(), 2U);  // whose it was is told, too
-        fake_->erase(api::resource_of<Pod>(), "default/b");
+        server_->erase(api::resource_of<Pod>(), "default/b");
         EXPECT_TRUE(co_await test::eventually([&] { return members.of("default/web").empty(); }));
         members.erase("default/all");
         EXPECT_TRUE(members.of("default/all").empty());

@@ -40,22 +40,22 @@ TEST_F(EndpointsTest, EndpointsFollowThePodsOfAService) {
         all.push_back(controllers::make_endpoints(loop_, client_, *informers_));
         all.push_back(controllers::make_endpointslice(loop_, client_, *informers_));
         co_await start(std::move(all));
-        fake_->put(service());
-        auto slice_made = [this] { return fake_->all<EndpointSlice>().size() == 1; };
+        server_->put(service());
+        auto slice_made = [this] { return server_->all<EndpointSlice>().size() == 1; };
         EXPECT_TRUE(co_await test::eventually(slice_made));
-        fake_->put(pod("a"));
-        fake_->put(pod("b"));
-        set_ready(*fake_->find<Pod>("default/a"));
-        set_ready(*fake_->find<Pod>("default/b"), false);
+        server_->put(pod("a"));
+        server_->put(pod("b"));
+        set_ready(*server_->find<Pod>("default/a"));
+        set_ready(*server_->find<Pod>("default/b"), false);
         auto there = [this] {
-            const auto e = fake_->find<Endpoints>("default/web");
+            const auto e = server_->find<Endpoints>("default/web");
             return e != nullptr && e->subsets_size() == 1 && e->subsets(0).addresses_size() == 1 &&
                    e->subsets(0).notreadyaddresses_size() == 1 &&
                    e->subsets(0).ports(0).port() == 8080 && e->subsets(0).ports(0).name() == "web";
         };
         EXPECT_TRUE(co_await test::eventually(there));
         auto sliced = [this] {
-            const auto slices = fake_->all<EndpointSlice>();
+            const auto slices = server_->all<EndpointSlice>();
             return slices.size() == 1 && slices[0]->endpoints_size() == 2 &&
                    slices[0]->endpoints(0).conditions().ready() &&
                    !slices[0]->endpoints(1).conditions().ready() &&
@@ -63,15 +63,15 @@ TEST_F(EndpointsTest, EndpointsFollowThePodsOfAService) {
                    api::label(*slices[0], "kubernetes.io/service-name") == "web";
         };
         EXPECT_TRUE(co_await test::eventually(sliced));
-        fake_->erase(api::resource_of<Pod>(), "default/a");
+        server_->erase(api::resource_of<Pod>(), "default/a");
         auto fewer = [this] {
-            return fake_->find<Endpoints>("default/web")->subsets(0).addresses().empty() &&
-                   fake_->all<EndpointSlice>()[0]->endpoints_size() == 1;
+            return server_->find<Endpoints>("default/web")->subsets(0).addresses().empty() &&
+                   server_->all<EndpointSlice>()[0]->endpoints_size() == 1;
         };
         EXPECT_TRUE(co_await test::eventually(fewer));
-        fake_->erase(api::resource_of<Service>(), "default/web");
+        server_->erase(api::resource_of<Service>(), "default/web");
         auto gone = [this] {
-            return fake_->all<Endpoints>().empty() && fake_->all<EndpointSlice>().empty();
+            return server_->all<Endpoints>().empty() && server_->all<EndpointSlice>().empty();
         };
         EXPECT_TRUE(co_await test::eventually(gone));
         co_await stop();
@@ -149,17 +149,18 @@ TEST_F(EndpointsTest, EndpointsThatAUserWroteGoWithTheirService) {
         };
         auto plain = service();
         plain->mutable_spec()->clear_selector();
-        fake_->put(by_hand("lock"));
-        fake_->put(by_hand("web"));
-        fake_->put(plain);
+        server_->put(by_hand("lock"));
+        server_->put(by_hand("web"));
+        server_->put(plain);
         auto seen = [this] {
-            return informers_->of<Service>().size() == 1 && informers_->of<Endpoints>().size() == 2;
+            return informers_->of<Service>().get("default/web") &&
+                   informers_->of<Endpoints>().get("default/web");
         };
         EXPECT_TRUE(co_await test::eventually(seen));
-        fake_->erase(api::resource_of<Service>(), "default/web");
-        auto gone = [this] { return fake_->find<Endpoints>("default/web") == nullptr; };
+        server_->erase(api::resource_of<Service>(), "default/web");
+        auto gone = [this] { return server_->find<Endpoints>("default/web") == nullptr; };
         EXPECT_TRUE(co_await test::eventually(gone));
-        EXPECT_NE(fake_->find<Endpoints>("default/lock"), nullptr);
+        EXPECT_NE(server_->find<Endpoints>("default/lock"), nullptr);
         co_await stop();
     });
 }
@@ -169,7 +170,7 @@ TEST_F(EndpointsTest, EndpointsOfAServiceWithoutSelectorAreMirrored) {
         co_await start(controllers::make_endpoint_mirroring(loop_, client_, *informers_));
         auto plain = service();
         plain->mutable_spec()->clear_selector();
-        fake_->put(plain);
+        server_->put(plain);
         Endpoints by_hand;
         by_hand.mutable_metadata()->set_namespace_("default");
         by_hand.mutable_metadata()->set_name("web");
@@ -179,9 +180,9 @@ TEST_F(EndpointsTest, EndpointsOfAServiceWithoutSelectorAreMirrored) {
         subset->add_notreadyaddresses()->set_ip("192.0.2.2");
         subset->add_addresses()->set_ip("2001:db8::1");
         subset->add_ports()->set_port(5432);
-        fake_->put(api::copy(by_hand));
+        server_->put(api::copy(by_hand));
         const auto slice = [this](const char* type) {
-            for (const auto& one : fake_->all<EndpointSlice>())
+            for (const auto& one : server_->all<EndpointSlice>())
                 if (one->addresstype() == type) return one;
             return api::Ptr<EndpointSlice>();
         };
@@ -197,14 +198,14 @@ TEST_F(EndpointsTest, EndpointsOfAServiceWithoutSelectorAreMirrored) {
         EXPECT_EQ(api::controller_of(*made)->kind(), "Endpoints");
 
         by_hand.mutable_subsets(0)->mutable_addresses()->RemoveLast();
-        fake_->put(api::copy(by_hand));
-        auto one_left = [this] { return fake_->all<EndpointSlice>().size() == 1; };
+        server_->put(api::copy(by_hand));
+        auto one_left = [this] { return server_->all<EndpointSlice>().size() == 1; };
         EXPECT_TRUE(co_await test::eventually(one_left));
         EXPECT_EQ(slice("IPv4")->metadata().uid(), made->metadata().uid());
         (*by_hand.mutable_metadata()->mutable_labels())["endpointslice.kubernetes.io/skip-mirror"] =
             "true";
-        fake_->put(api::copy(by_hand));
-        auto none = [this] { return fake_->all<EndpointSlice>().empty(); };
+        server_->put(api::copy(by_hand));
+        auto none = [this] { return server_->all<EndpointSlice>().empty(); };
         EXPECT_TRUE(co_await test::eventually(none));
         co_await stop();
     });

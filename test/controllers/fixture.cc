@@ -46,6 +46,7 @@ std::shared_ptr<api::core::Pod> pod(const std::string& name, const std::string& 
     (*out->mutable_metadata()->mutable_labels())["app"] = "web";
     auto* container = out->mutable_spec()->add_containers();
     container->set_name("main");
+    container->set_image("v1");
     auto* port = container->add_ports();
     port->set_name("http");
     port->set_containerport(8080);
@@ -68,9 +69,9 @@ void Cluster::run_kubelet() {
 
 base::Awaitable<void> Cluster::kubelet() {
     while (!tasks_->stopping()) {
-        for (const auto& pod : fake_->all<Pod>()) {
+        for (const auto& pod : server_->all<Pod>()) {
             if (api::is_deleting(*pod))
-                fake_->erase(api::resource_of<Pod>(), api::key_of(*pod));
+                server_->erase(api::resource_of<Pod>(), api::key_of(*pod));
             else if (pod->status().phase() == "Pending")
                 set_ready(*pod);
         }
@@ -80,7 +81,7 @@ base::Awaitable<void> Cluster::kubelet() {
 
 std::vector<api::Ptr<Pod>> Cluster::pods(const std::string& app) const {
     std::vector<api::Ptr<Pod>> out;
-    for (const auto& pod : fake_->all<Pod>())
+    for (const auto& pod : server_->all<Pod>())
         if (!api::is_deleting(*pod) && (app.empty() || api::label(*pod, "app") == app))
             out.push_back(pod);
     return out;
@@ -90,13 +91,13 @@ void Cluster::set_ready(const Pod& pod, bool ready) {
     auto next = api::copy(pod);
     auto* status = next->mutable_status();
     status->set_phase("Running");
-    if (status->podip().empty()) status->set_podip("10.0.0." + pod.metadata().uid().substr(4));
+    if (status->podip().empty()) status->set_podip("10.0.0." + std::to_string(++addresses_));
     status->clear_conditions();
     auto* condition = status->add_conditions();
     condition->set_type("Ready");
     condition->set_status(ready ? "True" : "False");
     *condition->mutable_lasttransitiontime() = api::to_time(api::wall_now());
-    fake_->put(next);
+    server_->put(next);
 }
 
 api::core::PodTemplateSpec Cluster::pod_template(const std::string& app, const std::string& image) {

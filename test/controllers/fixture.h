@@ -1,5 +1,5 @@
 #pragma once
-// A cluster in memory for controllers' tests: a FakeClient, informers, events, and a kubelet that
+// A cluster in memory for controllers' tests: a MemoryApi, informers, events, and a kubelet that
 // makes pods ready.
 
 #include "api/proto/apps_v1.pb.h"
@@ -10,7 +10,7 @@
 #include "client/controller.h"
 #include "client/events.h"
 #include "test/client/on_loop.h"
-#include "test/support/fake_client.h"
+#include "test/support/memory_api.h"
 
 namespace test {
 
@@ -39,8 +39,8 @@ class Cluster : public ::testing::Test {
     std::shared_ptr<api::core::Node> node(const std::string& name, bool ready = true) const;
 
     base::Loop loop_{"test"};
-    std::shared_ptr<api::FakeClient> fake_ = std::make_shared<api::FakeClient>();
-    std::shared_ptr<api::Client> client_ = fake_;
+    std::shared_ptr<test::MemoryApi> server_ = std::make_shared<test::MemoryApi>();
+    std::shared_ptr<api::Client> client_ = server_;
     std::unique_ptr<api::Informers> informers_;
     std::unique_ptr<api::EventRecorder> events_;
     std::vector<std::unique_ptr<api::Controller>> controllers_;
@@ -48,6 +48,7 @@ class Cluster : public ::testing::Test {
   private:
     base::Awaitable<void> kubelet();
     std::unique_ptr<base::TaskGroup> tasks_;
+    int addresses_ = 0;
 };
 
 }  // namespace test

@@ -3,5 +3,6 @@ controllers_test = executable('controllers_test',
   'deployment_test.cc', 'disruption_test.cc', 'endpoints_test.cc', 'fixture.cc', 'job_plan_test.cc', 'job_test.cc', 'legacy_tokens_test.cc', 'live_cluster.cc', 'manager_test.cc',
   'node_lifecycle_test.cc', 'nodes_test.cc', 'replicaset_test.cc', 'resource_claims_test.cc', 'service_account_test.cc', 'statefulset_test.cc', 'takeover_test.cc',
   cpp_pch: '../../client/pch/client_pch.h',
-  dependencies: [apiserver_dep, controllers_dep, fake_client_dep, dep_gtest])
-test('controllers', controllers_test, suite: 'unit', protocol: 'gtest', timeout: 180)
+  cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
+  dependencies: [apiserver_dep, controllers_dep, memory_api_dep, dep_gtest])
+test('controllers', controllers_test, suite: 'unit', protocol: 'gtest', timeout: 600)

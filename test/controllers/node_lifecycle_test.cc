@@ -26,7 +26,7 @@ class NodeLifecycleTest : public test::Cluster {
     // What a node that lives does, until the group stops.
     base::Awaitable<void> renew(base::TaskGroup* group, std::string node) {
         for (int i = 1; !group->stopping(); ++i) {
-            fake_->put(lease(node, i));
+            server_->put(lease(node, i));
             (void)co_await base::sleep_for(base::Millis(20));
         }
     }
@@ -40,45 +40,45 @@ bool tainted(const Node& node, const std::string& key) {
 
 TEST_F(NodeLifecycleTest, ASilentNodeIsTaintedItsPodsGoAndItComesBack) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        fake_->put(node("n1"));
-        fake_->put(node("n2"));
-        fake_->put(lease("n1"));
+        server_->put(node("n1"));
+        server_->put(node("n2"));
+        server_->put(lease("n1"));
         base::TaskGroup others(loop_);
         others.spawn("n2", renew(&others, "n2"));
         auto patient = pod("patient", "n1");
         auto* toleration = patient->mutable_spec()->add_tolerations();
         toleration->set_operator_("Exists");
         toleration->set_tolerationseconds(3600);
-        fake_->put(patient);
-        fake_->put(pod("plain", "n1"));
-        set_ready(*fake_->find<Pod>("default/patient"));
+        server_->put(patient);
+        server_->put(pod("plain", "n1"));
+        set_ready(*server_->find<Pod>("default/patient"));
         std::vector<std::unique_ptr<api::Controller>> all;
         all.push_back(controllers::make_node_lifecycle(loop_, client_, *informers_, *events_,
                                                        base::Millis(400)));
         all.push_back(controllers::make_taint_eviction(loop_, client_, *informers_, *events_));
         co_await start(std::move(all));
         for (int i = 0; i < 8; ++i) {  // it reports: nothing happens
-            fake_->put(lease("n1", i + 1));
+            server_->put(lease("n1", i + 1));
             (void)co_await base::sleep_for(base::Millis(100));
-            EXPECT_FALSE(tainted(*fake_->find<Node>("n1"), "node.kubernetes.io/unreachable"));
+            EXPECT_FALSE(tainted(*server_->find<Node>("n1"), "node.kubernetes.io/unreachable"));
         }
         auto lost = [this] {
-            const auto n = fake_->find<Node>("n1");
+            const auto n = server_->find<Node>("n1");
             return n->status().conditions(0).status() == "Unknown" &&
                    tainted(*n, "node.kubernetes.io/unreachable");
         };
         EXPECT_TRUE(co_await test::eventually(lost));
         auto evicted = [this] {
-            return api::is_deleting(*fake_->find<Pod>("default/plain")) &&
-                   !controllers::is_ready(*fake_->find<Pod>("default/patient"));
+            return api::is_deleting(*server_->find<Pod>("default/plain")) &&
+                   !controllers::is_ready(*server_->find<Pod>("default/patient"));
         };
         EXPECT_TRUE(co_await test::eventually(evicted));
-        EXPECT_FALSE(api::is_deleting(*fake_->find<Pod>("default/patient")));
-        auto back = api::copy(*fake_->find<Node>("n1"));
+        EXPECT_FALSE(api::is_deleting(*server_->find<Pod>("default/patient")));
+        auto back = api::copy(*server_->find<Node>("n1"));
         back->mutable_status()->mutable_conditions(0)->set_status("True");
         back->mutable_status()->mutable_conditions(0)->mutable_lastheartbeattime()->set_seconds(9);
-        fake_->put(back);
-        auto clean = [this] { return fake_->find<Node>("n1")->spec().taints().empty(); };
+        server_->put(back);
+        auto clean = [this] { return server_->find<Node>("n1")->spec().taints().empty(); };
         EXPECT_TRUE(co_await test::eventually(clean));
         co_await others.stop();
         co_await stop();
@@ -87,28 +87,28 @@ TEST_F(NodeLifecycleTest, ASilentNodeIsTaintedItsPodsGoAndItComesBack) {
 
 TEST_F(NodeLifecycleTest, WhenAllNodesAreSilentNoPodIsEvicted) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        fake_->put(node("n1"));
-        fake_->put(node("n2"));
+        server_->put(node("n1"));
+        server_->put(node("n2"));
         co_await start(controllers::make_node_lifecycle(loop_, client_, *informers_, *events_,
                                                         base::Millis(400)));
         auto evicts = [this](const char* name) {
-            for (const auto& taint : fake_->find<Node>(name)->spec().taints())
+            for (const auto& taint : server_->find<Node>(name)->spec().taints())
                 if (taint.effect() == "NoExecute") return true;
             return false;
         };
         auto kept_out_only = [&] {
-            return tainted(*fake_->find<Node>("n1"), "node.kubernetes.io/unreachable") &&
-                   tainted(*fake_->find<Node>("n2"), "node.kubernetes.io/unreachable") &&
+            return tainted(*server_->find<Node>("n1"), "node.kubernetes.io/unreachable") &&
+                   tainted(*server_->find<Node>("n2"), "node.kubernetes.io/unreachable") &&
                    !evicts("n1") && !evicts("n2");
         };
         EXPECT_TRUE(co_await test::eventually(kept_out_only));
         // One comes back: then it is the other that is broken.
         base::TaskGroup others(loop_);
         others.spawn("n2", renew(&others, "n2"));
-        auto back = api::copy(*fake_->find<Node>("n2"));
+        auto back = api::copy(*server_->find<Node>("n2"));
         back->mutable_status()->mutable_conditions(0)->set_status("True");
         back->mutable_status()->mutable_conditions(0)->mutable_lastheartbeattime()->set_seconds(9);
-        fake_->put(back);
+        server_->put(back);
         EXPECT_TRUE(co_await test::eventually([&] { return evicts("n1"); }));
         EXPECT_FALSE(evicts("n2"));
         co_await others.stop();
@@ -126,14 +126,14 @@ TEST(EvictionPause, GrowsWithThePartOfTheNodesThatIsLost) {
 
 TEST_F(NodeLifecycleTest, PodsOfANodeThatIsGoneAreFailedAndDeleted) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        fake_->put(node("stays"));
-        fake_->put(node("goes"));
-        fake_->put(node("comes-back"));
-        fake_->put(pod("a", "stays"));
-        fake_->put(pod("b", "goes"));
-        fake_->put(pod("c", "comes-back"));
-        fake_->put(pod("d", "never-was"));
-        fake_->put(pod("unbound"));
+        server_->put(node("stays"));
+        server_->put(node("goes"));
+        server_->put(node("comes-back"));
+        server_->put(pod("a", "stays"));
+        server_->put(pod("b", "goes"));
+        server_->put(pod("c", "comes-back"));
+        server_->put(pod("d", "never-was"));
+        server_->put(pod("unbound"));
         bool failed_first = false;
         auto on_pod = [&failed_first](const api::ObjectPtr& before, const api::ObjectPtr& now) {
             if (now == nullptr && api::meta_of(*before).name() == "b")
@@ -141,61 +141,63 @@ TEST_F(NodeLifecycleTest, PodsOfANodeThatIsGoneAreFailedAndDeleted) {
         };
         informers_->of<Pod>().on_change(on_pod);
         co_await start(controllers::make_pod_gc(loop_, client_, *informers_, base::Millis(300)));
-        fake_->erase(api::resource_of<Node>(), "goes");
-        fake_->erase(api::resource_of<Node>(), "comes-back");
+        server_->erase(api::resource_of<Node>(), "goes");
+        server_->erase(api::resource_of<Node>(), "comes-back");
         (void)co_await base::sleep_for(base::Millis(100));
-        fake_->put(node("comes-back"));
+        server_->put(node("comes-back"));
         auto gone = [this] {
-            return fake_->find<Pod>("default/b") == nullptr &&
-                   fake_->find<Pod>("default/d") == nullptr;
+            return server_->find<Pod>("default/b") == nullptr &&
+                   server_->find<Pod>("default/d") == nullptr;
         };
         EXPECT_TRUE(co_await test::eventually(gone));
         EXPECT_TRUE(co_await test::eventually([&] { return failed_first; }));
         (void)co_await base::sleep_for(base::Millis(300));
         for (const char* name : {"default/a", "default/c", "default/unbound"})
-            EXPECT_NE(fake_->find<Pod>(name), nullptr) << name;
+            EXPECT_NE(server_->find<Pod>(name), nullptr) << name;
         co_await stop();
     });
 }
 
 TEST_F(NodeLifecycleTest, PodsThatShouldEndOnANodeOutOfServiceAreGone) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        fake_->put(node("off", false));
-        fake_->put(pod("ending", "off"));
-        fake_->put(pod("stays", "off"));
+        server_->put(node("off", false));
+        server_->put(pod("ending", "off"));
+        server_->put(pod("stays", "off"));
         co_await start(controllers::make_pod_gc(loop_, client_, *informers_, base::Millis(300)));
         (void)co_await client_->remove<Pod>("default", "ending");
-        EXPECT_TRUE(api::is_deleting(*fake_->find<Pod>("default/ending")));
-        auto marked = api::copy(*fake_->find<Node>("off"));
+        EXPECT_TRUE(api::is_deleting(*server_->find<Pod>("default/ending")));
+        auto marked = api::copy(*server_->find<Node>("off"));
         marked->mutable_spec()->add_taints()->set_key("node.kubernetes.io/out-of-service");
-        fake_->put(marked);
+        server_->put(marked);
         auto fresh = node("new", false);
         *fresh->mutable_spec() = marked->spec();
-        fake_->put(fresh);
-        auto gone = [this] { return fake_->find<Pod>("default/ending") == nullptr; };
+        server_->put(fresh);
+        auto gone = [this] { return server_->find<Pod>("default/ending") == nullptr; };
         EXPECT_TRUE(co_await test::eventually(gone));
-        EXPECT_NE(fake_->find<Pod>("default/stays"), nullptr);
+        EXPECT_NE(server_->find<Pod>("default/stays"), nullptr);
         co_await stop();
     });
 }
 
 TEST_F(NodeLifecycleTest, OfTooManyFinishedPodsTheOldestGo) {
+    static constexpr std::size_t kMost = 10;
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        fake_->put(node("n1"));
-        for (std::size_t i = 0; i < controllers::kMaxFinishedPods + 2; ++i) {
+        server_->put(node("n1"));
+        for (std::size_t i = 0; i < kMost + 2; ++i) {
             auto done = pod("p" + std::to_string(i), "n1");
             done->mutable_status()->set_phase("Succeeded");
             done->mutable_metadata()->mutable_creationtimestamp()->set_seconds(
                 static_cast<std::int64_t>(i) + 1);
-            fake_->put(done);
+            server_->put(done);
         }
-        co_await start(controllers::make_pod_gc(loop_, client_, *informers_, base::Millis(300)));
+        co_await start(
+            controllers::make_pod_gc(loop_, client_, *informers_, base::Millis(300), kMost));
         auto fewer = [this] {
-            return fake_->find<Pod>("default/p0") == nullptr &&
-                   fake_->find<Pod>("default/p1") == nullptr;
+            return server_->find<Pod>("default/p0") == nullptr &&
+                   server_->find<Pod>("default/p1") == nullptr;
         };
         EXPECT_TRUE(co_await test::eventually(fewer));
-        EXPECT_EQ(fake_->all<Pod>().size(), controllers::kMaxFinishedPods);
+        EXPECT_EQ(server_->all<Pod>().size(), kMost);
         co_await stop();
     });
 }
@@ -226,22 +228,22 @@ TEST_F(NodeLifecycleTest, ATolerationOfAUsersTaintEnds) {
         auto* taint = n->mutable_spec()->add_taints();  // as kubectl taint makes it: without a time
         taint->set_key("broken");
         taint->set_effect("NoExecute");
-        fake_->put(n);
+        server_->put(n);
         auto p = pod("p", "n1");
         auto* toleration = p->mutable_spec()->add_tolerations();
         toleration->set_key("broken");
         toleration->set_operator_("Exists");
         toleration->set_tolerationseconds(1);
-        fake_->put(p);
+        server_->put(p);
         std::vector<std::unique_ptr<api::Controller>> all;
         all.push_back(controllers::make_node_lifecycle(loop_, client_, *informers_, *events_,
                                                        base::Millis(40 * 1000)));
         all.push_back(controllers::make_taint_eviction(loop_, client_, *informers_, *events_));
         co_await start(std::move(all));
-        auto evicted = [this] { return api::is_deleting(*fake_->find<Pod>("default/p")); };
+        auto evicted = [this] { return api::is_deleting(*server_->find<Pod>("default/p")); };
         EXPECT_TRUE(co_await test::eventually(evicted));
         const auto* why =
-            controllers::pod_condition(*fake_->find<Pod>("default/p"), "DisruptionTarget");
+            controllers::pod_condition(*server_->find<Pod>("default/p"), "DisruptionTarget");
         EXPECT_TRUE(why != nullptr && why->reason() == "DeletionByTaintManager");
         co_await stop();
     });

@@ -22,7 +22,7 @@ class ReplicaSetTest : public test::Cluster {
         EXPECT_TRUE(co_await test::eventually([this, n] { return pods("web").size() == n; }))
             << pods("web").size();
     }
-    api::Ptr<ReplicaSet> web() const { return fake_->find<ReplicaSet>("default/web"); }
+    api::Ptr<ReplicaSet> web() const { return server_->find<ReplicaSet>("default/web"); }
 };
 
 TEST_F(ReplicaSetTest, MakesPodsAndReportsThem) {
@@ -38,7 +38,7 @@ TEST_F(ReplicaSetTest, MakesPodsAndReportsThem) {
         };
         EXPECT_TRUE(co_await test::eventually(reported));
         // Exactly so many: expectations kept it from creating twice.
-        EXPECT_EQ(fake_->count("create", "pods"), 7);
+        EXPECT_EQ(server_->count("create", "pods"), 7);
         const auto pod = pods("web")[0];
         EXPECT_TRUE(api::is_controlled_by(*pod, web()->metadata().uid()));
         EXPECT_EQ(pod->metadata().name().substr(0, 4), "web-");
@@ -53,16 +53,16 @@ TEST_F(ReplicaSetTest, ScalesDownAndReplacesLostPods) {
         (void)co_await client_->create<ReplicaSet>(replica_set("web", 4));
         co_await has_pods(4);
         auto lost = pods("web")[0];
-        fake_->erase(api::resource_of<Pod>(), api::key_of(*lost));
+        server_->erase(api::resource_of<Pod>(), api::key_of(*lost));
         EXPECT_TRUE(
-            co_await test::eventually([this] { return fake_->count("create", "pods") == 5; }));
+            co_await test::eventually([this] { return server_->count("create", "pods") == 5; }));
         co_await has_pods(4);
         auto smaller = api::copy(*web());
         smaller->mutable_spec()->set_replicas(1);
         smaller->mutable_metadata()->set_generation(2);
-        fake_->put(smaller);
+        server_->put(smaller);
         co_await has_pods(1);
-        EXPECT_EQ(fake_->count("delete", "pods"), 3);
+        EXPECT_EQ(server_->count("delete", "pods"), 3);
         EXPECT_TRUE(co_await test::eventually([this] { return web()->status().replicas() == 1; }));
         co_await stop();
     });
@@ -75,7 +75,7 @@ TEST_F(ReplicaSetTest, CountsThePodsThatAreStillEnding) {
         co_await has_pods(1);
         auto bound = api::copy(*pods("web")[0]);
         bound->mutable_spec()->set_nodename("n1");
-        fake_->put(bound);
+        server_->put(bound);
         (void)co_await client_->remove<Pod>("default", bound->metadata().name());
         auto counted = [this] {
             const auto& s = web()->status();
@@ -94,20 +94,20 @@ TEST_F(ReplicaSetTest, AdoptsWhatMatchesAndReleasesWhatDoesNot) {
         stray->mutable_metadata()->set_name("stray");
         (*stray->mutable_metadata()->mutable_labels())["app"] = "web";
         stray->mutable_status()->set_phase("Running");
-        fake_->put(stray);
+        server_->put(stray);
         co_await begin();
         (void)co_await client_->create<ReplicaSet>(replica_set("web", 2));
         co_await has_pods(2);
         auto adopted = [this] {
-            return api::is_controlled_by(*fake_->find<Pod>("default/stray"),
+            return api::is_controlled_by(*server_->find<Pod>("default/stray"),
                                          web()->metadata().uid());
         };
         EXPECT_TRUE(co_await test::eventually(adopted));
-        auto relabeled = api::copy(*fake_->find<Pod>("default/stray"));
+        auto relabeled = api::copy(*server_->find<Pod>("default/stray"));
         (*relabeled->mutable_metadata()->mutable_labels())["app"] = "other";
-        fake_->put(relabeled);
+        server_->put(relabeled);
         auto released = [this] {
-            return fake_->find<Pod>("default/stray")->metadata().ownerreferences().empty();
+            return server_->find<Pod>("default/stray")->metadata().ownerreferences().empty();
         };
         EXPECT_TRUE(co_await test::eventually(released));
         co_await has_pods(2);
@@ -119,8 +119,7 @@ TEST_F(ReplicaSetTest, SlowStartTriesFewWhenCreatingFails) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         co_await begin();
         int refused = 0;
-        fake_->reactor =
-            [&refused](const api::FakeClient::Action& a) -> std::optional<base::Error> {
+        server_->reactor = [&refused](const test::Call& a) -> std::optional<base::Error> {
             if (a.verb != "create" || a.resource != "pods") return std::nullopt;
             ++refused;
             return base::Error(base::Code::kPermissionDenied, "exceeded quota");
@@ -133,7 +132,7 @@ TEST_F(ReplicaSetTest, SlowStartTriesFewWhenCreatingFails) {
         };
         EXPECT_TRUE(co_await test::eventually(failed));
         EXPECT_LT(refused, 20);
-        fake_->reactor = nullptr;
+        server_->reactor = nullptr;
         co_await has_pods(400);
         EXPECT_TRUE(
             co_await test::eventually([this] { return web()->status().conditions().empty(); }));
@@ -147,7 +146,7 @@ TEST_F(ReplicaSetTest, ManyChangesOfItsPodsCostFewLooksAtAllOfThem) {
         co_await begin();
         (void)co_await client_->create<ReplicaSet>(replica_set("web", kPods));
         co_await has_pods(kPods);
-        const int before = fake_->count("update", "replicasets");
+        const int before = server_->count("update", "replicasets");
         for (const auto& pod : pods("web")) {
             set_ready(*pod);
             co_await boost::asio::post(boost::asio::use_awaitable);
@@ -155,7 +154,7 @@ TEST_F(ReplicaSetTest, ManyChangesOfItsPodsCostFewLooksAtAllOfThem) {
         EXPECT_TRUE(
             co_await test::eventually([this] { return web()->status().readyreplicas() == kPods; }));
         // Each look that finds a new number writes it.
-        EXPECT_LT(fake_->count("update", "replicasets") - before, kPods / 4);
+        EXPECT_LT(server_->count("update", "replicasets") - before, kPods / 4);
         co_await stop();
     });
 }
@@ -173,7 +172,7 @@ TEST_F(ReplicaSetTest, AReplicationControllerDoesTheSame) {
         *rc->mutable_spec()->mutable_template_() = pod_template("web");
         (void)co_await client_->create<ReplicationController>(rc);
         auto reported = [this] {
-            return fake_->find<ReplicationController>("default/web")
+            return server_->find<ReplicationController>("default/web")
                        ->status()
                        .availablereplicas() == 3;
         };

@@ -23,7 +23,7 @@ class ServiceAccountTest : public test::Cluster {
     void put_namespace(const std::string& name) {
         auto out = std::make_shared<Namespace>();
         out->mutable_metadata()->set_name(name);
-        fake_->put(out);
+        server_->put(out);
     }
     void put_secret(const std::string& name, const std::string& account) {
         auto out = std::make_shared<Secret>();
@@ -31,14 +31,14 @@ class ServiceAccountTest : public test::Cluster {
         out->mutable_metadata()->set_name(name);
         (*out->mutable_metadata()->mutable_annotations())[api::kAccountNameAnnotation] = account;
         out->set_type(api::kTokenSecretType);
-        fake_->put(out);
+        server_->put(out);
     }
     api::Ptr<Secret> secret(const std::string& name) const {
-        return fake_->find<Secret>("default/" + name);
+        return server_->find<Secret>("default/" + name);
     }
     controllers::Authority authority_{"PEM"};
     bool told(const std::string& ns) const {
-        const auto map = fake_->find<ConfigMap>(ns + "/kube-root-ca.crt");
+        const auto map = server_->find<ConfigMap>(ns + "/kube-root-ca.crt");
         return map && map->data().size() == 1 && map->data().begin()->second == authority_.pem();
     }
 };
@@ -51,11 +51,11 @@ TEST_F(ServiceAccountTest, EveryNamespaceIsToldTheAuthority) {
         EXPECT_TRUE(co_await test::eventually([this] { return told("default"); }));
         put_namespace("later");
         EXPECT_TRUE(co_await test::eventually([this] { return told("later"); }));
-        auto changed = api::copy(*fake_->find<ConfigMap>("later/kube-root-ca.crt"));
+        auto changed = api::copy(*server_->find<ConfigMap>("later/kube-root-ca.crt"));
         (*changed->mutable_data())["more"] = "of it";
-        fake_->put(changed);
+        server_->put(changed);
         EXPECT_TRUE(co_await test::eventually([this] { return told("later"); }));
-        fake_->erase(api::resource_of<ConfigMap>(), "default/kube-root-ca.crt");
+        server_->erase(api::resource_of<ConfigMap>(), "default/kube-root-ca.crt");
         EXPECT_TRUE(co_await test::eventually([this] { return told("default"); }));
         authority_.set("another PEM");
         EXPECT_TRUE(co_await test::eventually([this] { return told("default") && told("later"); }));
@@ -70,7 +70,7 @@ TEST_F(ServiceAccountTest, ASecretGetsATokenAndGoesWithItsAccount) {
         account->mutable_metadata()->set_namespace_("default");
         account->mutable_metadata()->set_name("a");
         account->add_secrets()->set_name("gone");
-        fake_->put(account);
+        server_->put(account);
         put_secret("good", "a");
         put_secret("gone", "a");
         put_secret("stray", "nobody");
@@ -86,10 +86,10 @@ TEST_F(ServiceAccountTest, ASecretGetsATokenAndGoesWithItsAccount) {
         const auto claims = api::parse_claims(parts->payload);
         EXPECT_TRUE(claims && claims->legacy() && claims->secret->name == "good");
 
-        fake_->erase(api::resource_of<Secret>(), "default/gone");
+        server_->erase(api::resource_of<Secret>(), "default/gone");
         EXPECT_TRUE(co_await test::eventually(
-            [this] { return fake_->find<ServiceAccount>("default/a")->secrets().empty(); }));
-        fake_->erase(api::resource_of<ServiceAccount>(), "default/a");
+            [this] { return server_->find<ServiceAccount>("default/a")->secrets().empty(); }));
+        server_->erase(api::resource_of<ServiceAccount>(), "default/a");
         EXPECT_TRUE(co_await test::eventually([this] { return secret("good") == nullptr; }));
         co_await stop();
     });

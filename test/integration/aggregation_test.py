@@ -17,6 +17,16 @@ c = Cluster("--members", "3", "--haproxy", "--hollow-nodes", "2")
 port = free_port()
 state = {"status": 200, "seen": []}
 RESOURCES = [{"name": "flowers", "singularName": "flower", "namespaced": True, "kind": "Flower", "verbs": ["get", "list", "watch", "create"], "shortNames": ["fl"]}]
+FLOWERS = "/apis/garden.example.com/v1/flowers"
+SWAGGER = {
+    "paths": {FLOWERS: {"parameters": [{"$ref": "#/parameters/limit"}], "get": {"responses": {"200": {"schema": {"$ref": "#/definitions/Flower"}}}}, "put": {"tags": 7, "parameters": [7]}},
+              "/api/v1/weeds": {"get": {"responses": {"200": {"schema": {"$ref": "#/definitions/Weed"}}}}}},
+    "parameters": {"limit": {"name": "limit", "in": "query", "type": "integer"}},
+    "definitions": {"Flower": {"type": "object", "x-kubernetes-group-version-kind": [{"group": "garden.example.com", "version": "v1", "kind": "Flower"}],
+                               "properties": {"petals": {"type": "integer", "description": "How many it has."}, "parent": {"$ref": "#/definitions/Flower"},
+                                              "pot": {"$ref": "#/definitions/io.k8s.api.core.v1.Pod"}}},
+                    "io.k8s.api.core.v1.Pod": {"type": "string"}, "Weed": {"$ref": "#/definitions/Nothing"}},
+}
 
 
 class Garden(Json):
@@ -29,6 +39,8 @@ class Garden(Json):
             return self.say({"kind": "Status", "apiVersion": "v1", "status": "Failure", "message": "no water", "code": state["status"]}, state["status"])
         if path == "/apis/garden.example.com/v1":
             return self.say({"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": "garden.example.com/v1", "resources": RESOURCES})
+        if path == "/openapi/v2":
+            return self.say(SWAGGER)
         if path.startswith("/apis/metrics.k8s.io/v1beta1"):
             return self.say(metrics(path))
         if path.endswith("/flowers") and "watch=" in query:
@@ -126,6 +138,13 @@ def another_server_has_its_place():
     equal(c.kubectl("get", "flowers", "-o", "name"), "flower.garden.example.com/rose\n")
 
 
+def its_own_part_of_openapi_joins_ours():
+    eventually("kubectl reads it", lambda: "How many it has." in c.kubectl("explain", "flowers.petals", "--output=plaintext-openapiv2"))
+    whole = json.loads(eventually("it is there", lambda: FLOWERS in (text := c.kubectl("get", "--raw", "/openapi/v2")) and text))
+    equal(whole["paths"][FLOWERS]["parameters"], [SWAGGER["parameters"]["limit"]])
+    equal(("/api/v1/weeds" in whole["paths"], "Weed" in whole["definitions"], whole["definitions"]["io.k8s.api.core.v1.Pod"]["type"]), (False, False, "object"))
+
+
 def it_is_told_who_asks():
     state["seen"].clear()
     c.kubectl("get", "--raw", "/apis/garden.example.com/v1/namespaces/default/flowers", "--as=jane", "--as-group=system:masters")
@@ -197,7 +216,7 @@ def so_does_metrics_server():
 
 
 main([
-    another_server_has_its_place,
+    another_server_has_its_place, its_own_part_of_openapi_joins_ours,
     it_is_told_who_asks,
     watches_stream,
     one_that_fails_takes_nothing_with_it,

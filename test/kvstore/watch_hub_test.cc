@@ -10,7 +10,7 @@ class WatchHubTest : public MvccTest {
     struct Sink : WatchSink {
         bool ready() const override { return is_ready; }
         void deliver(std::int64_t, const WatchBatchPtr& batch) override {
-            for (const Event* e : batch->events) {
+            for (const auto& [at, e] : batch->events) {
                 text += (text.empty() ? "" : " ") + std::string(e->is_delete ? "-" : "+") + e->key;
                 if (!e->previous.empty()) text += "!";
             }

@@ -21,13 +21,13 @@ class DevicesTest : public test::SchedulerFixture {
         ASSERT_TRUE(read) << read.error().message;
         object->mutable_metadata()->set_name(name);
         if (namespaced) object->mutable_metadata()->set_namespace_("default");
-        fake->put(object);
+        server->put(object);
     }
     // Each node has one device.
     void put_devices(std::initializer_list<const char*> nodes) {
         put<devices::DeviceClass>("gpu", "{}");
         for (const std::string name : nodes) {
-            fake->put(node(name));
+            server->put(node(name));
             put<devices::ResourceSlice>(
                 name, "{spec: {driver: d, nodeName: " + name + ", pool: {name: " + name +
                           ", generation: 1, resourceSliceCount: 1}, devices: [{name: gpu-0}]}}");
@@ -48,10 +48,10 @@ class DevicesTest : public test::SchedulerFixture {
         return out;
     }
     devices::ResourceClaimStatus status_of(const std::string& claim) const {
-        return fake->find<devices::ResourceClaim>("default/" + claim)->status();
+        return server->find<devices::ResourceClaim>("default/" + claim)->status();
     }
     bool says(const std::string& name, const std::string& text) const {
-        const auto& conditions = fake->find<Pod>("default/" + name)->status().conditions();
+        const auto& conditions = server->find<Pod>("default/" + name)->status().conditions();
         return !conditions.empty() && conditions[0].message().find(text) != std::string::npos;
     }
 };
@@ -61,7 +61,7 @@ TEST_F(DevicesTest, AClaimHasItsDeviceAndItsPodBeforeThePodHasItsNode) {
         auto scheduler = make();
         put_devices({"n1"});
         put_claim("mine");
-        fake->reactor = [&](const api::FakeClient::Action& a) -> std::optional<base::Error> {
+        server->reactor = [&](const test::Call& a) -> std::optional<base::Error> {
             if (a.subresource == "binding") {
                 EXPECT_EQ(status_of("mine").reservedfor_size(), 1);
                 EXPECT_EQ(status_of("mine").allocation().devices().results(0).device(), "gpu-0");
@@ -71,11 +71,11 @@ TEST_F(DevicesTest, AClaimHasItsDeviceAndItsPodBeforeThePodHasItsNode) {
         scheduler->start();
         (void)co_await client->create<Pod>(pod_with("p", "mine"));
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("p") == "n1"; }));
-        const auto claim = fake->find<devices::ResourceClaim>("default/mine");
+        const auto claim = server->find<devices::ResourceClaim>("default/mine");
         EXPECT_EQ(claim->metadata().finalizers(0), "resource.kubernetes.io/delete-protection");
         EXPECT_EQ(claim->status().reservedfor(0).uid(),
-                  fake->find<Pod>("default/p")->metadata().uid());
-        fake->reactor = nullptr;
+                  server->find<Pod>("default/p")->metadata().uid());
+        server->reactor = nullptr;
         // There is one device, which the next claim gets once it is free.
         put_claim("next");
         (void)co_await client->create<Pod>(pod_with("q", "next"));
@@ -83,7 +83,7 @@ TEST_F(DevicesTest, AClaimHasItsDeviceAndItsPodBeforeThePodHasItsNode) {
         EXPECT_TRUE(co_await test::eventually(refused));
         auto freed = api::copy(*claim);
         freed->clear_status();
-        fake->put(freed);
+        server->put(freed);
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("q") == "n1"; }));
         co_await scheduler->stop();
     });
@@ -94,7 +94,7 @@ TEST_F(DevicesTest, NoDeviceIsGivenTwiceThoughBindingsFail) {
         auto scheduler = make();
         put_devices({"n1", "n2", "n3", "n4"});
         int failures = 6;
-        fake->reactor = [&](const api::FakeClient::Action& a) -> std::optional<base::Error> {
+        server->reactor = [&](const test::Call& a) -> std::optional<base::Error> {
             const bool binds = a.subresource == "binding" ||
                                (a.resource == "resourceclaims" && a.verb == "update");
             if (binds && failures-- > 0)
@@ -130,7 +130,7 @@ TEST_F(DevicesTest, WhatAFailedBindingHadTakenIsGivenBack) {
         put_devices({"n1"});
         put_claim("mine");
         bool open = false;
-        fake->reactor = [&](const api::FakeClient::Action& a) -> std::optional<base::Error> {
+        server->reactor = [&](const test::Call& a) -> std::optional<base::Error> {
             if (a.subresource == "binding" && !open) return api::forbidden("pods", "p", "not now");
             return std::nullopt;
         };
@@ -138,7 +138,7 @@ TEST_F(DevicesTest, WhatAFailedBindingHadTakenIsGivenBack) {
         (void)co_await client->create<Pod>(pod_with("p", "mine"));
         auto failed = [this] { return says("p", "running Bind plugin \"DefaultBinder\""); };
         EXPECT_TRUE(co_await test::eventually(failed));
-        fake->erase(api::resource_of<Pod>(), "default/p");
+        server->erase(api::resource_of<Pod>(), "default/p");
         auto freed = [this] {
             return !status_of("mine").has_allocation() && status_of("mine").reservedfor().empty();
         };
@@ -162,17 +162,17 @@ TEST_F(DevicesTest, APodWaitsInSilenceForClaimsThatAreBeingMade) {
         use->set_resourceclaimtemplatename("some");
         const auto made = co_await client->create<Pod>(p);
         (void)co_await base::sleep_for(base::Millis(50));
-        EXPECT_EQ(fake->count("create", "events"), 0);
-        EXPECT_TRUE(fake->find<Pod>("default/p")->status().conditions().empty());
+        EXPECT_EQ(server->count("create", "events"), 0);
+        EXPECT_TRUE(server->find<Pod>("default/p")->status().conditions().empty());
         put_claim("p-gpu-x");
-        auto claim = api::copy(*fake->find<devices::ResourceClaim>("default/p-gpu-x"));
+        auto claim = api::copy(*server->find<devices::ResourceClaim>("default/p-gpu-x"));
         *claim->mutable_metadata()->add_ownerreferences() = api::controller_ref(**made);
-        fake->put(claim);
-        auto named = api::copy(*fake->find<Pod>("default/p"));
+        server->put(claim);
+        auto named = api::copy(*server->find<Pod>("default/p"));
         auto* status = named->mutable_status()->add_resourceclaimstatuses();
         status->set_name("gpu");
         status->set_resourceclaimname("p-gpu-x");
-        fake->put(named);
+        server->put(named);
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("p") == "n1"; }));
         co_await scheduler->stop();
     });
@@ -183,14 +183,14 @@ TEST_F(DevicesTest, AnUnusedClaimThatIsElsewhereGetsOtherDevices) {
         auto scheduler = make();
         put_devices({"n1", "n2"});
         put_claim("mine");
-        auto claim = api::copy(*fake->find<devices::ResourceClaim>("default/mine"));
+        auto claim = api::copy(*server->find<devices::ResourceClaim>("default/mine"));
         auto* allocation = claim->mutable_status()->mutable_allocation();
         auto* field =
             allocation->mutable_nodeselector()->add_nodeselectorterms()->add_matchfields();
         field->set_key("metadata.name");
         field->set_operator_("In");
         field->add_values("n1");
-        fake->put(claim);
+        server->put(claim);
         scheduler->start();
         auto p = pod_with("p", "mine");
         (*p->mutable_spec()->mutable_nodeselector())["kubernetes.io/hostname"] = "n2";

@@ -67,7 +67,7 @@ class ExtendersTest : public test::SchedulerFixture {
     }
     // Of why it has no node.
     std::string said(const std::string& name) const {
-        const auto found = fake->find<Pod>("default/" + name);
+        const auto found = server->find<Pod>("default/" + name);
         if (found->status().conditions().empty()) return "";
         const auto& condition = found->status().conditions(0);
         return condition.reason() + ": " + condition.message();
@@ -80,8 +80,8 @@ class ExtendersTest : public test::SchedulerFixture {
 TEST_F(ExtendersTest, FilterAndScoreNodesWhoseNamesTheyGet) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         for (const char* name : {"n1", "n2", "n3"})
-            fake->put(node(name));
-        fake->put(node("small", "1"));
+            server->put(node(name));
+        server->put(node("small", "1"));
         start("filterVerb: filter, prioritizeVerb: score, weight: 5, nodeCacheCapable: true");
         other->answers["/x/filter"] = [](const auto&) {
             return R"({"nodenames": ["n2", "n3"], "failedNodes": {"n1": "too hot"}})";
@@ -102,8 +102,8 @@ TEST_F(ExtendersTest, FilterAndScoreNodesWhoseNamesTheyGet) {
 
 TEST_F(ExtendersTest, GetWholeNodesAndSayWhyThereIsNone) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
-        fake->put(node("n1"));
-        fake->put(node("n2"));
+        server->put(node("n1"));
+        server->put(node("n2"));
         start("filterVerb: filter");
         bool open = false;
         other->answers["/x/filter"] = [&open](const json::value& question) {
@@ -122,7 +122,7 @@ TEST_F(ExtendersTest, GetWholeNodesAndSayWhyThereIsNone) {
         EXPECT_EQ(other->asked["/x/filter"].at(0).at("Nodes").at("items").as_array().size(), 2U);
         // Any change wakes it.
         open = true;
-        fake->put(node("n3"));
+        server->put(node("n3"));
         EXPECT_TRUE(co_await test::eventually([this] { return !node_of("p").empty(); }));
         co_await stop();
     });
@@ -130,7 +130,7 @@ TEST_F(ExtendersTest, GetWholeNodesAndSayWhyThereIsNone) {
 
 TEST_F(ExtendersTest, KeepPodsBackWhenTheyFailUnlessTheyMay) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
-        fake->put(node("n1"));
+        server->put(node("n1"));
         start("filterVerb: filter");
         (void)co_await client->create<Pod>(pod("p"));
         const std::string wanted = fmt::format(
@@ -149,7 +149,7 @@ TEST_F(ExtendersTest, KeepPodsBackWhenTheyFailUnlessTheyMay) {
 
 TEST_F(ExtendersTest, AreAskedForPodsOfTheirResourcesOnlyAndCountTheseThemselves) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
-        fake->put(node("n1"));
+        server->put(node("n1"));
         start(
             "filterVerb: filter, nodeCacheCapable: true, managedResources: "
             "[{name: example.com/gpu, ignoredByScheduler: true}]");
@@ -159,7 +159,7 @@ TEST_F(ExtendersTest, AreAskedForPodsOfTheirResourcesOnlyAndCountTheseThemselves
         EXPECT_TRUE(other->asked.empty());
         auto wants = pod("wants");
         auto* resources = wants->mutable_spec()->mutable_containers(0)->mutable_resources();
-        (*resources->mutable_requests())["example.com/gpu"].set_string("1");
+        (*resources->mutable_limits())["example.com/gpu"].set_string("1");
         (void)co_await client->create<Pod>(wants);
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("wants") == "n1"; }));
         EXPECT_EQ(other->asked["/x/filter"].size(), 1U);
@@ -169,23 +169,23 @@ TEST_F(ExtendersTest, AreAskedForPodsOfTheirResourcesOnlyAndCountTheseThemselves
 
 TEST_F(ExtendersTest, BindPodsThemselves) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
-        fake->put(node("n1"));
+        server->put(node("n1"));
         start("bindVerb: bind");
         other->answers["/x/bind"] = [this](const json::value& question) {
             if (other->asked["/x/bind"].size() == 1) return R"({"Error": "not yet"})";
-            auto bound = api::copy(*fake->find<Pod>("default/p"));
+            auto bound = api::copy(*server->find<Pod>("default/p"));
             bound->mutable_spec()->set_nodename(std::string(question.at("Node").as_string()));
-            fake->put(bound);
+            server->put(bound);
             return "{}";
         };
         (void)co_await client->create<Pod>(pod("p"));
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("p") == "n1"; }));
-        EXPECT_EQ(fake->count("create", "pods"), 1);  // and no binding
+        EXPECT_EQ(server->count("create", "pods"), 1);  // and no binding
         const auto& question = other->asked["/x/bind"].at(1);
         EXPECT_EQ(question.at("PodName"), "p");
         EXPECT_EQ(question.at("PodNamespace"), "default");
         EXPECT_EQ(question.at("PodUID").as_string(),
-                  fake->find<Pod>("default/p")->metadata().uid());
+                  server->find<Pod>("default/p")->metadata().uid());
         co_await stop();
     });
 }
@@ -193,12 +193,12 @@ TEST_F(ExtendersTest, BindPodsThemselves) {
 TEST_F(ExtendersTest, ChooseWhoIsPreempted) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         for (const char* name : {"n1", "n2"}) {
-            fake->put(node(name, "1"));
+            server->put(node(name, "1"));
             auto low = pod(std::string("low-") + name, "1");
             low->mutable_spec()->set_nodename(name);
             low->mutable_spec()->set_terminationgraceperiodseconds(0);
             low->mutable_spec()->set_priority(*(name + 1) - '0');
-            fake->put(low);
+            server->put(low);
         }
         start("preemptVerb: preempt, nodeCacheCapable: true");
         // Of the two, the one that costs more.
@@ -211,7 +211,7 @@ TEST_F(ExtendersTest, ChooseWhoIsPreempted) {
         high->mutable_spec()->set_priority(10);
         (void)co_await client->create<Pod>(high);
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("high") == "n2"; }));
-        EXPECT_NE(fake->find<Pod>("default/low-n1"), nullptr);
+        EXPECT_NE(server->find<Pod>("default/low-n1"), nullptr);
         EXPECT_EQ(other->asked["/x/preempt"].at(0).at("NodeNameToMetaVictims").as_object().size(),
                   2U);
         co_await stop();
@@ -220,7 +220,7 @@ TEST_F(ExtendersTest, ChooseWhoIsPreempted) {
 
 TEST_F(ExtendersTest, AreSpokenToByTlsWithACertificate) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
-        fake->put(node("n1"));
+        server->put(node("n1"));
         const auto ca = net::make_ca("ca").value();
         net::CertificateSpec spec;
         spec.server = true;

@@ -3,5 +3,5 @@ scheduler_test = executable('scheduler_test',
   'scheduler_test.cc',
   cpp_pch: '../../client/pch/client_pch.h',
   cpp_args: '-DSCHEDULER_CASES="@0@"'.format(meson.project_source_root() / 'test/data/scheduler'),
-  dependencies: [scheduler_dep, fake_client_dep, dep_gtest])
-test('scheduler', scheduler_test, suite: 'unit', protocol: 'gtest', timeout: 120)
+  dependencies: [scheduler_dep, memory_api_dep, dep_gtest])
+test('scheduler', scheduler_test, suite: 'unit', protocol: 'gtest', timeout: 300)

@@ -29,6 +29,7 @@ inline std::shared_ptr<api::core::Pod> pod(const std::string& name, const char* 
     out->mutable_metadata()->set_uid("uid of " + name);
     auto* container = out->mutable_spec()->add_containers();
     container->set_name("main");
+    container->set_image("main");
     auto& asks = *container->mutable_resources()->mutable_requests();
     if (*cpu != 0) asks["cpu"].set_string(cpu);
     if (*memory != 0) asks["memory"].set_string(memory);

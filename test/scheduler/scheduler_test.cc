@@ -16,13 +16,13 @@ class SchedulerTest : public test::SchedulerFixture {};
 TEST_F(SchedulerTest, BindsWhenThereIsRoomAndSaysWhenThereIsNone) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         auto scheduler = make();
-        fake->put(node("n1", "1"));
+        server->put(node("n1", "1"));
         scheduler->start();
         (void)co_await client->create<Pod>(pod("first", "1"));
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("first") == "n1"; }));
         (void)co_await client->create<Pod>(pod("second", "1"));
         auto refused = [this] {
-            const auto p = fake->find<Pod>("default/second");
+            const auto p = server->find<Pod>("default/second");
             return p->status().conditions_size() == 1 &&
                    p->status().conditions(0).reason() == "Unschedulable" &&
                    p->status().conditions(0).message() ==
@@ -32,7 +32,7 @@ TEST_F(SchedulerTest, BindsWhenThereIsRoomAndSaysWhenThereIsNone) {
         EXPECT_TRUE(co_await test::eventually(refused));
         auto events = [this] {
             std::set<std::string> reasons;
-            for (const auto& event : fake->all<api::core::Event>())
+            for (const auto& event : server->all<api::core::Event>())
                 reasons.insert(event->reason() + ": " + event->message());
             return reasons.count("Scheduled: Successfully assigned default/first to n1") == 1 &&
                    reasons.count(
@@ -41,12 +41,12 @@ TEST_F(SchedulerTest, BindsWhenThereIsRoomAndSaysWhenThereIsNone) {
                        "pod.") == 1;
         };
         EXPECT_TRUE(co_await test::eventually(events));
-        fake->put(node("n2", "1"));
+        server->put(node("n2", "1"));
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("second") == "n2"; }));
         (void)co_await client->create<Pod>(pod("third", "1"));
         (void)co_await base::sleep_for(base::Millis(50));
         EXPECT_EQ(node_of("third"), "");
-        fake->erase(api::resource_of<Pod>(), "default/first");
+        server->erase(api::resource_of<Pod>(), "default/first");
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("third") == "n1"; }));
         co_await scheduler->stop();
     });
@@ -56,18 +56,18 @@ TEST_F(SchedulerTest, SaysThatThereIsNoRoomThoughOthersWriteThePod) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         auto scheduler = make();
         int others = 2;
-        fake->reactor = [&](const api::FakeClient::Action& a) -> std::optional<base::Error> {
+        server->reactor = [&](const test::Call& a) -> std::optional<base::Error> {
             if (a.verb == "update" && a.subresource == "status" && others-- > 0) {
-                auto changed = api::copy(*fake->find<Pod>("default/p"));
+                auto changed = api::copy(*server->find<Pod>("default/p"));
                 (*changed->mutable_metadata()->mutable_annotations())["n"] = std::to_string(others);
-                fake->put(changed);
+                server->put(changed);
             }
             return std::nullopt;
         };
         scheduler->start();
         (void)co_await client->create<Pod>(pod("p"));
         auto said = [this] {
-            return fake->find<Pod>("default/p")->status().conditions_size() == 1;
+            return server->find<Pod>("default/p")->status().conditions_size() == 1;
         };
         EXPECT_TRUE(co_await test::eventually(said));
         co_await scheduler->stop();
@@ -77,19 +77,19 @@ TEST_F(SchedulerTest, SaysThatThereIsNoRoomThoughOthersWriteThePod) {
 TEST_F(SchedulerTest, SaysOnceWhyAPodWaitsHoweverOftenItIsTried) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         auto scheduler = make();
-        fake->put(node("n1", "1"));
+        server->put(node("n1", "1"));
         scheduler->start();
         (void)co_await client->create<Pod>(pod("large", "2"));
-        auto said = [this] { return fake->count("create", "events") == 1; };
+        auto said = [this] { return server->count("create", "events") == 1; };
         EXPECT_TRUE(co_await test::eventually(said));
         for (int i = 0; i < 10; ++i) {  // room that does not help
             auto gone = pod("gone");
             gone->mutable_spec()->set_nodename("n1");
-            fake->put(gone);
+            server->put(gone);
             (void)co_await base::sleep_for(base::Millis(20));
-            fake->erase(api::resource_of<Pod>(), "default/gone");
+            server->erase(api::resource_of<Pod>(), "default/gone");
         }
-        EXPECT_EQ(fake->count("create", "events") + fake->count("update", "events"), 1);
+        EXPECT_EQ(server->count("create", "events") + server->count("update", "events"), 1);
         co_await scheduler->stop();
     });
 }
@@ -98,9 +98,9 @@ TEST_F(SchedulerTest, NeverOverbooksWhileBindingsAreUnderWayOrFail) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         auto scheduler = make();
         for (int i = 0; i < 10; ++i)
-            fake->put(node("n" + std::to_string(i), "2"));
+            server->put(node("n" + std::to_string(i), "2"));
         int failures = 5;
-        fake->reactor = [&](const api::FakeClient::Action& a) -> std::optional<base::Error> {
+        server->reactor = [&](const test::Call& a) -> std::optional<base::Error> {
             if (a.subresource == "binding" && failures-- > 0) return base::unavailable("no quorum");
             return std::nullopt;
         };
@@ -114,7 +114,7 @@ TEST_F(SchedulerTest, NeverOverbooksWhileBindingsAreUnderWayOrFail) {
         };
         EXPECT_TRUE(co_await test::eventually(all_bound));
         std::map<std::string, int> on_node;
-        for (const auto& p : fake->all<Pod>())
+        for (const auto& p : server->all<Pod>())
             ++on_node[p->spec().nodename()];
         for (const auto& [name, count] : on_node)
             EXPECT_EQ(count, 2) << name;
@@ -125,21 +125,21 @@ TEST_F(SchedulerTest, NeverOverbooksWhileBindingsAreUnderWayOrFail) {
 TEST_F(SchedulerTest, LeavesOthersPodsAndGatedPodsAlone) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         auto scheduler = make();
-        fake->put(node("n1"));
+        server->put(node("n1"));
         auto others = pod("others");
         others->mutable_spec()->set_schedulername("another");
         auto gated = pod("gated");
         gated->mutable_spec()->add_schedulinggates()->set_name("wait");
-        fake->put(others);
-        fake->put(gated);
-        fake->put(pod("mine"));
+        server->put(others);
+        server->put(gated);
+        server->put(pod("mine"));
         scheduler->start();
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("mine") == "n1"; }));
         EXPECT_EQ(node_of("others"), "");
         EXPECT_EQ(node_of("gated"), "");
-        auto open = api::copy(*fake->find<Pod>("default/gated"));
+        auto open = api::copy(*server->find<Pod>("default/gated"));
         open->mutable_spec()->clear_schedulinggates();
-        fake->put(open);
+        server->put(open);
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("gated") == "n1"; }));
         co_await scheduler->stop();
     });
@@ -148,7 +148,7 @@ TEST_F(SchedulerTest, LeavesOthersPodsAndGatedPodsAlone) {
 TEST_F(SchedulerTest, PreemptsLessImportantPodsAndTakesTheirPlace) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         auto scheduler = make();
-        fake->put(node("n1", "1"));
+        server->put(node("n1", "1"));
         scheduler->start();
         (void)co_await client->create<Pod>(pod("low", "1"));
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("low") == "n1"; }));
@@ -156,24 +156,24 @@ TEST_F(SchedulerTest, PreemptsLessImportantPodsAndTakesTheirPlace) {
         high->mutable_spec()->set_priority(10);
         (void)co_await client->create<Pod>(high);
         auto leaving = [this] {
-            const auto low = fake->find<Pod>("default/low");
-            const auto p = fake->find<Pod>("default/high");
+            const auto low = server->find<Pod>("default/low");
+            const auto p = server->find<Pod>("default/high");
             return low->metadata().deletiongraceperiodseconds() == 30 &&
-                   low->status().conditions(0).type() == "DisruptionTarget" &&
-                   low->status().conditions(0).reason() == "PreemptionByScheduler" &&
+                   low->status().conditions().rbegin()->type() == "DisruptionTarget" &&
+                   low->status().conditions().rbegin()->reason() == "PreemptionByScheduler" &&
                    p->status().nominatednodename() == "n1";
         };
         EXPECT_TRUE(co_await test::eventually(leaving));
         // The room is not for others, and nobody else has to go.
         (void)co_await client->create<Pod>(pod("late", "1"));
         (void)co_await base::sleep_for(base::Millis(100));
-        EXPECT_EQ(fake->count("delete", "pods"), 1);
-        fake->erase(api::resource_of<Pod>(), "default/low");
+        EXPECT_EQ(server->count("delete", "pods"), 1);
+        server->erase(api::resource_of<Pod>(), "default/low");
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("high") == "n1"; }));
         EXPECT_EQ(node_of("late"), "");
         auto told = [this] {
-            const auto uid = fake->find<Pod>("default/high")->metadata().uid();
-            for (const auto& event : fake->all<api::core::Event>())
+            const auto uid = server->find<Pod>("default/high")->metadata().uid();
+            for (const auto& event : server->all<api::core::Event>())
                 if (event->reason() == "Preempted" &&
                     event->message() == "Preempted by pod " + uid + " on node n1")
                     return true;
@@ -190,10 +190,10 @@ TEST_F(SchedulerTest, TriesAgainWhenAVictimCannotBeDeleted) {
         auto low = pod("low", "1");
         low->mutable_spec()->set_nodename("n1");
         low->mutable_spec()->set_terminationgraceperiodseconds(0);
-        fake->put(low);
-        fake->put(node("n1", "1"));
+        server->put(low);
+        server->put(node("n1", "1"));
         int failures = 2;
-        fake->reactor = [&](const api::FakeClient::Action& a) -> std::optional<base::Error> {
+        server->reactor = [&](const test::Call& a) -> std::optional<base::Error> {
             if (a.verb == "delete" && failures-- > 0) return base::unavailable("no quorum");
             return std::nullopt;
         };
@@ -216,8 +216,8 @@ TEST_F(SchedulerTest, EachProfileHasPodsOfItsOwn) {
                 "profiles: [{schedulerName: default-scheduler}, {schedulerName: careless, plugins: "
                 "{filter: {disabled: [{name: NodeResourcesFit}]}}}]}")
                 .value();
-        auto scheduler = std::make_unique<scheduler::Scheduler>(loop, fake, std::move(options));
-        fake->put(node("n1", "1"));
+        auto scheduler = std::make_unique<scheduler::Scheduler>(loop, server, std::move(options));
+        server->put(node("n1", "1"));
         scheduler->start();
         (void)co_await client->create<Pod>(pod("careful", "2"));
         auto careless = pod("careless", "2");
@@ -232,36 +232,39 @@ TEST_F(SchedulerTest, EachProfileHasPodsOfItsOwn) {
 TEST_F(SchedulerTest, TellsWhoProvisionsVolumesWhereTheyAreNeeded) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         auto scheduler = make();
-        fake->put(node("n1"));
+        server->put(node("n1"));
         for (const char* mode : {"Immediate", "WaitForFirstConsumer"}) {
+            const char* name = std::string_view(mode) == "Immediate" ? "now" : "later";
             auto kind = std::make_shared<api::storage::StorageClass>();
-            kind->mutable_metadata()->set_name(mode);
+            kind->mutable_metadata()->set_name(name);
             kind->set_volumebindingmode(mode);
-            fake->put(kind);
+            server->put(kind);
             auto claim = std::make_shared<api::core::PersistentVolumeClaim>();
             claim->mutable_metadata()->set_namespace_("default");
-            claim->mutable_metadata()->set_name(mode);
-            claim->mutable_spec()->set_storageclassname(mode);
+            claim->mutable_metadata()->set_name(name);
+            claim->mutable_spec()->set_storageclassname(name);
+            claim->mutable_spec()->add_accessmodes("ReadWriteOnce");
+            (*claim->mutable_spec()->mutable_resources()->mutable_requests())["storage"].set_string(
+                "1Gi");
             if (std::string_view(mode) == "Immediate") claim->mutable_spec()->set_volumename("v");
-            fake->put(claim);
+            server->put(claim);
         }
         scheduler->start();
         auto p = pod("p");
-        for (const char* mode : {"Immediate", "WaitForFirstConsumer"})
-            p->mutable_spec()
-                ->add_volumes()
-                ->mutable_volumesource()
-                ->mutable_persistentvolumeclaim()
-                ->set_claimname(mode);
+        for (const char* name : {"now", "later"}) {
+            auto* volume = p->mutable_spec()->add_volumes();
+            volume->set_name(name);
+            volume->mutable_volumesource()->mutable_persistentvolumeclaim()->set_claimname(name);
+        }
         (void)co_await client->create<Pod>(p);
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("p") == "n1"; }));
         const auto selected = [this](const char* name) {
             const auto claim =
-                fake->find<api::core::PersistentVolumeClaim>(std::string("default/") + name);
+                server->find<api::core::PersistentVolumeClaim>(std::string("default/") + name);
             return std::string(api::annotation(*claim, "volume.kubernetes.io/selected-node"));
         };
-        EXPECT_EQ(selected("Immediate"), "");
-        EXPECT_EQ(selected("WaitForFirstConsumer"), "n1");
+        EXPECT_EQ(selected("now"), "");
+        EXPECT_EQ(selected("later"), "n1");
         co_await scheduler->stop();
     });
 }

@@ -106,11 +106,11 @@ class Watchers::Watcher final : public kvstore::WatchSink {
                 if (!wants(change)) continue;
                 if (at == batch.events.size())
                     return fail(fmt::format("is not told of {} at {}", change.key, r));
-                check(*batch.events[at++], change, r);
+                check(*batch.events[at++].event, change, r);
             }
         if (at < batch.events.size())
             fail(fmt::format("is told too much, up to revision {}: {}", batch.revision,
-                             batch.events[at]->key));
+                             batch.events[at].event->key));
     }
 
     void check(const kvstore::Event& event, const Reference::Change& change,

@@ -10,6 +10,6 @@ support_test = executable('support_test', 'linearizable_test.cc', 'history_file_
   link_with: history_file_lib, dependencies: [linearizable_dep, dep_json, dep_gtest])
 test('support', support_test, suite: 'unit', protocol: 'gtest', timeout: 180)
 
-# An API server's behaviour in memory, for tests of what watches and changes objects.
-fake_client_lib = static_library('fake_client', 'fake_client.cc', cpp_pch: '../../client/pch/client_pch.h', dependencies: [client_dep])
-fake_client_dep = declare_dependency(link_with: fake_client_lib, dependencies: [client_dep])
+# An API server on a store in memory, for tests of what watches and changes objects.
+memory_api_lib = static_library('memory_api', 'memory_api.cc', dependencies: [apiserver_dep, dep_gtest])
+memory_api_dep = declare_dependency(link_with: memory_api_lib, dependencies: [apiserver_dep])

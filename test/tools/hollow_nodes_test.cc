@@ -7,7 +7,7 @@
 #include "controllers/manager.h"
 #include "scheduler/scheduler.h"
 #include "test/client/on_loop.h"
-#include "test/support/fake_client.h"
+#include "test/support/memory_api.h"
 
 namespace {
 
@@ -28,8 +28,8 @@ class HollowNodesTest : public ::testing::Test {
         return out;
     }
     base::Loop loop{"test"};
-    std::shared_ptr<api::FakeClient> fake = std::make_shared<api::FakeClient>();
-    std::shared_ptr<api::Client> client = fake;
+    std::shared_ptr<test::MemoryApi> server = std::make_shared<test::MemoryApi>();
+    std::shared_ptr<api::Client> client = server;
 };
 
 TEST_F(HollowNodesTest, RegisterRenewAndReportAgainAfterAGap) {
@@ -37,14 +37,14 @@ TEST_F(HollowNodesTest, RegisterRenewAndReportAgainAfterAGap) {
         tools::HollowNodes hollow(loop, client, options(20));
         EXPECT_TRUE(hollow.start());
         EXPECT_TRUE(co_await test::eventually([&hollow] { return hollow.registered() == 20; }));
-        const auto n = fake->find<Node>("hollow-node-7");
+        const auto n = server->find<Node>("hollow-node-7");
         EXPECT_EQ(n->status().capacity().at("cpu").string(), "32");
         EXPECT_EQ(n->status().addresses(0).address(), "127.16.0.8");  // where its kubelet is
         EXPECT_EQ(n->status().addresses(1).address(), "172.16.0.8");
-        const auto first = fake->find<Lease>("kube-node-lease/hollow-node-7");
+        const auto first = server->find<Lease>("kube-node-lease/hollow-node-7");
         EXPECT_EQ(first->metadata().ownerreferences(0).uid(), n->metadata().uid());
         const auto renewed = [this, version = first->metadata().resourceversion()] {
-            return fake->find<Lease>("kube-node-lease/hollow-node-7")
+            return server->find<Lease>("kube-node-lease/hollow-node-7")
                        ->metadata()
                        .resourceversion() != version;
         };
@@ -52,18 +52,18 @@ TEST_F(HollowNodesTest, RegisterRenewAndReportAgainAfterAGap) {
             (void)co_await base::sleep_for(base::Millis(10));
         EXPECT_TRUE(renewed());
         // The server is away for longer than two periods, and the node is written off meanwhile.
-        fake->reactor = [](const api::FakeClient::Action& a) -> std::optional<base::Error> {
+        server->reactor = [](const test::Call& a) -> std::optional<base::Error> {
             if (a.resource == "leases") return base::unavailable("away");
             return std::nullopt;
         };
-        auto lost = api::copy(*fake->find<Node>("hollow-node-7"));
+        auto lost = api::copy(*server->find<Node>("hollow-node-7"));
         for (auto& condition : *lost->mutable_status()->mutable_conditions())
             condition.set_status("Unknown");
-        fake->put(lost);
+        server->put(lost);
         (void)co_await base::sleep_for(base::Millis(350));
-        fake->reactor = nullptr;
+        server->reactor = nullptr;
         auto back = [this] {
-            const auto now = fake->find<Node>("hollow-node-7");
+            const auto now = server->find<Node>("hollow-node-7");
             for (const auto& condition : now->status().conditions())
                 if (condition.type() == "Ready") return condition.status() == "True";
             return false;
@@ -86,15 +86,15 @@ TEST_F(HollowNodesTest, BoundPodsComeToRunAndDeletedOnesGo) {
             p->mutable_spec()->add_initcontainers()->set_name("first");
             p->mutable_spec()->add_initcontainers()->set_restartpolicy("Always");
             p->mutable_status()->set_phase("Pending");
-            fake->put(p);
+            server->put(p);
         }
         auto run = [this] {
-            return fake->find<Pod>("default/hollow-node-0")->status().phase() == "Running" &&
-                   fake->find<Pod>("default/hollow-node-1")->status().phase() == "Running";
+            return server->find<Pod>("default/hollow-node-0")->status().phase() == "Running" &&
+                   server->find<Pod>("default/hollow-node-1")->status().phase() == "Running";
         };
         EXPECT_TRUE(co_await test::eventually(run));
-        const auto& a = fake->find<Pod>("default/hollow-node-0")->status();
-        const auto& b = fake->find<Pod>("default/hollow-node-1")->status();
+        const auto& a = server->find<Pod>("default/hollow-node-0")->status();
+        const auto& b = server->find<Pod>("default/hollow-node-1")->status();
         EXPECT_EQ(a.hostip(), "172.16.0.1");
         EXPECT_EQ(a.podip().substr(0, 3), "10.");
         EXPECT_NE(a.podip(), b.podip());
@@ -105,12 +105,12 @@ TEST_F(HollowNodesTest, BoundPodsComeToRunAndDeletedOnesGo) {
         EXPECT_TRUE(a.containerstatuses(0).state().has_running());
         EXPECT_TRUE(a.initcontainerstatuses(0).state().has_terminated());
         EXPECT_TRUE(a.initcontainerstatuses(1).state().has_running());  // a sidecar
-        EXPECT_EQ(fake->find<Pod>("default/elsewhere")->status().phase(), "Pending");
+        EXPECT_EQ(server->find<Pod>("default/elsewhere")->status().phase(), "Pending");
         (void)co_await client->remove<Pod>("default", "hollow-node-0");
         (void)co_await client->remove<Pod>("default", "elsewhere");
-        auto gone = [this] { return fake->find<Pod>("default/hollow-node-0") == nullptr; };
+        auto gone = [this] { return server->find<Pod>("default/hollow-node-0") == nullptr; };
         EXPECT_TRUE(co_await test::eventually(gone));
-        EXPECT_NE(fake->find<Pod>("default/elsewhere"), nullptr);
+        EXPECT_NE(server->find<Pod>("default/elsewhere"), nullptr);
         co_await hollow.stop();
     });
 }
@@ -141,21 +141,21 @@ TEST_F(HollowNodesTest, WithSchedulerAndControllersADeploymentLivesAndDies) {
         container->set_image("v1");
         (void)co_await client->create<Deployment>(d);
         auto available = [this] {
-            const auto now = fake->find<Deployment>("default/web");
+            const auto now = server->find<Deployment>("default/web");
             return now->status().availablereplicas() == 30 &&
                    now->status().updatedreplicas() == 30 && now->status().replicas() == 30 &&
                    now->status().observedgeneration() == now->metadata().generation();
         };
         EXPECT_TRUE(co_await test::eventually(available));
         std::map<std::string, int> on_node;
-        for (const auto& pod : fake->all<Pod>())
+        for (const auto& pod : server->all<Pod>())
             ++on_node[pod->spec().nodename()];
         EXPECT_EQ(on_node.size(), 3U);
         for (const auto& [name, count] : on_node)
             EXPECT_GE(count, 5) << name;
         bool rolled = false;
         while (!rolled) {
-            auto next = api::copy(*fake->find<Deployment>("default/web"));
+            auto next = api::copy(*server->find<Deployment>("default/web"));
             next->mutable_spec()
                 ->mutable_template_()
                 ->mutable_spec()
@@ -165,7 +165,7 @@ TEST_F(HollowNodesTest, WithSchedulerAndControllersADeploymentLivesAndDies) {
             rolled = written.has_value();
         }
         auto updated = [this] {
-            const auto all = fake->all<Pod>();
+            const auto all = server->all<Pod>();
             return all.size() == 30 && std::all_of(all.begin(), all.end(), [](const auto& pod) {
                        return pod->spec().containers(0).image() == "v2" &&
                               pod->status().phase() == "Running";
@@ -175,7 +175,7 @@ TEST_F(HollowNodesTest, WithSchedulerAndControllersADeploymentLivesAndDies) {
         EXPECT_TRUE(co_await test::eventually(available));
         (void)co_await client->remove<Deployment>("default", "web");
         auto nothing = [this] {
-            return fake->all<Pod>().empty() && fake->all<api::apps::ReplicaSet>().empty();
+            return server->all<Pod>().empty() && server->all<api::apps::ReplicaSet>().empty();
         };
         EXPECT_TRUE(co_await test::eventually(nothing));
         co_await hollow.stop();

@@ -1,9 +1,9 @@
 hollow_nodes_test = executable('hollow_nodes_test', 'hollow_kubelet_test.cc', 'hollow_nodes_test.cc', 'hollow_pods_test.cc',
   cpp_pch: '../../client/pch/client_pch.h',
-  dependencies: [hollow_nodes_dep, controllers_dep, scheduler_dep, fake_client_dep, dep_gtest])
+  dependencies: [hollow_nodes_dep, controllers_dep, scheduler_dep, memory_api_dep, dep_gtest])
 stages_test = executable('stages_test', 'stages_test.cc', dependencies: [hollow_nodes_dep, dep_gtest])
 test('stages', stages_test, suite: 'unit', protocol: 'gtest', timeout: 60, env: {'COXSWAIN_SOURCE': meson.project_source_root()})
 balancers_test = executable('balancers_test', 'balancers_test.cc', files('../../tools/haproxy.cc', '../../tools/wake_clients.cc'),
   dependencies: [net_dep, dep_gtest])
 test('balancers', balancers_test, suite: 'unit', protocol: 'gtest', timeout: 60)
-test('hollow nodes', hollow_nodes_test, suite: 'unit', protocol: 'gtest', timeout: 120)
+test('hollow nodes', hollow_nodes_test, suite: 'unit', protocol: 'gtest', timeout: 300)

@@ -1,0 +1,48 @@
+#include "apiserver/audit/log.h"
+
+#include <bit>
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/metrics.h"
+
+namespace apiserver::audit {
+
+base::Result<std::unique_ptr<Log>> Log::open(const Options& options) {
+    if (options.path.empty() || options.policy_file.empty()) {
+        if (options.path != options.policy_file)
+            LOG_WARN("audit",
+                     "nothing is logged without both --audit-log-path and --audit-policy-file");
+        return std::unique_ptr<Log>();
+    }
+    const auto text = base::read_file(options.policy_file);
+    if (!text) return text.error().with_context("--audit-policy-file");
+    auto policy = Policy::read(*text);
+    if (!policy) return policy.error().with_context("--audit-policy-file " + options.policy_file);
+    LogFile file(options);
+    if (auto made = file.append(""); !made) return made.error().with_context("--audit-log-path");
+    return std::make_unique<Log>(std::move(*policy), std::move(file));
+}
+
+void Log::add(std::string line) {
+    constexpr std::size_t kMostWaitingBytes = std::size_t{64} << 20;
+    if (waiting_bytes_ > kMostWaitingBytes) return count(base::unavailable("the disk is too slow"));
+    waiting_bytes_ += line.size();
+    writer_.submit([this, line = std::move(line)] {
+        count(file_.append(line));
+        waiting_bytes_ -= line.size();
+    });
+}
+
+void Log::count(const base::Status& written) {
+    static auto& events = base::metrics().counter("apiserver_audit_event_total", "Audit events.");
+    static auto& errors = base::metrics().counter(
+        "apiserver_audit_error_total", "Audit events that were lost.", {{"plugin", "log"}});
+    events.add();
+    if (written) return;
+    errors.add();
+    if (const auto lost = ++lost_; std::has_single_bit(lost))
+        LOG_ERROR("audit", "events lost so far: {}: {}", lost, written.error().message);
+}
+
+}  // namespace apiserver::audit

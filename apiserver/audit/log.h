@@ -1,0 +1,35 @@
+#pragma once
+// Log: an API server's audit log. A thread of its own writes it, so no request waits for its disk
+// or fails with it; events that are lost are counted in apiserver_audit_error_total. API loop.
+
+#include <atomic>
+#include <memory>
+#include <string>
+
+#include "apiserver/audit/log_file.h"
+#include "apiserver/audit/policy.h"
+#include "base/loop.h"
+
+namespace apiserver::audit {
+
+class Log {
+  public:
+    // Reads the policy and makes the file; errors name the flag. Null when none is asked for.
+    static base::Result<std::unique_ptr<Log>> open(const Options& options);
+    Log(Policy policy, LogFile file) : policy_(std::move(policy)), file_(std::move(file)) {}
+
+    const Policy& policy() const { return policy_; }
+    // `line` has its line break. What was added is written before the destructor returns.
+    void add(std::string line);
+
+  private:
+    void count(const base::Status& written);
+
+    const Policy policy_;
+    const LogFile file_;
+    std::atomic<std::size_t> waiting_bytes_ = 0;
+    std::atomic<std::uint64_t> lost_ = 0;
+    base::WorkerPool writer_{"audit", 1};
+};
+
+}  // namespace apiserver::audit

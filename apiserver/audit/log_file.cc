@@ -1,0 +1,85 @@
+#include "apiserver/audit/log_file.h"
+
+#include <fcntl.h>
+#include <fmt/chrono.h>
+#include <re2/re2.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <set>
+
+#include "api/util.h"
+#include "base/file.h"
+
+namespace apiserver::audit {
+namespace {
+
+namespace fs = std::filesystem;
+using Moment = std::chrono::sys_time<std::chrono::milliseconds>;
+
+// They sort by time.
+fs::path backup_of(const fs::path& log, Moment at) {
+    const auto ms = std::max<std::int64_t>(0, at.time_since_epoch().count());
+    return log.parent_path() / fmt::format("{}-{:%Y-%m-%dT%H-%M-%S}.{:03}{}", log.stem().string(),
+                                           fmt::gmtime(ms / 1000), ms % 1000,
+                                           log.extension().string());
+}
+
+std::set<fs::path> backups_of(const fs::path& log) {
+    const RE2 name(RE2::QuoteMeta(log.stem().string()) + R"(-[\d-]{10}T[\d-]{8}\.\d{3})" +
+                   RE2::QuoteMeta(log.extension().string()));
+    std::set<fs::path> out;
+    std::error_code ec;
+    for (fs::directory_iterator it(log.parent_path(), ec), end; it != end; it.increment(ec))
+        if (RE2::FullMatch(it->path().filename().string(), name)) out.insert(it->path());
+    return out;
+}
+
+// False where a crash has cut the last one short.
+bool ends_with_line(int fd, off_t size) {
+    char last = 0;
+    return size <= 0 || ::pread(fd, &last, 1, size - 1) != 1 || last == '\n';
+}
+
+}  // namespace
+
+base::Status LogFile::rotate() const {
+    std::error_code ec;
+    const fs::path log = fs::absolute(options_.path, ec);
+    auto backups = backups_of(log);
+    Moment now = std::chrono::floor<Moment::duration>(api::wall_now());
+    while (!backups.insert(backup_of(log, now)).second)
+        ++now;
+    fs::rename(log, backup_of(log, now), ec);
+    if (ec) return base::unavailable(options_.path + ": " + ec.message());
+    const auto oldest = backup_of(log, now - std::chrono::days(options_.max_age_days));
+    std::size_t left = backups.size();
+    for (const auto& one : backups)
+        if ((options_.max_backups > 0 && left-- > options_.max_backups) ||
+            (options_.max_age_days > 0 && one < oldest))
+            fs::remove(one, ec);
+    return {};
+}
+
+base::Status LogFile::append(std::string_view lines) const {
+    const std::string& path = options_.path;
+    if (path == "-") return base::write_all(STDOUT_FILENO, lines, "standard output");
+    std::error_code ec;
+    const std::uint64_t most = std::uint64_t{options_.max_size_mib} << 20;
+    const std::uint64_t has = fs::file_size(path, ec);
+    if (ec)
+        fs::create_directories(fs::path(path).parent_path(), ec);
+    else if (most > 0 && has > 0 && has + lines.size() > most)
+        TRY_VOID(rotate());
+
+    const int fd = ::open(path.c_str(), O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) return base::unavailable(path + ": " + std::generic_category().message(errno));
+    const off_t size = ::lseek(fd, 0, SEEK_END);
+    auto written = base::write_all(fd, ends_with_line(fd, size) ? "" : "\n", path);
+    if (written) written = base::write_all(fd, lines, path);
+    if (!written) std::ignore = ::ftruncate(fd, size);
+    ::close(fd);
+    return written;
+}
+
+}  // namespace apiserver::audit

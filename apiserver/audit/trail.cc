@@ -1,0 +1,170 @@
+#include "apiserver/audit/trail.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/algorithm/string/split.hpp>
+#include <boost/algorithm/string/trim.hpp>
+
+#include "api/names.h"
+#include "api/util.h"
+#include "apiserver/audit/log.h"
+#include "base/random.h"
+#include "kinds/shared.h"
+#include "net/server.h"
+
+namespace apiserver::audit {
+namespace {
+
+namespace json = boost::json;
+
+// Of a header that the client chose.
+constexpr std::size_t kLongestHeader = 1024;
+
+json::value now() {
+    return api::to_value(api::to_micro_time(api::wall_now()));
+}
+
+// Leaves what is there, and leaves out what is empty.
+void fill(json::object* out, std::string_view key, std::string_view value) {
+    if (!value.empty()) out->emplace(key, value);
+}
+
+// The last one is the connection's; the others are what the client and its proxies say.
+json::array source_addresses(net::Exchange& exchange) {
+    std::vector<std::string> all;
+    boost::split(all, exchange.header("x-forwarded-for").substr(0, kLongestHeader),
+                 [](char c) { return c == ','; });
+    all.emplace_back(exchange.header("x-real-ip"));
+    if (const auto peer = net::Endpoint::parse(exchange.request().remote_address))
+        all.push_back(peer->host);
+    json::array out;
+    for (auto& one : all) {
+        boost::trim(one);
+        if (kinds::bad_ip(one).empty() && (out.empty() || out.back().get_string() != one))
+            out.emplace_back(one);
+    }
+    return out;
+}
+
+json::object object_reference(const RequestInfo& info) {
+    json::object out;
+    fill(&out, "resource", info.resource);
+    fill(&out, "namespace", info.namespace_);
+    fill(&out, "name", info.name);
+    fill(&out, "apiGroup", info.api_group);
+    fill(&out, "apiVersion", info.api_version);
+    fill(&out, "subresource", info.subresource);
+    return out;
+}
+
+bool runs_long(const RequestInfo& info) {
+    constexpr std::string_view kStreams[] = {"attach", "exec", "log", "portforward", "proxy"};
+    return info.verb == "watch" || std::ranges::count(kStreams, info.subresource) > 0;
+}
+
+}  // namespace
+
+std::shared_ptr<Trail> Trail::begin(Log& log, net::Exchange& exchange, const RequestInfo& info,
+                                    const User& user) {
+    const Rule* rule = log.policy().rule_for(user, info);
+    if (rule == nullptr) return nullptr;
+    std::shared_ptr<Trail> trail(new Trail(log, *rule));
+    std::string id(exchange.header("audit-id").substr(0, kLongestHeader));
+    if (id.empty()) id = base::random_uuid();
+    trail->event_ = {{"kind", "Event"},
+                     {"apiVersion", "audit.k8s.io/v1"},
+                     {"level", rule->level()},
+                     {"auditID", id},
+                     {"requestURI", exchange.target()},
+                     {"verb", info.verb},
+                     {"user", user_info(user)},
+                     {"sourceIPs", source_addresses(exchange)},
+                     {"requestReceivedTimestamp", now()}};
+    fill(&trail->event_, "userAgent", exchange.header("user-agent").substr(0, kLongestHeader));
+    if (info.is_resource) trail->event_["objectRef"] = object_reference(info);
+    trail->is_authenticated_ = !user.name.empty();
+    if (trail->is_authenticated_) trail->write("RequestReceived");
+    const bool tells_start = runs_long(info) || !trail->is_authenticated_;
+    exchange.on_start([trail, id, tells_start](int status, net::Headers* headers) {
+        headers->set("audit-id", id);
+        auto& told = trail->event_["responseStatus"];
+        if (told.is_null()) told = json::object{{"metadata", json::object()}};
+        told.get_object()["code"] = status;
+        if (tells_start) trail->write("ResponseStarted");
+    });
+    return trail;
+}
+
+bool Trail::shows_request() const {
+    return rule_.level() != "Metadata";
+}
+bool Trail::shows_answer() const {
+    return rule_.level() == "RequestResponse";
+}
+
+void Trail::impersonates(const User& user) {
+    event_["impersonatedUser"] = user_info(user);
+}
+
+void Trail::annotate(std::string_view key, std::string_view value) {
+    if (!api::bad_qualified_name(key).empty()) return;
+    event_.emplace("annotations", json::object()).first->value().get_object().emplace(key, value);
+}
+
+std::string Trail::shown(const api::Message& object, const api::TypeMeta& type) const {
+    if (!rule_.omitmanagedfields() || !api::has_meta(object.GetDescriptor()))
+        return api::to_json(object, type);
+    const auto bare = api::clone(object);
+    api::mutable_meta(bare.get())->clear_managedfields();
+    return api::to_json(*bare, type);
+}
+
+void Trail::received(const api::Message& object, const api::TypeMeta& type) {
+    if (api::has_meta(object.GetDescriptor())) {
+        const auto& m = api::meta_of(object);
+        auto* reference = &event_.at("objectRef").get_object();
+        fill(reference, "name", m.name());
+        fill(reference, "uid", m.uid());
+        fill(reference, "resourceVersion", m.resourceversion());
+    }
+    if (shows_request()) request_ = shown(object, type);
+}
+
+void Trail::received_patch(std::string_view json) {
+    if (!shows_request()) return;
+    if (const auto patch = api::parse_json(json)) request_ = api::json_text(*patch);
+}
+
+void Trail::answered(const api::Message& object, const api::TypeMeta& type) {
+    if (object.GetDescriptor() == api::meta::Status::descriptor())
+        event_["responseStatus"] = api::to_value(object);
+    if (shows_answer()) answer_ = shown(object, type);
+}
+
+void Trail::answered_list(const std::vector<CachedPtr>& items, const api::TypeMeta& type,
+                          std::string_view metadata_json) {
+    if (!shows_answer()) return;
+    answer_ = fmt::format(R"({{"kind":"{}","apiVersion":"{}","metadata":{},"items":[)", type.kind,
+                          type.api_version, metadata_json);
+    for (const auto& item : items)
+        answer_.append(&item == items.data() ? "" : ",").append(shown(*item->object(), {}));
+    answer_ += "]}";
+}
+
+void Trail::end() {
+    if (is_authenticated_) write("ResponseComplete");
+}
+
+void Trail::write(std::string_view stage) {
+    if (std::ranges::count(rule_.omitstages(), stage) > 0) return;
+    event_["stage"] = stage;
+    event_["stageTimestamp"] = now();
+    std::string line = api::json_text(event_);
+    line.pop_back();
+    if (!request_.empty()) line.append(",\"requestObject\":").append(request_);
+    if (!answer_.empty()) line.append(",\"responseObject\":").append(answer_);
+    log_.add(std::move(line) + "}\n");
+}
+
+}  // namespace apiserver::audit

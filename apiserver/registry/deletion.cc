@@ -1,0 +1,103 @@
+#include "apiserver/registry/deletion.h"
+
+#include <algorithm>
+
+#include "api/proto/core_v1_config.pb.h"
+#include "api/proto/core_v1_pod.pb.h"
+#include "base/later.h"
+#include "kinds/kind_rules.h"
+
+namespace apiserver {
+namespace {
+
+using api::core::Namespace;
+using std::chrono::seconds;
+
+// Some thirty years: a time that can be written.
+constexpr std::int64_t kMaxGraceSeconds = 1'000'000'000;
+
+constexpr const char* kOrphan = "orphan";
+constexpr const char* kForeground = "foregroundDeletion";
+
+// What becomes of the dependents of an object that is asked to end stands in its finalizers, for
+// the garbage collector: they stay (kOrphan), they go first (kForeground), or, with neither, they
+// go afterwards. What the caller says counts, then what the object says, then what its kind does.
+void set_dependents_policy(api::meta::ObjectMeta* m, std::string_view policy,
+                           const kinds::Facts& facts) {
+    auto* all = m->mutable_finalizers();
+    const char* wanted = policy == "Orphan" ? kOrphan : policy == "Foreground" ? kForeground : "";
+    if (policy.empty()) {
+        const auto said = std::find_if(all->begin(), all->end(), [](const std::string& f) {
+            return f == kOrphan || f == kForeground;
+        });
+        if (said != all->end())
+            wanted = *said == kOrphan ? kOrphan : kForeground;
+        else if (facts.orphans_dependents)
+            wanted = kOrphan;
+    }
+    // In place, where it stands already: a second request changes nothing.
+    for (const char* finalizer : {kOrphan, kForeground}) {
+        const auto it = std::find(all->begin(), all->end(), finalizer);
+        if (finalizer == std::string_view(wanted)) {
+            if (it == all->end()) *all->Add() = finalizer;
+        } else if (it != all->end()) {
+            all->erase(it);
+        }
+    }
+}
+
+// Seconds that a deletion leaves the object; only pods that a node runs have any.
+std::int64_t grace_of(const api::Message& object, const api::DeleteOptions& options) {
+    if (object.GetDescriptor() != api::core::Pod::descriptor()) return 0;
+    const auto& pod = api::as<api::core::Pod>(object);
+    std::int64_t grace = pod.spec().has_terminationgraceperiodseconds()
+                             ? pod.spec().terminationgraceperiodseconds()
+                             : 30;
+    if (options.grace_period_seconds) grace = *options.grace_period_seconds;
+    // Nobody would ever confirm the end of a pod that no node has, or that has ended.
+    const bool ended = pod.status().phase() == "Succeeded" || pod.status().phase() == "Failed";
+    if (pod.spec().nodename().empty() || ended) return 0;
+    return grace < 0 ? 1 : std::min(grace, kMaxGraceSeconds);
+}
+
+// Grace counts from the first request, and can only shorten.
+void mark(api::meta::ObjectMeta* m, std::int64_t grace,
+          std::chrono::system_clock::time_point began) {
+    if (m->has_deletiontimestamp()) {
+        if (grace >= m->deletiongraceperiodseconds()) return;
+        began = api::from_time(m->deletiontimestamp()) - seconds(m->deletiongraceperiodseconds());
+    } else if (m->generation() > 0) {
+        m->set_generation(m->generation() + 1);
+    }
+    *m->mutable_deletiontimestamp() = api::to_time(base::later(began, seconds(grace)));
+    m->set_deletiongraceperiodseconds(grace);
+}
+
+}  // namespace
+
+bool is_due(const api::Message& object) {
+    const auto& m = api::meta_of(object);
+    return m.has_deletiontimestamp() && m.deletiongraceperiodseconds() <= 0 &&
+           m.finalizers().empty() &&
+           (object.GetDescriptor() != Namespace::descriptor() ||
+            api::as<Namespace>(object).spec().finalizers().empty());
+}
+
+Deletion plan_deletion(const api::ResourceInfo& resource, const api::Message& old,
+                       const api::DeleteOptions& options,
+                       std::chrono::system_clock::time_point now) {
+    const kinds::KindRules& rules = kinds::rules_of(resource);
+    std::shared_ptr<api::Message> object = api::clone(old);
+    auto* m = api::mutable_meta(object.get());
+    set_dependents_policy(m, options.propagation_policy, rules.facts());
+    if (!m->has_deletiontimestamp()) rules.prepare_delete(object.get());
+    mark(m, grace_of(old, options), now);
+    if (old.GetDescriptor() == Namespace::descriptor()) {
+        static_cast<Namespace*>(object.get())->mutable_status()->set_phase("Terminating");
+        m->clear_deletiongraceperiodseconds();
+    }
+    if (!is_due(*object)) return {false, object};
+    return {true, old.GetDescriptor() == api::core::Pod::descriptor() ? object : nullptr};
+}
+
+}  // namespace apiserver

@@ -1,0 +1,128 @@
+#include "controllers/all.h"
+
+#include "controllers/bootstrap_tokens.h"
+#include "controllers/cluster_role_aggregation.h"
+#include "controllers/cronjob.h"
+#include "controllers/daemonset.h"
+#include "controllers/deployment.h"
+#include "controllers/device_eviction.h"
+#include "controllers/disruption.h"
+#include "controllers/endpoint_mirroring.h"
+#include "controllers/endpoints.h"
+#include "controllers/garbage_collector.h"
+#include "controllers/job.h"
+#include "controllers/legacy_tokens.h"
+#include "controllers/namespace.h"
+#include "controllers/node_lifecycle.h"
+#include "controllers/node_ranges.h"
+#include "controllers/pod_gc.h"
+#include "controllers/policy_status.h"
+#include "controllers/replicaset.h"
+#include "controllers/resource_claims.h"
+#include "controllers/resource_quota.h"
+#include "controllers/root_ca.h"
+#include "controllers/service_account.h"
+#include "controllers/service_ranges.h"
+#include "controllers/statefulset.h"
+#include "controllers/storage_migration.h"
+#include "controllers/token_secrets.h"
+#include "controllers/trust_bundles.h"
+#include "controllers/volumes.h"
+
+namespace controllers {
+namespace {
+
+// As upstream.
+constexpr base::Millis kNodeQuarantine{40 * 1000};
+
+auto plain(auto make, auto... more) {
+    return [=](const Parts& p) { return make(p.loop, p.client, p.informers, more...); };
+}
+auto with_clock(auto make) {
+    return [=](const Parts& p) { return make(p.loop, p.client, p.informers, p.clock); };
+}
+auto with_events(auto make, const char* component) {
+    return [=](const Parts& p) { return make(p.loop, p.client, p.informers, p.events(component)); };
+}
+
+}  // namespace
+
+std::vector<Row> all() {
+    return {
+        {"replicaset", with_events(make_replicaset, "replicaset-controller")},
+        {"replicationcontroller",
+         with_events(make_replicationcontroller, "replication-controller")},
+        {"deployment", with_events(make_deployment, "deployment-controller")},
+        {"daemonset", with_events(make_daemonset, "daemonset-controller")},
+        {"statefulset", with_events(make_statefulset, "statefulset-controller")},
+        {"job", with_events(make_job, "job-controller")},
+        {"job_orphans", plain(make_job_orphans)},
+        {"ttl_after_finished", plain(make_ttl_after_finished)},
+        {"cronjob", with_events(make_cronjob, "cronjob-controller")},
+        {"autoscaler",
+         [](const Parts& p) {
+             return make_autoscaler(p.loop, p.client, p.informers,
+                                    p.events("horizontal-pod-autoscaler"), p.options.autoscaler);
+         }},
+        {"endpoints", plain(make_endpoints)},
+        {"endpointslice", plain(make_endpointslice)},
+        {"endpoint_mirroring", plain(make_endpoint_mirroring)},
+        {"namespace", plain(make_namespace)},
+        {"garbage_collector", with_events(make_garbage_collector, "garbage-collector-controller")},
+        {"node_lifecycle",
+         [](const Parts& p) {
+             return make_node_lifecycle(p.loop, p.client, p.informers, p.events("node-controller"),
+                                        p.options.node_grace);
+         }},
+        {"taint_eviction", with_events(make_taint_eviction, "taint-eviction-controller")},
+        {"node_ttl", plain(make_node_ttl)},
+        {"node_ranges",
+         [](const Parts& p) {
+             return p.options.node_ranges.empty()
+                        ? nullptr
+                        : make_node_ranges(p.loop, p.client, p.informers, p.events("cidrAllocator"),
+                                           p.options.node_ranges);
+         }},
+        {"pod_gc", plain(make_pod_gc, kNodeQuarantine, kMaxFinishedPods)},
+        {"disruption", with_events(make_disruption, "controllermanager")},
+        {"cluster_role_aggregation", plain(make_cluster_role_aggregation)},
+        {"resource_quota", plain(make_resource_quota)},
+        {"policy_status", plain(make_policy_status)},
+        {"volume_binder", with_events(make_volume_binder, "persistentvolume-controller")},
+        {"volume_protection", plain(make_volume_protection)},
+        {"ephemeral_volumes", with_events(make_ephemeral_volumes, "ephemeral_volume")},
+        {"attach_detach", with_events(make_attach_detach, "attachdetach-controller")},
+        {"volume_expansion",
+         [](const Parts& p) {
+             return make_volume_expansion(p.loop, p.informers, p.events("volume_expand"));
+         }},
+        {"resource_claims", with_events(make_resource_claims, "resource_claim")},
+        {"device_eviction", with_events(make_device_eviction, "device-taint-eviction-controller")},
+        {"storage_migration", plain(make_storage_migration)},
+        {"legacy_tokens", with_clock(make_legacy_tokens)},
+        {"certificates",
+         [](const Parts& p) {
+             return make_certificates(p.loop, p.client, p.informers, p.options.sign_certificate);
+         }},
+        {"bootstrap_tokens",
+         [](const Parts& p) { return make_bootstrap_tokens(p.loop, p.client); }},
+        {"pod_certificate_cleaner", with_clock(make_pod_certificate_cleaner)},
+        {"trust_bundle_publisher",
+         [](const Parts& p) { return make_trust_bundle_publisher(p.loop, p.client, p.authority); }},
+        {"service_account", plain(make_service_account)},
+        {"service_ranges",
+         [](const Parts& p) { return make_service_ranges(p.loop, p.client, p.informers); }},
+        {"root_ca_publisher",
+         [](const Parts& p) {
+             return make_root_ca_publisher(p.loop, p.client, p.informers, p.authority);
+         }},
+        {"token_secrets",
+         [](const Parts& p) {
+             return !p.options.token_key ? nullptr
+                                         : make_token_secrets(p.loop, p.client, p.informers,
+                                                              *p.options.token_key, p.authority);
+         }},
+    };
+}
+
+}  // namespace controllers

@@ -1,0 +1,37 @@
+#pragma once
+// Which controllers there are, and how each is made.
+
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "api/util.h"
+#include "client/controller.h"
+#include "client/events.h"
+#include "controllers/manager.h"
+#include "controllers/root_ca.h"
+
+namespace controllers {
+
+// What is referred to outlives the controllers.
+struct Parts {
+    base::Loop& loop;
+    std::shared_ptr<api::Client> client;
+    api::Informers& informers;
+    const ManagerOptions& options;
+    Authority& authority;
+    std::function<api::EventRecorder&(const char* component)> events;
+    // By which old tokens and requests are cleared away.
+    std::function<std::chrono::system_clock::time_point()> clock = api::wall_now;
+};
+
+struct Row {
+    std::string_view name;
+    // Null when the options leave it out.
+    std::function<std::unique_ptr<api::Controller>(const Parts&)> make;
+};
+
+std::vector<Row> all();
+
+}  // namespace controllers
