@@ -25,7 +25,6 @@ constexpr std::int64_t kMinWatchSeconds = 1800;
 constexpr std::int64_t kMaxWatchSeconds = 365 * 24 * 3600;
 // Of what waits for the client, before the next event is made.
 constexpr std::size_t kPiece = 64 << 10;
-constexpr std::size_t kSmallObject = 16 << 10;
 
 const char* type_name(WatchItem::Type type) {
     switch (type) {
@@ -51,20 +50,6 @@ const net::SharedBytes& head_of(WatchItem::Type type) {
         return out;
     }();
     return kHeads.at(type);
-}
-
-// A small event as one piece. All who watch an object are told of it in a row, and share the piece.
-const net::SharedBytes& line_of(const WatchItem& item) {
-    thread_local struct {
-        std::weak_ptr<const Cached> object;
-        WatchItem::Type type{};
-        net::SharedBytes line;
-    } last;
-    if (last.type != item.type || last.object.owner_before(item.object) ||
-        item.object.owner_before(last.object))
-        last = {item.object, item.type,
-                net::share(*head_of(item.type) + *item.object->json() + "}\n")};
-    return last.line;
 }
 
 // A bookmark is an empty object of the kind that carries only its version.
@@ -136,8 +121,6 @@ base::Status send_item(const Sink& sink, RequestContext& context, const WatchIte
         body = net::share(kinds::partial_metadata_json(*held));
     } else if (bookmark) {
         body = net::share(api::to_json(*bookmark_object(context, item), type));
-    } else if (!sink.socket && item.object->bytes().size() < kSmallObject) {
-        return sink.exchange->write(line_of(item));
     } else {
         body = item.object->json();
     }
