@@ -1,8 +1,10 @@
 # base: what every room may use. Knows nothing of the others.
 sources = files(
   'asio_impl.cc', 'bytes.cc', 'coro.cc', 'crc32c.cc', 'error.cc', 'file.cc', 'index_set.cc', 'jws.cc', 'log.cc', 'loop.cc', 'metrics.cc', 'planted.cc',
-  'ports.cc', 'random.cc', 'schedule.cc', 'seal.cc', 'sha256.cc', 'sync.cc', 'time_zone.cc')
+  'ports.cc', 'random.cc', 'seal.cc', 'sha256.cc', 'sync.cc')
 base_lib = static_library('base', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  # Apart, so that users of the libraries need no Abseil.
+  'schedule.cc', 'time_zone.cc',
   include_directories: inc_root,
   override_options: hot, dependencies: [dep_absl_time, dep_boost, dep_openssl, dep_spdlog, dep_fmt, dep_threads])
 base_dep = declare_dependency(link_with: base_lib, include_directories: inc_root,

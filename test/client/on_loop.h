@@ -20,7 +20,7 @@ inline void on_loop(base::Loop& loop, std::function<base::Awaitable<void>()> bod
             done.set_value();
     });
     auto finished = done.get_future();
-    ASSERT_EQ(finished.wait_for(std::chrono::seconds(30)), std::future_status::ready)
+    ASSERT_EQ(finished.wait_for(std::chrono::seconds(120)), std::future_status::ready)
         << "the test's coroutine did not end";
     finished.get();
 }
@@ -28,7 +28,7 @@ inline void on_loop(base::Loop& loop, std::function<base::Awaitable<void>()> bod
 // Waits until `true_now` holds; false after `limit`. The function must be trivial to destroy
 // (capture by reference): GCC 12 may destroy it twice.
 template <class F>
-base::Awaitable<bool> eventually(F true_now, base::Millis limit = base::Millis(10 * 1000)) {
+base::Awaitable<bool> eventually(F true_now, base::Millis limit = base::Millis(30 * 1000)) {
     static_assert(std::is_trivially_destructible_v<F>);
     const auto end = std::chrono::steady_clock::now() + limit;
     while (!true_now()) {

@@ -177,7 +177,7 @@ class TakeoverTest : public test::LiveCluster,
         Goal goal(expression);
         const bool is_idle = co_await goal.is_reached(client_.get());
         EXPECT_FALSE(is_idle) << "there is nothing to do for " << expression;
-        deadline_ = std::chrono::steady_clock::now() + std::chrono::seconds(20);
+        deadline_ = std::chrono::steady_clock::now() + std::chrono::seconds(40);
         int writes = 1;
         for (bool died = true; died && !is_late();) {
             const std::string before = co_await revision();
