@@ -141,7 +141,10 @@ std::vector<Scaling> scale_down_old(const Deployment& d, const ReplicaSets& all,
         replicas -= take;
         budget -= take;
     }
-    int spare = available(all) - min_available;
+    // A status may still count pods that an earlier step has given up.
+    int spare = -min_available;
+    for (const auto& rs : all)
+        spare += std::min(wanted(*rs), rs->status().availablereplicas());
     for (const auto& rs : by_age) {
         int& replicas = now[rs->metadata().uid()];
         const int take = std::max(0, std::min(replicas, spare));

@@ -6,6 +6,7 @@
 
 #include "controllers/daemon_plan.h"
 #include "controllers/revisions.h"
+#include "test/controllers/fixture.h"
 #include "test/controllers/live_cluster.h"
 #include "test/controllers/plans.h"
 
@@ -173,6 +174,33 @@ class DaemonSetTest : public test::LiveCluster {
         });
     }
 };
+
+using RefusedDaemonSetTest = test::Cluster;
+
+TEST_F(RefusedDaemonSetTest, BacksOffAlsoWithMoreNodesThanOneRoundServes) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        for (int i = 0; i < 260; ++i)
+            server_->put(node("n" + std::to_string(i)));
+        std::vector<base::SteadyTime> tries;
+        server_->reactor = [&](const test::Call& call) -> std::optional<base::Error> {
+            if (call.verb != "create" || call.resource != "pods") return std::nullopt;
+            tries.push_back(std::chrono::steady_clock::now());
+            return base::unavailable("no pods today");
+        };
+        auto set = std::make_shared<DaemonSet>();
+        *set->mutable_metadata() = deployment("d", 1)->metadata();
+        *set->mutable_spec()->mutable_selector() = deployment("d", 1)->spec().selector();
+        *set->mutable_spec()->mutable_template_() = pod_template("d");
+        server_->put(set);
+        co_await start(controllers::make_daemonset(loop_, client_, *informers_, *events_));
+        auto pauses = [&] {
+            return tries.size() > 2 && tries.back() - tries.end()[-2] > base::Millis(1000);
+        };
+        EXPECT_TRUE(co_await test::eventually(pauses));
+        EXPECT_LT(tries.size(), 30U);
+        co_await stop();
+    });
+}
 
 TEST_F(DaemonSetTest, RunsOnAllNodesRollsAndGoesBack) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {

@@ -295,6 +295,17 @@ TEST_F(DeploymentTest, WhilePausedTheLastTemplateGrowsFromNothing) {
     });
 }
 
+TEST_F(DeploymentTest, DoesNotCountOnPodsThatAreAboutToGo) {
+    auto old = replica_set("web-1", 6);
+    old->mutable_status()->set_availablereplicas(8);
+    auto fresh = replica_set("web-2", 4);
+    fresh->mutable_status()->set_availablereplicas(1);
+    const auto steps =
+        controllers::scale_down_old(*deployment("web", 8), {old, fresh}, {old}, fresh);
+    ASSERT_EQ(steps.size(), 1U);
+    EXPECT_EQ(steps[0].replicas, 5);  // with the new one, 8 - 25 %
+}
+
 TEST_F(DeploymentTest, SpreadsANewSizeOverAllActiveReplicaSets) {
     auto d = deployment("web", 20);
     auto small = replica_set("web-1", 2);
