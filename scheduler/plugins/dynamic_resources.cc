@@ -85,7 +85,10 @@ class DynamicResources final : public FilterPlugin, public PostFilterPlugin {
         const bool is_own = std::any_of(
             found.claims.begin(), found.claims.end(),
             [&](const auto& claim) { return claim->metadata().uid() == now->metadata().uid(); });
-        return is_own && (before == nullptr || !api::same(*before, now->status()));
+        if (!is_own || before == nullptr) return is_own;
+        const auto& uid = pod.pod->metadata().uid();
+        return !api::same(*before, now->status()) ||
+               api::is_controlled_by(*change.old_object, uid) != api::is_controlled_by(*now, uid);
     }
 
     FilterSetup set_up(const PodInfo& pod, const Cluster& cluster) const override {

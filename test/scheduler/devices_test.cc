@@ -165,14 +165,15 @@ TEST_F(DevicesTest, APodWaitsInSilenceForClaimsThatAreBeingMade) {
         EXPECT_EQ(server->count("create", "events"), 0);
         EXPECT_TRUE(server->find<Pod>("default/p")->status().conditions().empty());
         put_claim("p-gpu-x");
-        auto claim = api::copy(*server->find<devices::ResourceClaim>("default/p-gpu-x"));
-        *claim->mutable_metadata()->add_ownerreferences() = api::controller_ref(**made);
-        server->put(claim);
         auto named = api::copy(*server->find<Pod>("default/p"));
         auto* status = named->mutable_status()->add_resourceclaimstatuses();
         status->set_name("gpu");
         status->set_resourceclaimname("p-gpu-x");
         server->put(named);
+        EXPECT_TRUE(co_await test::eventually([this] { return says("p", "not owner"); }));
+        auto claim = api::copy(*server->find<devices::ResourceClaim>("default/p-gpu-x"));
+        *claim->mutable_metadata()->add_ownerreferences() = api::controller_ref(**made);
+        server->put(claim);
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("p") == "n1"; }));
         co_await scheduler->stop();
     });
