@@ -249,14 +249,14 @@ base::Status ApiServer::authorize(RequestContext& context) const {
     TRY(context.user,
         impersonate(authorizer().rbac(), context.user, context.exchange->request().headers));
     const AccessRequest request = access_request(context.info);
+    const auto decision = authorizer().authorize(context.user, request);
     if (auto* trail = context.trail.get()) {
         if (!context.exchange->header("impersonate-user").empty())
             trail->impersonates(context.user);
-        const auto decision = authorizer().authorize(context.user, request);
         trail->annotate("authorization.k8s.io/decision", decision.allowed ? "allow" : "forbid");
         trail->annotate("authorization.k8s.io/reason", decision.reason);
     }
-    return authorizer().check(context.user, request);
+    return Authorizer::status_of(decision, context.user, request);
 }
 
 base::Task<void> ApiServer::serve_other(std::shared_ptr<RequestContext> context) {

@@ -7,8 +7,22 @@
 #include "base/metrics.h"
 
 namespace apiserver::audit {
+namespace {
+
+struct Counters {
+    base::Counter& events = base::metrics().counter("apiserver_audit_event_total", "Audit events.");
+    base::Counter& errors = base::metrics().counter(
+        "apiserver_audit_error_total", "Audit events that were lost.", {{"plugin", "log"}});
+};
+const Counters& counters() {
+    static const Counters kCounters;
+    return kCounters;
+}
+
+}  // namespace
 
 base::Result<std::unique_ptr<Log>> Log::open(const Options& options) {
+    counters();  // an alert on their increase has to see them at 0
     if (options.path.empty() || options.policy_file.empty()) {
         if (options.path != options.policy_file)
             LOG_WARN("audit",
@@ -35,12 +49,9 @@ void Log::add(std::string line) {
 }
 
 void Log::count(const base::Status& written) {
-    static auto& events = base::metrics().counter("apiserver_audit_event_total", "Audit events.");
-    static auto& errors = base::metrics().counter(
-        "apiserver_audit_error_total", "Audit events that were lost.", {{"plugin", "log"}});
-    events.add();
+    counters().events.add();
     if (written) return;
-    errors.add();
+    counters().errors.add();
     if (const auto lost = ++lost_; std::has_single_bit(lost))
         LOG_ERROR("audit", "events lost so far: {}: {}", lost, written.error().message);
 }

@@ -4,8 +4,8 @@
 
 namespace apiserver {
 
-base::Status Authorizer::check(const User& user, const AccessRequest& request) const {
-    const auto decision = authorize(user, request);
+base::Status Authorizer::status_of(const AccessDecision& decision, const User& user,
+                                   const AccessRequest& request) {
     if (decision.allowed) return {};
     std::string why = denial_message(user, request);
     if (!decision.reason.empty()) why += ": " + decision.reason;

@@ -23,7 +23,11 @@ class Authorizer {
         return other.allowed ? other : decision;
     }
     // Forbidden, as clients are told it.
-    base::Status check(const User& user, const AccessRequest& request) const;
+    static base::Status status_of(const AccessDecision& decision, const User& user,
+                                  const AccessRequest& request);
+    base::Status check(const User& user, const AccessRequest& request) const {
+        return status_of(authorize(user, request), user, request);
+    }
 
     const RbacAuthorizer& rbac() const { return rbac_; }
 
