@@ -129,17 +129,15 @@ base::Awaitable<void> CacheSet::stop() {
 }
 
 ObjectCache& CacheSet::of(const api::ResourceInfo& resource) {
-    if (resource.custom != nullptr) return of_custom(resource.group, resource.plural);
-    const auto it = caches_.find(std::string(resource.storage_prefix) + "/");
-    CHECK(it != caches_.end(), "{} is not stored", resource.plural);
-    return *it->second;
+    CHECK(!resource.storage_prefix.empty(), "{} is not stored", resource.plural);
+    return cache_at(std::string(resource.storage_prefix) + "/");
 }
 
 ObjectCache& CacheSet::of_custom(std::string_view group, std::string_view plural) {
-    return custom_cache(fmt::format("{}{}/{}/", kRoot, group, plural));
+    return cache_at(fmt::format("{}{}/{}/", kRoot, group, plural));
 }
 
-ObjectCache& CacheSet::custom_cache(std::string_view prefix) {
+ObjectCache& CacheSet::cache_at(std::string_view prefix) {
     if (const auto it = caches_.find(prefix); it != caches_.end()) return *it->second;
     const auto [entry, added] = custom_.try_emplace(std::string(prefix));
     const std::string_view path = std::string_view(entry->first).substr(kRoot.size());
@@ -168,7 +166,7 @@ ObjectCache* CacheSet::cache_of_key(std::string_view key) {
     const auto plural_end = key.find('/', group_end + 1);
     const bool custom = plural_end != std::string_view::npos && plural_end > group_end + 1 &&
                         key.substr(0, group_end).find('.') != std::string_view::npos;
-    return custom ? &custom_cache(key.substr(0, plural_end + 1)) : nullptr;
+    return custom ? &cache_at(key.substr(0, plural_end + 1)) : nullptr;
 }
 
 void CacheSet::advance(std::int64_t revision) {

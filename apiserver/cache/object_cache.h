@@ -115,7 +115,7 @@ class CacheSet {
     base::Task<void> recall(std::int64_t at);
     base::Task<void> recall_since(std::int64_t since, std::int64_t at);
     ObjectCache* cache_of_key(std::string_view key);
-    ObjectCache& custom_cache(std::string_view prefix);
+    ObjectCache& cache_at(std::string_view prefix);
     void advance(std::int64_t revision);
 
     base::Loop& loop_;

@@ -40,13 +40,18 @@ const char* type_name(WatchItem::Type type) {
     return "";
 }
 
+// Of what lives as long as the program: a pointer without an owner is copied without counting.
+net::SharedBytes uncounted(const std::string& constant) {
+    return {net::SharedBytes(), &constant};
+}
+
 // What stands before an event's object.
-const net::SharedBytes& head_of(WatchItem::Type type) {
+const std::string& head_of(WatchItem::Type type) {
     using Type = WatchItem::Type;
     static const auto kHeads = [] {
-        std::map<Type, net::SharedBytes> out;
+        std::map<Type, std::string> out;
         for (const Type one : {Type::kAdded, Type::kModified, Type::kDeleted, Type::kBookmark})
-            out[one] = net::share(std::string(R"({"type":")") + type_name(one) + R"(","object":)");
+            out[one] = std::string(R"({"type":")") + type_name(one) + R"(","object":)";
         return out;
     }();
     return kHeads.at(type);
@@ -69,9 +74,10 @@ struct Sink {
     std::shared_ptr<net::WebSocket> socket;  // null: the body
     bool is_text = true;
 
-    base::Status send(std::vector<net::SharedBytes> pieces) const {
+    template <std::size_t N>
+    base::Status send(net::SharedBytes (&&pieces)[N]) const {
         const auto kind = is_text ? net::WebSocketKind::kText : net::WebSocketKind::kBinary;
-        if (socket) return socket->write(kind, pieces);
+        if (socket) return socket->write(kind, std::vector(pieces, pieces + N));
         for (auto& piece : pieces)
             TRY_VOID(exchange->write(std::move(piece)));
         return {};
@@ -96,7 +102,7 @@ base::Status send_item(const Sink& sink, RequestContext& context, const WatchIte
                      : item.object->protobuf();
         return sink.send_protobuf(api::protobuf_watch_frame(type_name(item.type), *object));
     }
-    static const auto kTail = net::share("}\n");
+    static const std::string kTail = "}\n";
     net::SharedBytes body;
     if (context.accepted.as == "Table") {
         std::vector<api::ObjectPtr> rows;
@@ -124,7 +130,7 @@ base::Status send_item(const Sink& sink, RequestContext& context, const WatchIte
     } else {
         body = item.object->json();
     }
-    return sink.send({head_of(item.type), std::move(body), kTail});
+    return sink.send({uncounted(head_of(item.type)), std::move(body), uncounted(kTail)});
 }
 
 base::Status send_error(const Sink& sink, const RequestContext& context, const base::Error& error) {
@@ -215,7 +221,11 @@ base::Task<void> send_all(Sink sink, std::shared_ptr<RequestContext> context,
         }
     };
     for (;;) {
-        watch->offer_to(send_ready);
+        watch->offer_to([&](const WatchItem& offered) {
+            if (exchange.queued_bytes() > kPiece) return false;
+            send(offered);
+            return true;
+        });
         const auto item = co_await watch->next();
         watch->offer_to(nullptr);
         if (!item) break;

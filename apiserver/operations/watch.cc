@@ -61,7 +61,17 @@ std::optional<WatchItem> CacheWatch::select(const CacheEvent& event) const {
 }
 
 void CacheWatch::on_event(const CacheEventPtr& event) {
-    if (auto item = select(*event)) push(std::move(*item));
+    if (auto item = select(*event); item && !offer(*item)) push(std::move(*item));
+}
+
+// Somebody waits only while the queue is empty, so nothing is overtaken.
+bool CacheWatch::offer(const WatchItem& item) {
+    if (!waiting_ || !reader_ || options_.selection.needs_shown()) return false;
+    const auto* resource = options_.resource;
+    WatchItem shown{item.type, resource ? Cached::in_version(item.object, *resource) : item.object};
+    if (!shown.object || !reader_(shown)) return false;
+    if (!over_) last_shown_ = std::move(shown.object);
+    return true;
 }
 
 void CacheWatch::on_reset() {
@@ -79,8 +89,7 @@ void CacheWatch::push(WatchItem item) {
     queued_bytes_ += bytes;
     if (item.object) item.held = item.object->decoded();
     queue_.push_back({std::move(item), bytes});
-    if (waiting_ && reader_) reader_();
-    if (!queue_.empty()) wake();
+    wake();
 }
 
 void CacheWatch::end(base::Status why) {

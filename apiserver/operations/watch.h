@@ -51,9 +51,10 @@ class CacheWatch final : public ObjectCache::Subscriber {
     base::Awaitable<std::optional<WatchItem>> next();
     // The next item if there is one already that nobody has to convert.
     std::optional<WatchItem> take();
-    // While next() waits, new items are first offered to `reader`, which take()s what it can use at
-    // once: that is cheaper than waking a coroutine for each. Null: to nobody.
-    void offer_to(std::function<void()> reader) { reader_ = std::move(reader); }
+    // While next() waits, a new item is first offered to `reader`, which says whether it took it:
+    // that is cheaper than waking a coroutine for each. Null: to nobody.
+    using Reader = std::function<bool(const WatchItem&)>;
+    void offer_to(Reader reader) { reader_ = std::move(reader); }
     // Ends a pending next(), too.
     void cancel();
     // Why it is over; OK for cancel().
@@ -69,6 +70,8 @@ class CacheWatch final : public ObjectCache::Subscriber {
     std::optional<WatchItem> pop();
     // Has the next objects converted that have to be.
     base::Task<void> convert();
+    // Whether `reader_` took it.
+    bool offer(const WatchItem& item);
     void push(WatchItem item);
     void end(base::Status why);
     void wake();
@@ -92,7 +95,7 @@ class CacheWatch final : public ObjectCache::Subscriber {
     std::size_t initial_ = 0;
     base::Timer bookmark_;
     base::UniqueFunction<void(int)> waiting_;
-    std::function<void()> reader_;
+    Reader reader_;
     // What `reader_` took last, so that the next watchers share its view and JSON. A view must not
     // outlive its definition: such watches end when that changes.
     CachedPtr last_shown_;
