@@ -82,7 +82,7 @@ void check_variables(const Variables& variables, const ExpressionVariables& know
 
 template <class Spec>
 void check_policy(const Spec& spec, const Place& at) {
-    (at / "failurePolicy").needs_one_of(spec.failurepolicy(), {"Fail", "Ignore"});
+    (at / "failurePolicy").is_one_of(spec.failurepolicy(), {"Fail", "Ignore"});
     if (spec.has_paramkind()) check_param_kind(spec.paramkind(), at / "paramKind");
     const Place match = at / "matchConstraints";
     if (spec.has_matchconstraints()) {

@@ -186,8 +186,8 @@ void check_queues(const flow::QueuingConfiguration& queuing, const Place& at) {
 
 void check_response(const flow::LimitResponse& response, const Place& at) {
     const Place queuing = at / "queuing";
-    if (!(at / "type").needs_one_of(response.type(), {"Queue", "Reject"})) return;
-    if (response.type() == "Reject") {
+    (at / "type").needs_one_of(response.type(), {"Queue", "Reject"});
+    if (response.type() != "Queue") {
         if (response.has_queuing()) queuing.forbidden("");
     } else if (response.has_queuing()) {
         check_queues(response.queuing(), queuing);

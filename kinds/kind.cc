@@ -58,7 +58,7 @@ void set_defaults(const api::ResourceInfo& resource, api::Message* object) {
 void prepare_create(const api::ResourceInfo& resource, api::Message* object) {
     const KindRules& rules = rules_of(resource);
     auto* m = api::mutable_meta(object);
-    m->clear_generation();
+    if (m->generation() == 0) m->clear_generation();
     if (rules.facts().generation) m->set_generation(1);
     rules.prepare(resource, object);
 }

@@ -4,6 +4,7 @@
 #include <set>
 #include <tuple>
 
+#include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/resource_v1.pb.h"
 #include "api/util.h"
@@ -137,7 +138,11 @@ void check_statuses(const ResourceClaimStatus& status, const Place& at) {
         const std::string name = device.driver() + "/" + device.pool() + "/" + device.device();
         if (!seen.insert(key(device)).second) at[i].duplicate(name);
         if (!given.contains(key(device)))
-            at[i].invalid(name, "must be an allocated device in the claim");
+            at[i].invalid_json(api::json_text(boost::json::object{{"Driver", device.driver()},
+                                                                  {"Pool", device.pool()},
+                                                                  {"Device", device.device()},
+                                                                  {"ShareID", device.shareid()}}),
+                               "must be an allocated device in the claim");
         (at[i] / "conditions").has_at_most(device.conditions(), kMostConditions);
         check_conditions(device.conditions(), at[i] / "conditions");
         if (device.has_data()) check_device_data(device.data(), at[i] / "data");

@@ -115,8 +115,7 @@ void check_csi_node_update(const CSINode& now, const CSINode& old, const Place& 
             driver.clear_allocatable();
             had.clear_allocatable();
             if (driver.name() == had.name() && !api::equivalent(driver, had))
-                (root / "spec" / "drivers")[i].invalid_json(go_json(now.spec().drivers(i)),
-                                                            kStands);
+                (root / "spec" / "drivers").invalid_json(go_json(now.spec().drivers(i)), kStands);
         }
     }
 }

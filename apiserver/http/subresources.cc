@@ -8,6 +8,7 @@
 #include "apiserver/operations/tokens.h"
 #include "apiserver/proxy/pod_streams.h"
 #include "apiserver/proxy/resource_proxy.h"
+#include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/identity.h"
 #include "apiserver/server.h"
 
@@ -75,6 +76,7 @@ base::Task<void> handle_review(ApiServer& server, std::shared_ptr<RequestContext
     CO_TRY(auto decoded, decode_body(*context, body, resource.message_name, type));
     CO_TRY_VOID(match_namespace(resource, context->info.namespace_,
                                 api::mutable_meta(decoded.object.get())));
+    own_created(resource, context->write_context(), decoded.object.get());
     Authenticate authenticate = [&server](std::string token, std::vector<std::string> audiences) {
         return server.authenticate_token(std::move(token), std::move(audiences));
     };

@@ -72,17 +72,19 @@ base::Status check_successor(const api::ResourceInfo& asked, const api::meta::Ob
     if (!m.resourceversion().empty() && m.resourceversion() != "0" &&
         m.resourceversion() != old.resourceversion())
         return api::conflict(asked.qualified(), name);
-    if (m.has_deletiontimestamp() && !old.has_deletiontimestamp()) {
-        std::vector<api::FieldError> errors{api::FieldError::invalid_raw(
-            "metadata.deletionTimestamp", api::to_json(m.deletiontimestamp()),
-            "field is immutable")};
-        return api::invalid(asked, name, std::move(errors));
-    }
-    if (!m.name().empty() && m.name() != name) {
-        std::vector<api::FieldError> errors{
-            api::FieldError::invalid("metadata.name", m.name(), "field is immutable")};
-        return api::invalid(asked, name, std::move(errors));
-    }
+    std::vector<api::FieldError> errors;
+    const auto changed = [&](const char* field, std::string json) {
+        errors.push_back(
+            api::FieldError::invalid_raw(field, std::move(json), "field is immutable"));
+    };
+    if (!m.name().empty() && m.name() != name)
+        errors.push_back(api::FieldError::invalid("metadata.name", m.name(), "field is immutable"));
+    if (!old.has_deletiontimestamp() && m.has_deletiontimestamp())
+        changed("metadata.deletionTimestamp", api::to_json(m.deletiontimestamp()));
+    if (!old.has_deletiontimestamp() && m.has_deletiongraceperiodseconds())
+        changed("metadata.deletionGracePeriodSeconds",
+                std::to_string(m.deletiongraceperiodseconds()));
+    if (!errors.empty()) return api::invalid(asked, name, std::move(errors));
     return {};
 }
 

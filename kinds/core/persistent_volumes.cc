@@ -16,6 +16,7 @@
 #include "kinds/core/core.h"
 #include "kinds/core/volumes.h"
 #include "kinds/core/warnings.h"
+#include "kinds/go_json.h"
 #include "kinds/shared.h"
 #include "kinds/storage.h"
 
@@ -213,6 +214,17 @@ void check_modes_of_access(const core::PersistentVolumeSpec& spec, const Place& 
     check_access_modes(spec.accessmodes(), at / "accessModes");
 }
 
+void check_mount_annotation(const Volume& volume, const Place& at) {
+    constexpr const char* kOptions = "volume.beta.kubernetes.io/mount-options";
+    const Source& s = volume.spec().persistentvolumesource();
+    const bool ignores_it = s.has_csi() || s.has_fc() || s.has_flexvolume() || s.has_flocker() ||
+                            s.has_hostpath() || s.has_local() || s.has_portworxvolume() ||
+                            s.has_scaleio() || s.has_storageos();
+    if (ignores_it && volume.metadata().annotations().contains(kOptions))
+        (at / "annotations" / kOptions)
+            .forbidden("may not specify mount options for this volume type");
+}
+
 void check_volume(const Volume& volume, const Place& root) {
     const auto& spec = volume.spec();
     const auto& source = spec.persistentvolumesource();
@@ -230,6 +242,7 @@ void check_volume(const Volume& volume, const Place& root) {
             (nodes / "required").required("must specify required node constraints");
     }
     check_source(source, volume.metadata().name(), at);
+    check_mount_annotation(volume, root / "metadata");
     if (source.has_local() && !spec.has_nodeaffinity())
         nodes.required("Local volume requires node affinity");
     if (source.has_hostpath() && reclaim == "Recycle" && is_root(source.hostpath().path()))
@@ -284,7 +297,7 @@ void check_volume_update(const Volume& now, const Volume& old, const Place& at) 
         source.csi().has_controllerexpandsecretref())
         *allowed.mutable_csi()->mutable_controllerexpandsecretref() =
             source.csi().controllerexpandsecretref();
-    if (!api::equivalent(allowed, source))
+    if (go_json(allowed) != go_json(source))
         (at / "spec" / "persistentvolumesource")
             .forbidden("spec.persistentvolumesource is immutable after creation");
     if (spec.volumemode() != before.volumemode())

@@ -135,14 +135,13 @@ void check_csi(const core::CSIVolumeSource& v, const Place& at) {
 
 void check_quobyte(const core::QuobyteVolumeSource& v, const Place& at) {
     constexpr std::size_t kLongest = 64;
+    constexpr const char* kPairs = "must be a host:port pair or multiple pairs separated by commas";
     if (v.registry().empty())
-        (at / "registry").required();
+        (at / "registry").required(kPairs);
     else if (v.tenant().size() > kLongest)
         (at / "tenant").required("must be a UUID and may not exceed a length of 64 characters");
     else if (!is_registry(v.registry()))
-        (at / "registry")
-            .invalid(v.registry(),
-                     "must be a host:port pair or multiple pairs separated by commas");
+        (at / "registry").invalid(v.registry(), kPairs);
     (at / "volume").needs(v.volume());
 }
 
