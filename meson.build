@@ -36,10 +36,16 @@ if cpp.get_id() == 'clang'
 endif
 
 # What the simulator and the fuzzers run for minutes is optimized where the rest is not (the sanitized build).
-hot = get_option('optimization') == '0' ? ['optimization=1'] : []
+hot = get_option('optimization') == '0' and get_option('b_sanitize') != 'none' ? ['optimization=1'] : []
+# What is on no request's way is optimized less than the rest.
+cold = get_option('optimization') == '0' ? [] : ['optimization=1']
 
 # Generated messages carry no sanitizer and little optimisation: they are most of what there is to compile and least of what there is to debug.
-generated = ['warning_level=0', 'werror=false', 'b_sanitize=none', 'debug=false'] + (get_option('optimization') == '0' ? [] : ['optimization=1'])
+generated = ['warning_level=0', 'werror=false', 'b_sanitize=none', 'debug=false'] + cold
+
+if get_option('fuzz')
+  add_project_arguments('-fsanitize-coverage-ignorelist=' + meson.project_source_root() / 'test/fuzz/unreached.txt', language: 'cpp')
+endif
 
 if get_option('planted_bugs')
   add_project_arguments('-DCOXSWAIN_PLANTED_BUGS', language: 'cpp')
@@ -102,6 +108,7 @@ endif
 # Every #include names its file from the top of the tree, so an include line shows the room it reaches into.
 inc_root = include_directories('.')
 
+# Joined, a small library is one unit, which a precompiled header only slows.
 joined = get_option('joined')
 join = [find_program('tools/join_sources.py'), meson.project_build_root()]
 if joined

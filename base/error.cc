@@ -3,6 +3,8 @@
 #include <cerrno>
 #include <system_error>
 
+#include "base/result.h"
+
 namespace base {
 
 std::string_view code_name(Code code) {
@@ -41,6 +43,20 @@ std::string_view code_name(Code code) {
             return "Unauthenticated";
     }
     return "Unknown";
+}
+
+Error::Error(Code c, std::string m) : code(c), message(std::move(m)) {}
+Error::Error(Code c, std::string m, std::shared_ptr<const ErrorDetail> d)
+    : code(c), message(std::move(m)), detail(std::move(d)) {}
+Error::Error(const Error& other) = default;
+Error::Error(Error&& other) noexcept = default;
+Error& Error::operator=(const Error& other) = default;
+Error& Error::operator=(Error&& other) noexcept = default;
+Error::~Error() = default;
+
+void misread_result(const Error* held) {
+    check_failed(__FILE__, __LINE__, "has_value() was asked",
+                 held ? "Result holds an error: " + held->message : "Result holds a value");
 }
 
 Error Error::with_context(std::string_view context) const& {

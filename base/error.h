@@ -45,8 +45,14 @@ struct Error {
     std::string message;
     std::shared_ptr<const ErrorDetail> detail = nullptr;
 
-    Error(Code c, std::string m, std::shared_ptr<const ErrorDetail> d = nullptr)
-        : code(c), message(std::move(m)), detail(std::move(d)) {}
+    // Not inline: every TRY would have a copy of them.
+    Error(Code c, std::string m);
+    Error(Code c, std::string m, std::shared_ptr<const ErrorDetail> d);
+    Error(const Error& other);
+    Error(Error&& other) noexcept;
+    Error& operator=(const Error& other);
+    Error& operator=(Error&& other) noexcept;
+    ~Error();
 
     // The same error with "`context`: " before its message. Code and detail stay.
     Error with_context(std::string_view context) const&;

@@ -7,9 +7,10 @@
 //     CO_TRY(auto answer, co_await client.range(std::move(request)));
 //     TRY_VOID(check(x));
 
+#include <new>
+#include <optional>
 #include <type_traits>
 #include <utility>
-#include <variant>
 
 #include "base/check.h"
 #include "base/error.h"
@@ -24,29 +25,44 @@ inline Unexpected unexpected(Error e) {
     return Unexpected{std::move(e)};
 }
 
+// Aborts: a Result was asked for what it does not hold. Null: it holds a value.
+[[noreturn]] void misread_result(const Error* held);
+
+// A union: std::variant has the compiler make some hundred functions for each T.
 template <class T>
 class [[nodiscard]] Result {
   public:
     using value_type = T;
 
-    Result(T value)
-        : state_(std::in_place_index<0>, std::move(value)) {}  // NOLINT: implicit on purpose
-    Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}
-    Result(Unexpected u) : state_(std::in_place_index<1>, std::move(u.error)) {}
+    Result(T value) : value_(std::move(value)), has_value_(true) {}  // NOLINT: implicit on purpose
+    Result(const Error& error) : error_(error) {}
+    Result(Error&& error) : error_(std::move(error)) {}
+    Result(Unexpected u) : error_(std::move(u.error)) {}
     template <class U>
     requires(std::is_convertible_v<U&&, T> && !std::is_same_v<std::remove_cvref_t<U>, Result> &&
              !std::is_same_v<std::remove_cvref_t<U>, Error> &&
              !std::is_same_v<std::remove_cvref_t<U>, Unexpected> &&
              !std::is_same_v<std::remove_cvref_t<U>, T>) Result(U&& value)
-        : state_(std::in_place_index<0>, std::forward<U>(value)) {}
+        : has_value_(true) {
+        std::construct_at(std::addressof(value_), std::forward<U>(value));
+    }
 
-    bool has_value() const { return state_.index() == 0; }
-    explicit operator bool() const { return has_value(); }
+    Result(const Result& other) requires std::is_copy_constructible_v<T> { make_from(other); }
+    Result(Result&& other) noexcept { make_from(std::move(other)); }
+    Result& operator=(Result other) noexcept {
+        destroy();
+        make_from(std::move(other));
+        return *this;
+    }
+    ~Result() { destroy(); }
+
+    bool has_value() const { return has_value_; }
+    explicit operator bool() const { return has_value_; }
 
     // CHECKs that there is a value.
-    T& value() & { return check_value(), *std::get_if<0>(&state_); }
-    const T& value() const& { return check_value(), *std::get_if<0>(&state_); }
-    T&& value() && { return check_value(), std::move(*std::get_if<0>(&state_)); }
+    T& value() & { return check_value(), value_; }
+    const T& value() const& { return check_value(), value_; }
+    T&& value() && { return check_value(), std::move(value_); }
     T& operator*() & { return value(); }
     const T& operator*() const& { return value(); }
     T&& operator*() && { return std::move(*this).value(); }
@@ -58,17 +74,32 @@ class [[nodiscard]] Result {
     }
 
     // CHECKs that there is an error.
-    Error& error() & { return check_error(), *std::get_if<1>(&state_); }
-    const Error& error() const& { return check_error(), *std::get_if<1>(&state_); }
-    Error&& error() && { return check_error(), std::move(*std::get_if<1>(&state_)); }
+    Error& error() & { return check_error(), error_; }
+    const Error& error() const& { return check_error(), error_; }
+    Error&& error() && { return check_error(), std::move(error_); }
 
   private:
-    void check_value() const {
-        CHECK(has_value(), "Result holds an error: {}", std::get_if<1>(&state_)->message);
+    template <class Other>
+    void make_from(Other&& other) {
+        has_value_ = other.has_value_;
+        if (has_value_)
+            ::new (std::addressof(value_)) T(std::forward<Other>(other).value_);
+        else
+            ::new (&error_) Error(std::forward<Other>(other).error_);
     }
-    void check_error() const { CHECK(!has_value(), "Result holds a value"); }
+    void destroy() { has_value_ ? value_.~T() : error_.~Error(); }
+    void check_value() const {
+        if (!has_value_) misread_result(&error_);
+    }
+    void check_error() const {
+        if (has_value_) misread_result(nullptr);
+    }
 
-    std::variant<T, Error> state_;
+    union {
+        T value_;
+        Error error_;
+    };
+    bool has_value_ = false;
 };
 
 template <>
@@ -76,24 +107,27 @@ class [[nodiscard]] Result<void> {
   public:
     using value_type = void;
 
-    Result() : state_(std::in_place_index<0>) {}
-    Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}
-    Result(Unexpected u) : state_(std::in_place_index<1>, std::move(u.error)) {}
+    Result() : error_(std::nullopt) {}
+    Result(const Error& error) : error_(error) {}
+    Result(Error&& error) : error_(std::move(error)) {}
+    Result(Unexpected u) : error_(std::move(u.error)) {}
 
-    bool has_value() const { return state_.index() == 0; }
+    bool has_value() const { return !error_; }
     explicit operator bool() const { return has_value(); }
     void value() const {
-        CHECK(has_value(), "Result holds an error: {}", std::get_if<1>(&state_)->message);
+        if (error_) misread_result(&*error_);
     }
     void operator*() const { value(); }
-    Error& error() & { return check_error(), *std::get_if<1>(&state_); }
-    const Error& error() const& { return check_error(), *std::get_if<1>(&state_); }
-    Error&& error() && { return check_error(), std::move(*std::get_if<1>(&state_)); }
+    Error& error() & { return check_error(), *error_; }
+    const Error& error() const& { return check_error(), *error_; }
+    Error&& error() && { return check_error(), std::move(*error_); }
 
   private:
-    void check_error() const { CHECK(!has_value(), "Result holds a value"); }
+    void check_error() const {
+        if (!error_) misread_result(nullptr);
+    }
 
-    std::variant<std::monostate, Error> state_;
+    std::optional<Error> error_;
 };
 
 using Status = Result<void>;

@@ -3,8 +3,8 @@
 
     join_sources.py BUILD-DIR FILE…      prints the units, one a line
 
-Files have private helpers of the same names. In Meson's own unity builds these clash, or one file calls another's overload. Here two files share a unit
-only if neither uses a name that the other keeps to itself; private constants get names of their own. Declarations are found by their format: they
+Files have private helpers of the same names. In Meson's own unity builds these clash, or one file calls another's overload. Here a file follows another
+only if it uses no name that the other keeps to itself; where it is safe, a macro gives such a name a number. Declarations are found by their format: they
 begin in the first column.
 """
 import functools
@@ -14,7 +14,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 # Larger units leave cores idle, and take long to compile after a small change.
-MOST_LINES = 4000
+MOST_LINES = 5000
 NO_CODE = re.compile(r'''//[^\n]*|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\])\'''', re.S)
 DECLARED = re.compile(r"^(?:(?:enum class|enum|class|struct|#define) (\w+)\b(?!::)|(?!namespace|using|template)(?=[\w\[}])[^(={;\n]*?(?<![:\w])(\w+)(?:[(\[{;]| =))", re.M)
 ALIAS = re.compile(r"^(?:using|namespace) (?:(\w+) =\s+([^;]+)|([\w:]+::(\w+)));", re.M)
@@ -22,18 +22,23 @@ ALIAS = re.compile(r"^(?:using|namespace) (?:(\w+) =\s+([^;]+)|([\w:]+::(\w+)));
 USED = re.compile(r"(?<![.:\w])(?<!->)(\w+(?=\(|::)|k?[A-Z]\w*)")
 
 
+def declared_in(code):
+    return {a or b for a, b in DECLARED.findall(code) if not re.match("TEST|INSTANTIATE_|static_assert", b)}
+
+
 class File:
     def __init__(self, path):
         text = path.read_text()
         code = NO_CODE.sub("", text)
-        self.name, self.lines, self.code = path.relative_to(ROOT), text.count("\n"), code
+        self.name, self.lines = path.relative_to(ROOT), text.count("\n")
+        self.qualified = set(re.findall(r"(?:\.|->|::)(\w+)", code))
         self.includes = re.findall(r"^#include (?!.*\.inc).*", text, re.M)
         self.included = [ROOT / name for name in re.findall(r'^#include "(.*\.h)"', text, re.M) if (ROOT / name).exists()]
-        self.aliases = {name or last: meant or whole for name, meant, whole, last in ALIAS.findall(code)}
-        self.declared = {a or b for a, b in DECLARED.findall(code)} | self.aliases.keys()
+        self.aliases = {name or last: (meant or whole).removeprefix("::") for name, meant, whole, last in ALIAS.findall(code)}
+        self.declared = declared_in(code) | self.aliases.keys()
         self.used = set(USED.findall(code)) | self.declared
         unnamed = "".join(re.findall(r"^namespace \{$.*?^\} +$", code, re.M | re.S))
-        self.unnamed = {a or b for a, b in DECLARED.findall(unnamed)}
+        self.unnamed = declared_in(unnamed)
 
     @functools.cached_property
     def headers(self):
@@ -44,12 +49,17 @@ class File:
         return self.unnamed | self.aliases.keys() | self.declared.difference(*(header.declared for header in self.headers))
 
     @functools.cached_property
-    def renamed(self):
-        return {name for name in self.unnamed if re.match("k[A-Z]", name) and not any(name in header.code for header in self.headers)}
+    def renamable(self):
+        """Private names that mean nothing else in this file."""
+        return (self.unnamed | self.aliases.keys()).difference(self.qualified, *(header.used for header in self.headers))
 
-    def disturbs(self, other):
-        alike = {name for name, _ in self.aliases.items() & other.aliases.items()}
-        return (self.private - self.renamed - alike) & other.used.union(*(header.declared for header in other.headers - self.headers))
+    def clashes(self, later):
+        """Names that would mean something else if `later` followed this file."""
+        alike = {name for name, _ in self.aliases.items() & later.aliases.items()}
+        return (self.private & (later.used | later.brings(self)) | later.private & self.brings(later)) - alike
+
+    def brings(self, other):
+        return set().union(*(header.declared for header in self.headers - other.headers))
 
 
 read = functools.cache(File)
@@ -57,30 +67,38 @@ read = functools.cache(File)
 
 class Generated:
     """What protoc makes of a .proto file."""
-    renamed = {"schemas", "file_default_instances"}
+    renamable = {"schemas", "file_default_instances"}
 
     def __init__(self, path):
         self.name, self.lines = path.relative_to(ROOT).with_suffix(".pb.cc"), 4 * path.read_text().count("\n")
         self.includes = [f'#include "{self.name.with_suffix(".h")}"']
 
-    def disturbs(self, _other):
-        return False
+    def clashes(self, _later):
+        return self.renamable
+
+
+@functools.cache
+def may_follow(first, later):
+    return first.clashes(later) <= first.renamable | later.renamable
 
 
 def lines_of(unit):
     for number, file in enumerate(unit):
+        renamed = sorted(file.renamable & set().union(*(file.clashes(other) | other.clashes(file) for other in unit if other is not file)))
         yield from file.includes
-        yield from (f"#define {name} {name}_{number}" for name in sorted(file.renamed))
+        yield from (f"#define {name} {name}_{number}" for name in renamed)
         yield f'#include "{file.name}"'
-        yield from (f"#undef {name}" for name in sorted(file.renamed))
+        yield from (f"#undef {name}" for name in renamed)
 
 
 def units_of(files):
     units = []
     for file in files:
-        fitting = (u for u in units if sum(f.lines for f in u) < MOST_LINES and not any(f.disturbs(file) or file.disturbs(f) for f in u))
-        if unit := next(fitting, None):
-            unit.append(file)
+        places = ((unit, at) for unit in units if sum(f.lines for f in unit) < MOST_LINES for at in range(len(unit), -1, -1)
+                  if all(may_follow(f, file) for f in unit[:at]) and all(may_follow(file, f) for f in unit[at:]))
+        unit, at = next(places, (None, 0))
+        if unit:
+            unit.insert(at, file)
         else:
             units.append([file])
     return units
@@ -89,7 +107,9 @@ def units_of(files):
 def main(build, *paths):
     for unit in units_of((Generated if path.endswith(".proto") else read)(pathlib.Path(path).resolve()) for path in paths):
         text = "\n".join(lines_of(unit)) + "\n"
-        out = pathlib.Path(build, "joined", "_".join(unit[0].name.parts))
+        # Not after a helper of tests: several programs have those.
+        name = next((f.name for f in unit if f.name.stem.endswith("_test")), unit[0].name)
+        out = pathlib.Path(build, "joined", "_".join(name.parts))
         out.parent.mkdir(exist_ok=True)
         if not out.exists() or out.read_text() != text:
             out.write_text(text)

@@ -23,6 +23,22 @@ TEST(Result, TryPassesValuesAndErrorsOn) {
     EXPECT_EQ(quarter(6).error().code, Code::kInvalidArgument);
 }
 
+TEST(Result, OwnsWhatItHoldsThroughCopiesAndAssignments) {
+    static_assert(!std::is_copy_constructible_v<Result<std::unique_ptr<int>>>);
+    const auto value = std::make_shared<int>(1);
+    Result<std::shared_ptr<int>> first = value;
+    auto second = first;
+    EXPECT_EQ(value.use_count(), 3);
+    first = not_found("gone");
+    EXPECT_EQ(value.use_count(), 2);
+    std::swap(first, second);
+    EXPECT_EQ(*first, value);
+    second = second.error();
+    EXPECT_EQ(second.error().message, "gone");
+    first = second;
+    EXPECT_EQ(value.use_count(), 1);
+}
+
 TEST(Result, ContextKeepsCodeAndDetail) {
     auto detail = std::make_shared<ErrorDetail>();
     Error e(Code::kNotFound, "no key", detail);

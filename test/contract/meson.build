@@ -1,7 +1,9 @@
 # What an etcd v3 server promises, line by line, against a running one: test/integration/contract_test.py
 # runs it on Coxswain and on a stock etcd.
-contract_test = executable('contract_test', 'client.cc', 'kv_test.cc', 'other_test.cc', 'watch_test.cc',
-  dependencies: [kv_proto_dep, net_dep, dep_openssl, dep_gtest])
+sources = files('client.cc', 'kv_test.cc', 'other_test.cc', 'watch_test.cc')
+contract_test = executable('contract_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  override_options: cold, dependencies: [kv_proto_dep, net_dep, dep_openssl, dep_gtest])
 # The same random requests to both: test/integration/differential_test.py.
-differential_test = executable('differential_test', 'client.cc', 'differential_test.cc', 'differential_users_test.cc',
-  dependencies: [kv_core_dep, kv_proto_dep, net_dep, dep_openssl, dep_gtest])
+sources = files('client.cc', 'differential_test.cc', 'differential_users_test.cc')
+differential_test = executable('differential_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  override_options: cold, dependencies: [kv_core_dep, kv_proto_dep, net_dep, dep_openssl, dep_gtest])

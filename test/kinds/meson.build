@@ -1,5 +1,7 @@
-kinds_test = executable('kinds_test',
-  '../api/all_messages.cc', 'defaults_test.cc', 'pem_test.cc', 'policy_types_test.cc', 'pod_rules_test.cc', 'pod_security_test.cc', 'rules_test.cc', 'size_rules_test.cc', 'table_test.cc', 'workload_rules_test.cc', 'written_test.cc',
+sources = files(
+  '../api/all_messages.cc', 'defaults_test.cc', 'pem_test.cc', 'policy_types_test.cc', 'pod_rules_test.cc', 'pod_security_test.cc', 'rules_test.cc',
+  'size_rules_test.cc', 'table_test.cc', 'workload_rules_test.cc', 'written_test.cc')
+kinds_test = executable('kinds_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: '../../kinds/pch/kinds_pch.h',
   cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
   dependencies: [kinds_dep, dep_openssl, dep_gtest])

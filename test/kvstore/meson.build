@@ -1,8 +1,14 @@
-kvstore_core_test = executable('kvstore_core_test', 'database_test.cc', 'mvcc_test.cc', 'pacer_test.cc', 'range_reader_test.cc', 'shared_ranges_test.cc', 'watch_hub_test.cc', 'lessor_test.cc', 'auth_state_test.cc', 'alarms_test.cc', 'auto_compactor_test.cc', 'member_checks_test.cc', 'snapshot_parser_test.cc', 'catalogue_test.cc', 'tables_env_test.cc', 'space_test.cc',
-  'interval_tree_test.cc', 'shared_compaction_test.cc',
+sources = files(
+  'database_test.cc', 'mvcc_test.cc', 'pacer_test.cc', 'range_reader_test.cc', 'shared_ranges_test.cc', 'watch_hub_test.cc', 'lessor_test.cc',
+  'auth_state_test.cc', 'alarms_test.cc', 'auto_compactor_test.cc', 'member_checks_test.cc', 'snapshot_parser_test.cc', 'catalogue_test.cc',
+  'tables_env_test.cc', 'space_test.cc', 'interval_tree_test.cc', 'shared_compaction_test.cc')
+kvstore_core_test = executable('kvstore_core_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   dependencies: [kv_core_dep, dep_leveldb, dep_gtest])
 test('kvstore_core', kvstore_core_test, suite: 'unit', protocol: 'gtest', timeout: 180)
-kvstore_server_test = executable('kvstore_server_test', 'machine_aside_test.cc', 'machine_auth_test.cc', 'machine_format_test.cc', 'machine_install_test.cc', 'machine_leases_test.cc', 'json_codec_test.cc', 'remote_client_test.cc', 'tokens_test.cc',
+sources = files(
+  'machine_aside_test.cc', 'machine_auth_test.cc', 'machine_format_test.cc', 'machine_install_test.cc', 'machine_leases_test.cc', 'json_codec_test.cc',
+  'remote_client_test.cc', 'tokens_test.cc')
+kvstore_server_test = executable('kvstore_server_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   dependencies: [kv_server_dep, kv_node_dep, kv_host_dep, dep_gtest])
 test('kvstore_server', kvstore_server_test, suite: 'unit', protocol: 'gtest', timeout: 180)
 kvstore_backup_test = executable('kvstore_backup_test', 'backup_test.cc', dependencies: [kv_backup_dep, dep_gtest])

@@ -1,8 +1,8 @@
 subdir('cel')
 subdir('structural')
 
-schema_test = executable('schema_test',
-  '../api/all_messages.cc', 'apply_managers_test.cc', 'apply_test.cc', 'conversion_test.cc', 'custom_resource_test.cc', 'openapi_test.cc',
+sources = files('../api/all_messages.cc', 'apply_managers_test.cc', 'apply_test.cc', 'conversion_test.cc', 'custom_resource_test.cc', 'openapi_test.cc')
+schema_test = executable('schema_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: '../../api/pch/objects_pch.h',
   cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
   dependencies: [schema_dep, dep_gtest])

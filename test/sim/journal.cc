@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <variant>
+
 namespace sim {
 
 namespace pb = etcdserverpb;

@@ -6,7 +6,8 @@ history_file_lib = static_library('history_file', 'history_file.cc', dependencie
 check_history = executable('check_history', 'check_history.cc',
   link_with: history_file_lib, dependencies: [linearizable_dep, dep_json])
 
-support_test = executable('support_test', 'linearizable_test.cc', 'history_file_test.cc',
+sources = files('linearizable_test.cc', 'history_file_test.cc')
+support_test = executable('support_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   link_with: history_file_lib, dependencies: [linearizable_dep, dep_json, dep_gtest])
 test('support', support_test, suite: 'unit', protocol: 'gtest', timeout: 180)
 
