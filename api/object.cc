@@ -1,5 +1,7 @@
 #include "api/object.h"
 
+#include "api/codec/types.h"
+
 namespace api {
 namespace {
 
@@ -9,6 +11,20 @@ const google::protobuf::FieldDescriptor* meta_field(const google::protobuf::Desc
                    field->message_type() == meta::ObjectMeta::descriptor()
                ? field
                : nullptr;
+}
+
+struct MetaAccess {
+    const google::protobuf::Reflection* reflection;
+    const google::protobuf::FieldDescriptor* field;
+};
+
+const MetaAccess& meta_access(const Message& object) {
+    static codec::PerType<MetaAccess> known;
+    return known.get(object.GetDescriptor(), [&](const auto* d) {
+        CHECK(has_meta(d), "{} has no metadata", d->full_name());
+        return std::make_unique<const MetaAccess>(
+            MetaAccess{object.GetReflection(), meta_field(d)});
+    });
 }
 
 // As exact as the time's JSON: whoever reads an object and writes it back has not changed it.
@@ -43,15 +59,13 @@ bool has_meta(const google::protobuf::Descriptor* d) {
 }
 
 const meta::ObjectMeta& meta_of(const Message& object) {
-    const auto* field = meta_field(object.GetDescriptor());
-    CHECK(field != nullptr, "{} has no metadata", object.GetTypeName());
-    return static_cast<const meta::ObjectMeta&>(object.GetReflection()->GetMessage(object, field));
+    const auto [reflection, field] = meta_access(object);
+    return static_cast<const meta::ObjectMeta&>(reflection->GetMessage(object, field));
 }
 
 meta::ObjectMeta* mutable_meta(Message* object) {
-    const auto* field = meta_field(object->GetDescriptor());
-    CHECK(field != nullptr, "{} has no metadata", object->GetTypeName());
-    return static_cast<meta::ObjectMeta*>(object->GetReflection()->MutableMessage(object, field));
+    const auto [reflection, field] = meta_access(*object);
+    return static_cast<meta::ObjectMeta*>(reflection->MutableMessage(object, field));
 }
 
 std::unique_ptr<Message> clone(const Message& object) {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 
+#include "api/codec/types.h"
 #include "base/check.h"
 
 namespace api {
@@ -25,8 +26,13 @@ struct Index {
     std::map<std::pair<std::string, std::string_view>, const ResourceInfo*> by_kind;
     std::map<std::string_view, const ResourceInfo*> by_message;
 
+    // Each is found when first asked for: protobuf takes long to describe all its files.
+    mutable std::unordered_map<const ResourceInfo*, std::atomic<const google::protobuf::Message*>>
+        prototypes;
+
     Index() {
         for (const auto& r : all_resources()) {
+            prototypes[&r] = nullptr;
             by_plural[{r.group, r.version, r.plural}] = &r;
             by_kind[{r.api_version(), r.kind}] = &r;
             by_message[r.message_name] = &r;
@@ -71,8 +77,12 @@ const Subresource* ResourceInfo::subresource(std::string_view name) const {
 }
 
 const google::protobuf::Message& ResourceInfo::prototype() const {
+    const auto known = index().prototypes.find(this);
+    auto* kept = known == index().prototypes.end() ? nullptr : &known->second;
+    if (kept != nullptr && *kept != nullptr) return **kept;
     const auto* message = prototype_of(message_name);
     CHECK(message != nullptr, "{} is no message", message_name);
+    if (kept != nullptr) *kept = message;
     return *message;
 }
 
@@ -100,10 +110,13 @@ const ResourceInfo* find_kind(std::string_view api_version, std::string_view kin
 }
 
 const ResourceInfo& resource_of(const google::protobuf::Descriptor* descriptor) {
-    const auto it = index().by_message.find(descriptor->full_name());
-    CHECK(it != index().by_message.end(), "{} is not the message of a resource",
-          descriptor->full_name());
-    return *it->second;
+    static codec::PerType<const ResourceInfo*> found;
+    return *found.get(descriptor, [](const auto* d) {
+        const auto it = index().by_message.find(d->full_name());
+        CHECK(it != index().by_message.end(), "{} is not the message of a resource",
+              d->full_name());
+        return std::make_unique<const ResourceInfo* const>(it->second);
+    });
 }
 
 google::protobuf::Message* new_message(std::string_view full_name) {

@@ -31,11 +31,12 @@ void remove_finalizer(Message* object, std::string_view finalizer) {
 }
 
 bool same(const Message& a, const Message& b) {
-    return google::protobuf::util::MessageDifferencer::Equals(a, b);
+    // Generated code writes both in less time than reflection takes to read one.
+    return a.ByteSizeLong() == b.ByteSizeLong() && stable_bytes(a) == stable_bytes(b);
 }
 
 bool equivalent(const Message& a, const Message& b) {
-    return google::protobuf::util::MessageDifferencer::Equivalent(a, b);
+    return same(a, b) || google::protobuf::util::MessageDifferencer::Equivalent(a, b);
 }
 
 std::string stable_bytes(const Message& message) {

@@ -33,7 +33,7 @@ def loads(count):
     """Flags of api_load, in the order in which they run."""
     one = {"path": WIDGETS + "/w#", "requests": count}
     patch = {**one, "method": "PATCH", "type": "application/merge-patch+json"}
-    watched = {**patch, "requests": min(count, 300), "watchers": 1000, "watch": WIDGETS + "?watch=1&sendInitialEvents=false&resourceVersionMatch=NotOlderThan"}
+    watched = {**patch, "requests": min(count, 1000), "watchers": 1000, "watch": WIDGETS + "?watch=1&sendInitialEvents=false&resourceVersionMatch=NotOlderThan"}
     return {
         "creations/s": {**one, "method": "POST", "path": WIDGETS, "body": widget(1)},
         "gets/s": one,

@@ -17,6 +17,7 @@ import time
 from pods import Api, cpu_of, deployment
 
 SOURCE = pathlib.Path(__file__).resolve().parents[1]
+TURN = 50
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 PODS = "/api/v1/namespaces/default/pods"
@@ -37,6 +38,15 @@ class Master:
         self.api = Api(status)
         self.api("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", DEFINITION)
         time.sleep(2)
+
+    def cpu(self):
+        return sum(cpu_of(self.pid).values())
+
+    def settle(self):
+        """Until its controllers have done what the writes asked of them."""
+        before = None
+        while before != (before := self.cpu()):
+            time.sleep(0.03)
 
     def run(self, command, *args):
         return subprocess.run([self.coxctl, "cluster", command, "--dir", self.dir, *args], check=True, capture_output=True, text=True).stdout
@@ -68,13 +78,17 @@ WRITES = {
 }
 
 
-def measure(master, write, count, round_):
-    """Microseconds of the master's CPU, and of time, for one."""
-    before, began = sum(cpu_of(master.pid).values()), time.monotonic()
-    for i in range(count):
-        master.api(*write(f"n{round_}-{i}"))
-    seconds = time.monotonic() - began
-    return (sum(cpu_of(master.pid).values()) - before) * 1e6 / count, seconds * 1e6 / count
+def measure(masters, write, count, round_):
+    """For each master: microseconds of its CPU, and of time, for one. They take short turns, since the machine's speed changes."""
+    before, seconds = [master.cpu() for master in masters], [0] * len(masters)
+    for first in range(0, count, TURN):
+        for i, master in enumerate(masters):
+            began = time.monotonic()
+            for n in range(first, min(first + TURN, count)):
+                master.api(*write(f"n{round_}-{n}"))
+            seconds[i] += time.monotonic() - began
+            master.settle()
+    return [((master.cpu() - cpu) * 1e6 / count, took * 1e6 / count) for master, cpu, took in zip(masters, before, seconds)]
 
 
 def main():
@@ -94,8 +108,8 @@ def main():
                 masters.append(Master(build, f"{root}/{i}"))
             for round_ in range(args.rounds):
                 for name, write in WRITES.items():
-                    for i, master in enumerate(masters):
-                        figures[name][i].append(measure(master, write, args.requests, round_))
+                    for kept, figure in zip(figures[name], measure(masters, write, args.requests, round_)):
+                        kept.append(figure)
         finally:
             for master in masters:
                 master.run("down")

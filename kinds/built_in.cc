@@ -3,7 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
+#include <deque>
+#include <unordered_map>
 
 #include "api/codec/envelope.h"
 #include "api/codec/equal.h"
@@ -216,12 +217,17 @@ class BuiltInRules final : public KindRules {
     const BuiltIn own_;
 };
 
-// By plural and group.
 auto make_table() {
-    std::map<std::pair<std::string_view, std::string_view>, BuiltInRules> out;
-    for (const auto& group : groups())
-        for (const auto& row : group.rows)
-            out.emplace(std::pair(row.plural, group.name), row.rules);
+    std::unordered_map<const api::ResourceInfo*, const BuiltInRules*> out;
+    static std::deque<BuiltInRules> all;
+    for (const auto& group : groups()) {
+        for (const auto& row : group.rows) {
+            const BuiltInRules& rules = all.emplace_back(row.rules);
+            for (const auto& resource : api::all_resources())
+                if (resource.plural == row.plural && resource.group == group.name)
+                    out.emplace(&resource, &rules);
+        }
+    }
     return out;
 }
 
@@ -230,8 +236,8 @@ auto make_table() {
 const KindRules& built_in_rules(const api::ResourceInfo& resource) {
     static const BuiltInRules plain{BuiltIn{}};
     static const auto table = make_table();
-    const auto it = table.find({resource.plural, resource.group});
-    return it == table.end() ? plain : it->second;
+    const auto it = table.find(&resource);
+    return it == table.end() ? plain : *it->second;
 }
 
 }  // namespace kinds

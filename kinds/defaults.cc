@@ -34,6 +34,8 @@ struct Plan {
     std::vector<Constant> constants;
     std::vector<const FieldInfo*> resource_lists;
     std::vector<Inner> inner;
+    // Whether a message that has nothing gets something.
+    bool fills_empty = false;
 
     bool empty() const {
         return completions.empty() && constants.empty() && resource_lists.empty() && inner.empty();
@@ -60,6 +62,7 @@ Plan::Constant constant(const TypeInfo& info, const Constant& c) {
 }
 
 const Plan& plan_of(const codec::Descriptor* d);
+void apply(Message* m, const Plan& plan);
 
 std::unique_ptr<const Plan> make_plan(const codec::Descriptor* d) {
     auto plan = std::make_unique<Plan>();
@@ -83,6 +86,10 @@ std::unique_ptr<const Plan> make_plan(const codec::Descriptor* d) {
         else if (!f.map && !plan_of(f.message).empty())
             plan->inner.push_back({&f, &plan_of(f.message)});
     }
+    if (plan->empty()) return plan;
+    const std::unique_ptr<Message> empty(api::new_message(d->full_name()));
+    apply(empty.get(), *plan);
+    plan->fills_empty = empty->ByteSizeLong() > 0;
     return plan;
 }
 
@@ -164,11 +171,9 @@ void apply(Message* m, const Plan& plan) {
                 apply(r.MutableRepeatedMessage(m, f->field, i), *inner);
         } else if (r.HasField(*m, f->field)) {
             apply(r.MutableMessage(m, f->field), *inner);
-        } else if (!f->pointer && !f->inlined) {
-            // A struct that is not a pointer is always there; kept when it got something.
-            Message* sub = r.MutableMessage(m, f->field);
-            apply(sub, *inner);
-            if (sub->ByteSizeLong() == 0) r.ClearField(m, f->field);
+        } else if (!f->pointer && !f->inlined && inner->fills_empty) {
+            // A struct that is not a pointer is always there.
+            apply(r.MutableMessage(m, f->field), *inner);
         }
     }
 }

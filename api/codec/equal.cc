@@ -1,5 +1,6 @@
 #include "api/codec/equal.h"
 
+#include "api/util.h"
 #include "base/check.h"
 
 namespace api::codec {
@@ -7,6 +8,9 @@ namespace api::codec {
 namespace {
 
 bool equal_messages(const Message& a, const Message& b, const TypeInfo& info) {
+    // Asking for each of many fields takes longer than writing the few that are set.
+    constexpr std::size_t kManyFields = 12;
+    if (info.field_count >= kManyFields && same(a, b)) return true;
     for (const FieldInfo& f : info)
         if (!is_equal(a, b, f)) return false;
     return true;

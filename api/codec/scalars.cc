@@ -1,5 +1,6 @@
 #include "api/codec/scalars.h"
 
+#include <fmt/compile.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -44,10 +45,10 @@ void append_rfc3339(std::string* out, Instant t, bool micros) {
     const std::chrono::year_month_day date{
         sys_days(days(static_cast<int>(std::clamp(day, kFirst, kLast))))};
     char buffer[40];
-    char* end =
-        fmt::format_to(buffer, "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}", static_cast<int>(date.year()),
-                       static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
-                       second / 3600, second / 60 % 60, second % 60);
+    char* end = fmt::format_to(buffer, FMT_COMPILE("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}"),
+                               static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
+                               static_cast<unsigned>(date.day()), second / 3600, second / 60 % 60,
+                               second % 60);
     if (micros) end = fmt::format_to(end, ".{:06}", std::clamp(t.nanos / 1000, 0, 999999));
     *end++ = 'Z';
     out->append(buffer, end);

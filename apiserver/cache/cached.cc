@@ -27,11 +27,13 @@ api::TypeMeta type_meta(const api::ResourceInfo& r) {
 }  // namespace
 
 std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, std::string key,
-                                           std::int64_t revision, std::string bytes) {
+                                           std::int64_t revision, std::string bytes,
+                                           api::ObjectPtr* decoded) {
     std::shared_ptr<Cached> out(new Cached(resource, std::move(key), revision, std::move(bytes)));
     if (const auto object = out->decode()) {
         if (object->GetDescriptor() == api::core::Pod::descriptor())
             out->node_ = api::as<api::core::Pod>(*object).spec().nodename();
+        if (decoded != nullptr) out->object_ = *decoded = object;
         return out;
     }
     LOG_ERROR("apiserver", "{} at revision {} is not a {}", out->key_, revision,

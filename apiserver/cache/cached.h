@@ -17,9 +17,10 @@ namespace apiserver {
 class Cached {
   public:
     // Null when the bytes are no object of the resource (anybody may write below /registry):
-    // logged, and to the API it is not there.
+    // logged, and to the API it is not there. `decoded` gets object(), which then costs nothing.
     static std::shared_ptr<const Cached> make(const api::ResourceInfo& resource, std::string key,
-                                              std::int64_t revision, std::string bytes);
+                                              std::int64_t revision, std::string bytes,
+                                              api::ObjectPtr* decoded = nullptr);
     // The same object as of another revision.
     std::shared_ptr<const Cached> at(std::int64_t revision) const;
     // The object in the version of `resource`; itself for the one that is stored. Null when a

@@ -83,9 +83,11 @@ void ObjectCache::apply(const kvstore::Event& event) {
     auto made = std::make_shared<CacheEvent>();
     made->revision = record->mod_revision;
     made->previous = find(event.key);
+    // Held, so that the selectors of thousands of watchers look at objects that are decoded once.
+    api::ObjectPtr now;
     if (!event.is_delete)
         made->object =
-            Cached::make(resource_, event.key, made->revision, std::string(record->value));
+            Cached::make(resource_, event.key, made->revision, std::string(record->value), &now);
     if (made->object) {
         objects_[event.key] = made->object;
     } else {
@@ -97,9 +99,7 @@ void ObjectCache::apply(const kvstore::Event& event) {
     CacheEventPtr shared = std::move(made);
     recent_.add(shared);
     if (subscribers_.empty()) return;
-    // Held, so that the selectors of thousands of watchers look at objects that are decoded once.
     const api::ObjectPtr before = shared->previous ? shared->previous->object() : nullptr;
-    const api::ObjectPtr now = shared->object ? shared->object->object() : nullptr;
     tell_all([&](Subscriber& s) { s.on_event(shared); });
 }
 
@@ -107,10 +107,10 @@ CacheSet::CacheSet(base::Loop& loop, kvstore::Client& store)
     : loop_(loop), store_(store), tasks_(loop) {
     for (const auto& r : api::all_resources()) {
         if (r.storage_prefix.empty() || !api::is_stored_as_served(r)) continue;
-        const bool added = caches_
-                               .emplace(std::string(r.storage_prefix) + "/",
-                                        std::make_unique<ObjectCache>(r, &revision_))
-                               .second;
+        auto cache = std::make_unique<ObjectCache>(r, &revision_);
+        built_in_[&r] = cache.get();
+        const bool added =
+            caches_.emplace(std::string(r.storage_prefix) + "/", std::move(cache)).second;
         CHECK(added, "two resources are stored below {}", r.storage_prefix);
     }
 }
@@ -129,6 +129,7 @@ base::Awaitable<void> CacheSet::stop() {
 }
 
 ObjectCache& CacheSet::of(const api::ResourceInfo& resource) {
+    if (const auto it = built_in_.find(&resource); it != built_in_.end()) return *it->second;
     CHECK(!resource.storage_prefix.empty(), "{} is not stored", resource.plural);
     return cache_at(std::string(resource.storage_prefix) + "/");
 }

@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "apiserver/cache/recent_events.h"
@@ -123,6 +124,8 @@ class CacheSet {
     base::TaskGroup tasks_;
     std::map<std::string, std::unique_ptr<ObjectCache>, std::less<>>
         caches_;  // by prefix with '/' at its end
+    // A short way to those of them that each write asks for.
+    std::unordered_map<const api::ResourceInfo*, ObjectCache*> built_in_;
     // What custom objects are as long as nobody asks for a version of them, by the same prefix.
     std::map<std::string, api::ResourceInfo, std::less<>> custom_;
     // What happened after it is in the caches' events.
