@@ -70,7 +70,7 @@ meta::ObjectMeta* mutable_meta(Message* object) {
 
 std::unique_ptr<Message> clone(const Message& object) {
     std::unique_ptr<Message> out(object.New());
-    out->CopyFrom(object);
+    out->MergeFrom(object);  // CopyFrom() first searches the one in the other
     return out;
 }
 

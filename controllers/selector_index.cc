@@ -135,6 +135,7 @@ void Members::on_owner(const api::ObjectPtr& before, const api::ObjectPtr& now,
 }
 
 std::set<std::string> Members::on_change(const api::ObjectPtr& was, const api::ObjectPtr& is) {
+    if (selectors_.empty()) return {};
     const api::ObjectPtr before = if_counted(was);
     const api::ObjectPtr now = if_counted(is);
     if (before == nullptr && now == nullptr) return {};

@@ -30,6 +30,7 @@ class SelectorIndex {
     // it is the same as before.
     bool set(const std::string& key, api::LabelSelector selector);
     void erase(const std::string& key);
+    bool empty() const { return entries_.empty(); }
     // Keys of the selectors of the object's namespace that match its labels, in order.
     std::vector<std::string> matching(const api::Message& object) const;
 

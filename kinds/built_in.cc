@@ -8,6 +8,7 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/equal.h"
+#include "api/util.h"
 #include "kinds/columns.h"
 #include "kinds/groups.h"
 #include "kinds/object_type.h"
@@ -32,10 +33,10 @@ void take_field(api::Message* object, const api::Message& from, const char* name
     const auto* f = field(*object, name);
     if (f == nullptr || f->is_repeated() || f->message_type() == nullptr) return;
     const auto* reflection = object->GetReflection();
-    if (reflection->HasField(from, f))
-        reflection->MutableMessage(object, f)->CopyFrom(reflection->GetMessage(from, f));
-    else
-        reflection->ClearField(object, f);
+    if (!reflection->HasField(from, f)) return reflection->ClearField(object, f);
+    const api::Message& wanted = reflection->GetMessage(from, f);
+    if (auto* part = reflection->MutableMessage(object, f); !api::same(*part, wanted))
+        part->CopyFrom(wanted);
 }
 
 // But for metadata and status: some kinds have no spec around what they say.

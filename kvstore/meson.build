@@ -23,7 +23,7 @@ sources = files(
 kv_node_lib = static_library('kvstore_node', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: joined ? [] : 'pch/node_pch.h',
   override_options: hot, dependencies: [base_dep, kv_core_dep])
-kv_node_dep = declare_dependency(link_with: kv_node_lib, dependencies: [kv_core_dep])
+kv_node_dep = declare_dependency(link_with: kv_node_lib, dependencies: [kv_core_dep, kv_replica_dep])
 
 kv_embedded_lib = static_library('kvstore_embedded', 'embedded.cc', build_by_default: false,
   dependencies: [kv_node_dep, kv_host_dep])

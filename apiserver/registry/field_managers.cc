@@ -133,11 +133,11 @@ bool same_entries(const ManagedFields& a, const ManagedFields& b, bool with_time
 }
 
 boost::json::value json_of(const api::Message& object, const api::ResourceInfo& resource) {
-    auto out = api::to_value(object, type_meta(resource));
-    if (auto* metadata = out.get_object().if_contains("metadata");
-        metadata && metadata->is_object())
-        metadata->get_object().erase("managedFields");
-    return out;
+    if (api::meta_of(object).managedfields().empty())
+        return api::to_value(object, type_meta(resource));
+    const auto bare = api::clone(object);
+    api::mutable_meta(bare.get())->clear_managedfields();
+    return api::to_value(*bare, type_meta(resource));
 }
 
 std::string text_of(const boost::json::object& object, const char* name) {

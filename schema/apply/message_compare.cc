@@ -6,6 +6,7 @@
 
 #include "api/codec/equal.h"
 #include "api/codec/json.h"
+#include "api/util.h"
 #include "schema/apply/element.h"
 #include "schema/apply/message_layout.h"
 #include "schema/apply/message_types.h"
@@ -69,6 +70,7 @@ void Comparison::member(const Message& before, const Message& after, const Membe
     const bool in_both =
         f.pointer ? r.HasField(before, f.field) && r.HasField(after, f.field) : f.always;
     if (!in_both) return as_json(before, after, m);
+    if (api::same(r.GetMessage(before, f.field), r.GetMessage(after, f.field))) return;
     const Part part =
         part_ == Part::kObject && f.name == "metadata" ? Part::kMetadata : Part::kOther;
     add(field_element(f.name), Comparison(part).run(r.GetMessage(before, f.field),
