@@ -412,6 +412,14 @@ Error internal(std::string_view message) {
     return make(std::move(s));
 }
 
+Error unclassified(std::string message) {
+    MetaStatus s;
+    s.set_status("Failure");
+    s.set_code(500);
+    s.set_message(std::move(message));
+    return from_status(std::move(s));
+}
+
 Error service_unavailable(std::string_view message) {
     return make(failure("ServiceUnavailable", std::string(message)));
 }

@@ -96,8 +96,10 @@ base::Error server_timeout(std::string_view resource, std::string_view verb,
                            std::int32_t retry_after_seconds);  // 500, reason ServerTimeout
 base::Error timeout(std::string_view message, std::int32_t retry_after_seconds = 0);  // 504
 base::Error internal(std::string_view message);                                       // 500
-base::Error service_unavailable(std::string_view message);                            // 503
-base::Error not_implemented(std::string_view message);                                // 501
+// 500 without a reason, as upstream answers an error that it has no status for.
+base::Error unclassified(std::string message);
+base::Error service_unavailable(std::string_view message);  // 503
+base::Error not_implemented(std::string_view message);      // 501
 // 404 for a path that no resource has.
 base::Error no_such_path();
 

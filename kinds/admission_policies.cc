@@ -13,6 +13,7 @@
 #include "kinds/conditions.h"
 #include "kinds/shared.h"
 #include "kinds/text.h"
+#include "schema/structural/json_path.h"
 
 namespace kinds {
 
@@ -139,7 +140,7 @@ void check_audits(const admission::ValidatingAdmissionPolicy& policy, const Plac
         else if (all[i].valueexpression().size() > kLongest)
             value.required("must not exceed 5120 bytes in length");
         else
-            check_expression(all[i].valueexpression(), policy_variables(), Kind::kDyn, value);
+            check_audit_expression(all[i].valueexpression(), value);
         if (!keys.insert(all[i].key()).second) key.duplicate(all[i].key());
     }
 }
@@ -159,6 +160,12 @@ void check_validating(const admission::ValidatingAdmissionPolicy& policy, const 
     check_audits(policy, at / "auditAnnotations");
 }
 
+std::string bad_json_path(std::string_view text) {
+    const auto path =
+        api::structural::JsonPath::parse((text[0] == '.' ? "" : ".") + std::string(text));
+    return path ? "" : "invalid JSONPath: " + path.error().message;
+}
+
 void check_validating_status(const admission::ValidatingAdmissionPolicy& now,
                              const admission::ValidatingAdmissionPolicy& /*old*/,
                              const Place& root) {
@@ -166,7 +173,7 @@ void check_validating_status(const admission::ValidatingAdmissionPolicy& now,
     const auto& warnings = now.status().typechecking().expressionwarnings();
     for (int i = 0; i < warnings.size(); ++i) {
         const Place one = (at / "typeChecking" / "expressionWarnings")[i];
-        (one / "fieldRef").needs(warnings[i].fieldref());
+        (one / "fieldRef").needs(warnings[i].fieldref(), bad_json_path);
         (one / "warning").needs(warnings[i].warning());
     }
     check_conditions(now.status().conditions(), at / "conditions");

@@ -84,7 +84,7 @@ void check_admission_rule(const admission::RuleWithOperations& rule, const Place
 }
 
 void check_match_resources(const admission::MatchResources& match, const Place& at) {
-    (at / "matchPolicy").needs_one_of(match.matchpolicy(), {"Equivalent", "Exact"});
+    (at / "matchPolicy").is_one_of(match.matchpolicy(), {"Equivalent", "Exact"});
     if (match.has_namespaceselector())
         check_selector(match.namespaceselector(), at / "namespaceSelector");
     if (match.has_objectselector()) check_selector(match.objectselector(), at / "objectSelector");

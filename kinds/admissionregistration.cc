@@ -14,6 +14,7 @@
 #include "kinds/cells.h"
 #include "kinds/groups.h"
 #include "kinds/shared.h"
+#include "schema/webhook_client.h"
 
 namespace kinds {
 
@@ -23,61 +24,12 @@ namespace {
 
 // --- who is called
 
-std::string_view cut(std::string_view* text, char from) {
-    const auto at = text->find(from);
-    if (at == text->npos) return {};
-    const auto out = text->substr(at + 1);
-    *text = text->substr(0, at);
-    return out;
-}
-
-void check_url(std::string_view url, const Place& at) {
-    constexpr const char* kForm = "; desired format: https://host[/path]";
-    const auto fragment = cut(&url, '#'), query = cut(&url, '?');
-    const auto colon = url.find(':');
-    const auto scheme = colon == url.npos ? std::string_view() : url.substr(0, colon);
-    auto rest = colon == url.npos ? url : url.substr(colon + 1);
-    std::string_view host;
-    if (rest.starts_with("//")) host = rest.substr(2, rest.find('/', 2) - 2);
-    const auto user_end = host.rfind('@');
-    if (scheme != "https")
-        at.invalid(scheme, std::string("'https' is the only allowed URL scheme") + kForm);
-    if (host.substr(user_end == host.npos ? 0 : user_end + 1).empty())
-        at.invalid("", std::string("host must be specified") + kForm);
-    if (user_end != host.npos)
-        at.invalid(host.substr(0, user_end), "user information is not permitted in the URL");
-    if (!fragment.empty()) at.invalid(fragment, "fragments are not permitted in the URL");
-    if (!query.empty()) at.invalid(query, "query parameters are not permitted in the URL");
-}
-
-void check_path(const std::string& path, const Place& at) {
-    if (path.empty() || path == "/") return;
-    if (path[0] != '/') at.invalid(path, "must start with a '/'");
-    std::string_view left = std::string_view(path).substr(1);
-    if (left.size() > 1 && left.ends_with('/')) left.remove_suffix(1);
-    for (int i = 0; !left.empty(); ++i) {
-        const auto end = std::min(left.find('/'), left.size());
-        const auto segment = left.substr(0, end);
-        if (segment.empty())
-            at.invalid(path, fmt::format("segment[{}] may not be empty", i));
-        else if (const auto wrong = api::bad_dns1123_subdomain(segment); !wrong.empty())
-            at.invalid(path, fmt::format("segment[{}]: {}", i, wrong));
-        left.remove_prefix(std::min(end + 1, left.size()));
-    }
-}
-
 void check_client(const admission::WebhookClientConfig& client, const Place& at) {
     if (client.has_url() == client.has_service())
         return at.required("exactly one of url or service is required");
-    if (client.has_url()) return check_url(client.url(), at / "url");
-    const auto& service = client.service();
-    const Place place = at / "service";
-    // Upstream takes the one for the other.
-    (place / "name").needs(service.namespace_());
-    (place / "namespace").needs(service.name());
-    if (auto wrong = api::bad_port_number(service.port()); !wrong.empty())
-        (place / "port").invalid_number(service.port(), "port is not valid: " + wrong);
-    if (service.has_path()) check_path(service.path(), place / "path");
+    if (client.has_url()) return api::check_webhook_url(client.url(), (at / "url").path(), at.errors());
+    const auto& s = client.service();
+    api::check_webhook_service({s.name(), s.namespace_(), s.port(), s.path()}, (at / "service").path(), at.errors());
 }
 
 // --- webhooks

@@ -77,7 +77,7 @@ void complete_definition(Definition* d) {
 Rows apiextensions_kinds() {
     return {
         {"customresourcedefinitions",
-         {.facts = {.generation = true, .unconditional_update = false},
+         {.facts = {.generation = true, .unconditional_update = false, .plain_finalizers = true},
           .prepare_delete = typed<prepare_end>,
           .check = typed<check_definition>,
           .check_new = typed<check_new_definition>,

@@ -39,7 +39,7 @@ void check_api_service(const APIService& object, const Place& root) {
     const auto& spec = object.spec();
     const Place at = root / "spec";
     const std::string name = spec.version() + "." + spec.group();
-    if (object.metadata().name() != name)
+    if (!object.metadata().name().empty() && object.metadata().name() != name)
         (root / "metadata" / "name")
             .invalid(object.metadata().name(),
                      "must be `spec.version+\".\"+spec.group`: \"" + name + "\"");
@@ -83,7 +83,9 @@ Cells api_service_cells(const APIService& a, const CellContext& c) {
 Rows apiregistration_kinds() {
     return {
         {"apiservices",
-         {.facts = {.unconditional_update = false, .bad_name = api::bad_path_segment},
+         {.facts = {.unconditional_update = false,
+                    .plain_finalizers = true,
+                    .bad_name = api::bad_path_segment},
           .check = typed<check_api_service>,
           .check_status = typed<check_status>,
           .defaults =

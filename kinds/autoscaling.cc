@@ -17,11 +17,8 @@ using api::autoscalingv2::HorizontalPodAutoscaler;
 void check_target(const api::autoscalingv2::CrossVersionObjectReference& target, const Place& at) {
     check_scaled_object(target, at);
     const std::string& version = target.apiversion();
-    const Place place = at / "apiVersion";
-    if (std::count(version.begin(), version.end(), '/') > 1)
-        place.invalid(version, "unexpected GroupVersion string: " + version);
-    else if (version.find('/') == version.npos && target.kind() != "ReplicationController")
-        place.invalid(version, "apiVersion must specify API group");
+    if (version.find('/') == version.npos && target.kind() != "ReplicationController")
+        (at / "apiVersion").invalid(version, "apiVersion must specify API group");
 }
 
 void check_policy(const api::autoscalingv2::HPAScalingPolicy& policy, const Place& at) {

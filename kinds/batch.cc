@@ -333,14 +333,21 @@ void check_job_update(const Job& job, const Job& old, const Place& root) {
     const auto& was = old.spec();
     const Place at = root / "spec";
     check_completions_update(now, was, at / "completions");
-    stands(now.selector(), was.selector(), at / "selector");
-    stands(now.podfailurepolicy(), was.podfailurepolicy(), at / "podFailurePolicy");
-    stands(now.successpolicy(), was.successpolicy(), at / "successPolicy");
+    // One that is empty is not the same as none.
+    const auto part_stands = [&](const char* field, auto has, auto get) {
+        if ((now.*has)() == (was.*has)()) return stands((now.*get)(), (was.*get)(), at / field);
+        (at / field)
+            .invalid_json((now.*has)() ? go_json((now.*get)()) : "null", "field is immutable");
+    };
+    part_stands("selector", &JobSpec::has_selector, &JobSpec::selector);
+    part_stands("podFailurePolicy", &JobSpec::has_podfailurepolicy, &JobSpec::podfailurepolicy);
+    part_stands("successPolicy", &JobSpec::has_successpolicy, &JobSpec::successpolicy);
     stands(now.completionmode(), was.completionmode(), at / "completionMode");
     const auto limit = shown(now.has_backofflimitperindex(), now.backofflimitperindex());
     if (limit != shown(was.has_backofflimitperindex(), was.backofflimitperindex()))
         (at / "backoffLimitPerIndex").invalid_json(limit, "field is immutable");
-    stands(now.managedby(), was.managedby(), at / "managedBy");
+    if (now.has_managedby() != was.has_managedby() || now.managedby() != was.managedby())
+        (at / "managedBy").invalid(now.managedby(), "field is immutable");
     auto after = now.template_();
     auto before = was.template_();
     if (!may_direct(old)) return stands(after, before, at / "template");

@@ -133,15 +133,6 @@ class BuiltInRules final : public KindRules {
         return own_.warnings == nullptr ? Warnings() : own_.warnings(object, old);
     }
 
-    // One of the API's own, or it says whose it is.
-    std::string bad_finalizer(std::string_view name) const override {
-        constexpr std::string_view kStandard[] = {"kubernetes", "orphan", "foregroundDeletion"};
-        if (name.find('/') != name.npos ||
-            std::find(std::begin(kStandard), std::end(kStandard), name) != std::end(kStandard))
-            return {};
-        return "name is neither a standard finalizer name nor is it fully qualified";
-    }
-
     std::vector<const Resource*> versions(const Resource& resource) const override {
         const Resource* stored = &api::stored_as(resource);
         std::vector<const Resource*> out;

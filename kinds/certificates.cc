@@ -101,7 +101,9 @@ void check_conditions(const Request& request, const Place& at) {
         else
             (at[i] / "status").needs_one_of(c.status(), {"False", "True", "Unknown"});
         if (is_decision(c.type()) && seen.contains(c.type() == "Approved" ? "Denied" : "Approved"))
-            at.invalid(c.type(), "Approved and Denied conditions are mutually exclusive");
+            at.invalid(R"({conditions[{"type": "Approved"}], conditions[{"type": "Denied"}]})",
+                       R"(must specify at most one of: `conditions[{"type": "Approved"}]`, )"
+                       R"(`conditions[{"type": "Denied"}]`)");
         if (!seen.insert(c.type()).second) (at[i] / "type").duplicate(c.type());
     }
 }

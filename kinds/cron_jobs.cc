@@ -18,13 +18,12 @@ namespace {
 using api::batch::CronJob;
 
 void check_zone(const std::string& zone, const Place& at) {
-    if (zone.empty())
-        at.invalid(zone, "timeZone must be nil or non-empty string");
-    else if (lowered(zone) == "local")
+    if (zone.empty()) return at.invalid(zone, "timeZone must be nil or non-empty string");
+    if (lowered(zone) == "local")
         at.invalid(zone,
                    "timeZone must be an explicit time zone as defined in "
                    "https://www.iana.org/time-zones");
-    else if (!base::TimeZone::load(zone))
+    if (zone != "Local" && !base::TimeZone::load(zone))
         at.invalid(zone, "unknown time zone " + zone);
 }
 
@@ -63,7 +62,9 @@ void check_cron_job(const CronJob& cron, const Place& root) {
     if (job.has_selector())
         (made / "selector")
             .invalid_json(api::to_json(job.selector()), "`selector` will be auto-generated");
-    if (job.manualselector()) (made / "manualSelector").not_supported("true", {"nil", "false"});
+    if (!job.manualselector()) return;
+    (made / "manualSelector").not_supported("true", {"nil", "false"});
+    made.errors()->back().value = "true";
 }
 
 constexpr const char* kZoneField =

@@ -32,7 +32,8 @@ class CustomRules final : public KindRules {
                      .protobuf = false,
                      .strategic_merge = false,
                      .status_alone = true,
-                     .unstructured = true}) {}
+                     .unstructured = true,
+                     .plain_finalizers = true}) {}
 
     std::string encode(const Resource& resource, const api::Message& object) const override {
         return api::to_json(object,
@@ -119,8 +120,6 @@ class CustomRules final : public KindRules {
     Warnings warnings(const api::Message& /*object*/, const api::Message* /*old*/) const override {
         return {};
     }
-
-    std::string bad_finalizer(std::string_view /*name*/) const override { return {}; }
 
     std::vector<const Resource*> versions(const Resource& resource) const override {
         std::vector<const Resource*> out;

@@ -1,8 +1,12 @@
 // What claims to devices ask for.
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <boost/algorithm/string/split.hpp>
 #include <cctype>
 
+#include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/resource_v1.pb.h"
 #include "kinds/devices.h"
@@ -22,6 +26,12 @@ std::string bad_identifier(std::string_view text) {
                       "by a string of alphanumeric characters or '_' (e.g. 'my_name',  or "
                       "'MY_NAME',  or 'MyName', regex used for validation is "
                       "'[A-Za-z_][A-Za-z0-9_]*')";
+}
+
+std::vector<std::string> parts_of(const std::string& name) {
+    std::vector<std::string> out;
+    boost::algorithm::split(out, name, [](char c) { return c == '/'; });
+    return out;
 }
 
 void check_toleration(const devices::DeviceToleration& t, const Place& at) {
@@ -58,7 +68,7 @@ template <class List>
 void check_unique_names(const List& list, const Place& at) {
     std::set<std::string_view> names;
     for (int i = 0; i < list.size(); ++i)
-        if (!names.insert(list[i].name()).second) at[i].duplicate(list[i].name());
+        if (!names.insert(list[i].name()).second) at[i].duplicate_json(api::to_json(list[i]));
 }
 
 void check_request(const devices::DeviceRequest& request, const Place& at) {
@@ -66,12 +76,13 @@ void check_request(const devices::DeviceRequest& request, const Place& at) {
     const auto& choices = request.firstavailable();
     const Place list = at / "firstAvailable";
     (at / "name").obeys(request.name(), api::bad_dns1123_label);
-    list.has_at_most(choices, kMostChoices);
-    for (int i = 0; i < choices.size(); ++i) {
-        (list[i] / "name").obeys(choices[i].name(), api::bad_dns1123_label);
-        check_wish(choices[i], list[i]);
+    if (list.has_at_most(choices, kMostChoices)) {
+        for (int i = 0; i < choices.size(); ++i) {
+            (list[i] / "name").obeys(choices[i].name(), api::bad_dns1123_label);
+            check_wish(choices[i], list[i]);
+        }
+        check_unique_names(choices, list);
     }
-    check_unique_names(choices, list);
     if (request.has_exactly()) check_wish(request.exactly(), at / "exactly");
     if (!request.has_exactly() && choices.empty())
         at.required("exactly one of `exactly` or `firstAvailable` is required");
@@ -82,6 +93,8 @@ void check_request(const devices::DeviceRequest& request, const Place& at) {
 }
 
 void check_full_name(const std::string& name, const Place& at) {
+    if (name.starts_with('/')) return at.invalid("", "prefix must not be empty");
+    if (name.ends_with('/')) return at.invalid("", "name must not be empty");
     check_attribute_name(name, at);
     if (name.find('/') == name.npos)
         at.invalid(name, "a fully qualified name must be a domain and a name separated by a slash");
@@ -94,12 +107,11 @@ void check_constraint(const devices::DeviceConstraint& constraint,
         check_full_name(constraint.matchattribute(), at / "matchAttribute");
     if (constraint.has_distinctattribute())
         check_full_name(constraint.distinctattribute(), at / "distinctAttribute");
+    // Whatever the text says, both may be set: then matchAttribute counts.
     if (!constraint.has_matchattribute() && !constraint.has_distinctattribute())
-        (at / "matchAttribute").required();
-    if (constraint.has_matchattribute() && constraint.has_distinctattribute())
-        at.invalid_json("null",
-                        "exactly one of \"matchAttribute\" or \"distinctAttribute\" is required, "
-                        "but multiple fields are set");
+        at.required(
+            "exactly one of \"matchAttribute\" or \"distinctAttribute\" is required, but multiple "
+            "fields are set");
 }
 
 }  // namespace
@@ -114,15 +126,23 @@ std::set<std::string> requests_of(const devices::DeviceClaim& claim) {
     return out;
 }
 
+void check_request_name(const std::string& name, const std::set<std::string>& known,
+                        const Place& at) {
+    if (known.contains(name)) return;
+    if (const auto parts = parts_of(name); parts.size() <= 2)
+        for (const auto& part : parts)
+            at.obeys(part, api::bad_dns1123_label);
+    at.invalid(name,
+               "must be the name of a request in the claim or the name of a request and a "
+               "subrequest separated by '/'");
+}
+
 void check_request_names(const Listed<std::string>& names, const std::set<std::string>& known,
                          const Place& at) {
     at.has_at_most(names, kMostDeviceEntries);
     std::set<std::string_view> seen;
     for (int i = 0; i < names.size(); ++i) {
-        if (!known.contains(names[i]))
-            at[i].invalid(names[i],
-                          "must be the name of a request in the claim or the name of a request and "
-                          "a subrequest separated by '/'");
+        check_request_name(names[i], known, at[i]);
         if (!seen.insert(names[i]).second) at[i].duplicate(names[i]);
     }
 }
@@ -144,7 +164,7 @@ void check_selectors(const Listed<devices::DeviceSelector>& selectors, const Pla
 void check_configuration(const devices::DeviceConfiguration& configuration, const Place& at) {
     const Place opaque = at / "opaque";
     if (!configuration.has_opaque()) return opaque.required();
-    check_driver_name(configuration.opaque().driver(), opaque / "driver");
+    check_caseless_name(configuration.opaque().driver(), opaque / "driver");
     check_device_data(configuration.opaque().parameters(), opaque / "parameters");
 }
 
@@ -171,15 +191,14 @@ void check_attribute_name(std::string_view name, const Place& at) {
     at.obeys(id, bad_identifier);
 }
 
-void check_pool_name(const std::string& name, const Place& at) {
+void check_pool_name(const std::string& name, const Place& at, bool numbered) {
     constexpr std::size_t kLongest = 253;
     if (!at.needs(name)) return;
     if (name.size() > kLongest) at.too_long(kLongest);
-    for (std::size_t from = 0; from <= name.size();) {
-        const auto end = std::min(name.find('/', from), name.size());
-        at.obeys(std::string_view(name).substr(from, end - from), api::bad_dns1123_subdomain);
-        from = end + 1;
-    }
+    const auto parts = parts_of(name);
+    for (std::size_t i = 0; i < parts.size(); ++i)
+        if (!at.obeys(parts[i], api::bad_dns1123_subdomain) && numbered)
+            at.errors()->back().detail.insert(0, fmt::format("segment {}: ", i));
 }
 
 void check_device_claim(const devices::DeviceClaim& claim, const Place& at) {

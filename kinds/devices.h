@@ -31,6 +31,8 @@ inline constexpr int kMostDeviceEntries = 32;
 void check_device_claim(const devices::DeviceClaim& claim, const Place& at);
 // The names that its parts have: "request", "request/subrequest".
 std::set<std::string> requests_of(const devices::DeviceClaim& claim);
+void check_request_name(const std::string& name, const std::set<std::string>& known,
+                        const Place& at);
 void check_request_names(const Listed<std::string>& names, const std::set<std::string>& known,
                          const Place& at);
 void check_selectors(const Listed<devices::DeviceSelector>& selectors, const Place& at);
@@ -39,8 +41,8 @@ void check_configuration(const devices::DeviceConfiguration& configuration, cons
 void check_device_data(const api::runtime::RawExtension& data, const Place& at);
 // "name" or "example.com/name".
 void check_attribute_name(std::string_view name, const Place& at);
-// "one/two": a set of devices that a driver has.
-void check_pool_name(const std::string& name, const Place& at);
+// "one/two": a set of devices that a driver has. `numbered`: a fault says which part it is in.
+void check_pool_name(const std::string& name, const Place& at, bool numbered = false);
 
 void check_device_taint(const devices::DeviceTaint& taint, const Place& at);
 // What a pod waits for before it is bound, and what ends its waiting.

@@ -87,7 +87,7 @@ void check_ports(const EndpointSlice& slice, const Place& at) {
         const Place name = at[i] / "name";
         if (!port.name().empty()) name.obeys(port.name(), api::bad_dns1123_label);
         if (!names.insert(port.name()).second) name.duplicate(port.name());
-        (at[i] / "protocol").needs_one_of(port.protocol(), {"SCTP", "TCP", "UDP"});
+        (at[i] / "protocol").is_one_of(port.protocol(), {"SCTP", "TCP", "UDP"});
         if (port.has_appprotocol())
             (at[i] / "appProtocol").obeys(port.appprotocol(), api::bad_qualified_name);
     }
@@ -106,7 +106,7 @@ void check_slice(const EndpointSlice& slice, const Place& root) {
 
 void check_slice_update(const EndpointSlice& now, const EndpointSlice& old, const Place& at) {
     if (now.addresstype() != old.addresstype())
-        (at / "addressType").invalid(now.addresstype(), "field is immutable");
+        (at / "addressType").changed();
 }
 
 // Of v1beta1; what it said stands in fields of its own.

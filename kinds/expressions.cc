@@ -12,19 +12,17 @@ using Kind = cel::Type::Kind;
 
 namespace {
 
-// Answers whether there is anything to say about what it costs.
-bool compiles(const std::string& text, const ExpressionVariables& variables, Kind wanted,
-              const Place& at) {
+// What it evaluates to; null, and a fault, if it cannot be compiled.
+cel::TypePtr compiled(const std::string& text, const ExpressionVariables& variables,
+                      const Place& at) {
     const auto program = cel::Program::compile(text, variables);
-    if (!program) {
-        at.invalid(text, "compilation failed: " + program.error().message);
-        return false;
-    }
-    const Kind got = program->type()->kind;
-    if (wanted == Kind::kDyn || got == Kind::kDyn || got == wanted) return true;
-    at.invalid(text, "must evaluate to " + cel::make_type(wanted)->text() + " but got " +
-                         program->type()->text());
-    return false;
+    if (program) return program->type();
+    at.invalid(text, "compilation failed: " + program.error().message);
+    return nullptr;
+}
+
+bool may_be(const cel::Type& got, Kind wanted) {
+    return got.kind == Kind::kDyn || got.kind == wanted;
 }
 
 }  // namespace
@@ -59,13 +57,22 @@ ExpressionVariables without(ExpressionVariables variables, std::string_view name
 
 void check_expression(const std::string& text, const ExpressionVariables& variables, Kind wanted,
                       const Place& at) {
-    compiles(text, variables, wanted, at);
+    const auto got = compiled(text, variables, at);
+    if (got && wanted != Kind::kDyn && !may_be(*got, wanted))
+        at.invalid(text, fmt::format("must evaluate to {} but got {}",
+                                     cel::make_type(wanted)->text(), got->text()));
+}
+
+void check_audit_expression(const std::string& text, const Place& at) {
+    const auto got = compiled(text, policy_variables(), at);
+    if (got && !may_be(*got, Kind::kString) && !may_be(*got, Kind::kNull))
+        at.invalid(text, "must evaluate to one of [string null_type] but got " + got->text());
 }
 
 void check_mutation_expression(const std::string& text, const char* wanted, const Place& at) {
-    const auto program = cel::Program::compile(text, mutation_variables());
-    if (!program) return at.invalid(text, "compilation failed: " + program.error().message);
-    const std::string got = program->type()->text();
+    const auto type = compiled(text, mutation_variables(), at);
+    if (!type) return;
+    const std::string got = type->text();
     if (got != wanted && got != "dyn" && got != "list(dyn)")
         at.invalid(text, fmt::format("must evaluate to {} but got {}", wanted, got));
 }
@@ -86,7 +93,10 @@ void check_device_selector(const std::string& text, const Place& at) {
         return std::make_shared<const cel::Type>(std::move(out));
     }();
     const ExpressionVariables variables{{"device", device}};
-    if (!compiles(text, variables, Kind::kBool, at)) return;
+    const auto got = compiled(text, variables, at);
+    if (!got) return;
+    if (!may_be(*got, Kind::kBool))
+        return at.invalid(text, "must evaluate to bool or the unknown type, not " + got->text());
     // Of a device's attributes there are at most 32, with texts of at most 64 characters.
     const cel::Extent word{.size = 64};
     const cel::Extent words{.size = 32, .element = &word};

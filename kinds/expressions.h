@@ -25,6 +25,8 @@ ExpressionVariables without(ExpressionVariables variables, std::string_view name
 // `wanted`: the type that it has to have; kDyn: any.
 void check_expression(const std::string& text, const ExpressionVariables& variables,
                       api::cel::Type::Kind wanted, const Place& at);
+// Of the value of a policy's audit annotation: a text, or null.
+void check_audit_expression(const std::string& text, const Place& at);
 // Of a mutation. `wanted`: the type as text, "Object" or "list(JSONPatch)".
 void check_mutation_expression(const std::string& text, const char* wanted, const Place& at);
 // Whether it chooses devices, and not too slowly.

@@ -135,10 +135,34 @@ void check_rule(const flow::PolicyRulesWithSubjects& rule, const Place& at) {
         check_url_rule(rule.nonresourcerules(i), (at / "nonResourceRules")[i]);
 }
 
+// The specs that objects of these names always have, with their defaults.
+constexpr const char* kAllRequests =
+    R"("resourceRules":[{"verbs":["*"],"apiGroups":["*"],"resources":["*"],"clusterScope":true,)"
+    R"("namespaces":["*"]}],"nonResourceRules":[{"verbs":["*"],"nonResourceURLs":["*"]}]}]})";
+constexpr const char* kExemptSchema =
+    R"({"priorityLevelConfiguration":{"name":"exempt"},"matchingPrecedence":1,)"
+    R"("rules":[{"subjects":[{"kind":"Group","group":{"name":"system:masters"}}],)";
+constexpr const char* kLastSchema =
+    R"({"priorityLevelConfiguration":{"name":"catch-all"},"matchingPrecedence":10000,)"
+    R"("distinguisherMethod":{"type":"ByUser"},"rules":[{"subjects":[)"
+    R"({"kind":"Group","group":{"name":"system:unauthenticated"}},)"
+    R"({"kind":"Group","group":{"name":"system:authenticated"}}],)";
+constexpr const char* kLastLevel =
+    R"({"type":"Limited","limited":{"nominalConcurrencyShares":5,)"
+    R"("limitResponse":{"type":"Reject"},"lendablePercent":0}})";
+
+void check_fixed(const api::Message& spec, std::string_view json, const std::string& name,
+                 const Place& at) {
+    if (api::to_json(spec) != json)
+        at.invalid_json(go_json(spec), fmt::format("spec of '{}' must equal the fixed value", name));
+}
+
 void check_schema(const flow::FlowSchema& schema, const Place& root) {
     constexpr std::int32_t kLast = 10000;
     const auto& spec = schema.spec();
     const Place at = root / "spec";
+    if (const auto& own = schema.metadata().name(); own == "exempt" || own == "catch-all")
+        check_fixed(spec, fmt::format("{}{}", own == "exempt" ? kExemptSchema : kLastSchema, kAllRequests), own, at);
     const Place precedence = at / "matchingPrecedence";
     const std::int32_t order = spec.matchingprecedence();
     if (order <= 0) precedence.invalid_number(order, "must be a positive value");
@@ -171,9 +195,9 @@ void check_queues(const flow::QueuingConfiguration& queuing, const Place& at) {
     };
     const std::int32_t queues = queuing.queues(), hand = queuing.handsize();
     is_positive(queuing.queuelengthlimit(), "queueLengthLimit");
-    const bool has_queues = is_positive(queues, "queues");
+    is_positive(queues, "queues");
     if (queues > kMost) (at / "queues").invalid_number(queues, "must not be greater than 10000000");
-    if (!is_positive(hand, "handSize") || !has_queues) return;
+    if (!is_positive(hand, "handSize")) return;
     if (hand > queues)
         (at / "handSize")
             .invalid_number(hand, fmt::format("should not be greater than queues ({})", queues));
@@ -208,14 +232,16 @@ void check_level(const flow::PriorityLevelConfiguration& level, const Place& roo
     const auto& spec = level.spec();
     const Place at = root / "spec";
     const Place limited = at / "limited";
-    if ((level.metadata().name() == "exempt") != (spec.type() == "Exempt"))
+    const std::string& name = level.metadata().name();
+    if (name == "catch-all") check_fixed(spec, kLastLevel, name, at);
+    if (name == "exempt" && (spec.type() != "Exempt" || spec.has_limited()))
+        at.invalid_json(go_json(spec), "spec of 'exempt' except the 'spec.exempt' field must equal the fixed value");
+    if ((name == "exempt") != (spec.type() == "Exempt"))
         (at / "type").invalid(spec.type(), "must be 'Exempt' if and only if `name` is 'exempt'");
-    if (!(at / "type").needs_one_of(spec.type(), {"Exempt", "Limited"})) return;
-    if (spec.type() == "Exempt") {
-        if (spec.has_limited()) limited.forbidden("");
-        check_shares(spec.exempt(), at / "exempt");
-        return;
-    }
+    const bool is_known = (at / "type").needs_one_of(spec.type(), {"Exempt", "Limited"});
+    if (spec.type() != "Limited" && spec.has_limited()) limited.forbidden("");
+    if (!is_known) return;
+    if (spec.type() == "Exempt") return check_shares(spec.exempt(), at / "exempt");
     if (spec.has_exempt()) (at / "exempt").forbidden("");
     if (!spec.has_limited()) return limited.required();
     check_shares(spec.limited(), limited);

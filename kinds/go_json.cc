@@ -8,6 +8,7 @@
 #include "api/codec/json.h"
 #include "api/codec/reader.h"
 #include "api/codec/types.h"
+#include "base/bytes.h"
 
 namespace kinds {
 
@@ -43,6 +44,8 @@ std::string scalar(const api::Message& m, const FieldInfo& f) {
     const auto* r = m.GetReflection();
     switch (f.cpp_type) {
         case FieldDescriptor::CPPTYPE_STRING:
+            if (f.field->type() == FieldDescriptor::TYPE_BYTES)
+                return quoted(base::base64_encode(r->GetString(m, f.field)));
             return quoted(r->GetString(m, f.field));
         case FieldDescriptor::CPPTYPE_BOOL:
             return r->GetBool(m, f.field) ? "true" : "false";

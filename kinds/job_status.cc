@@ -46,7 +46,7 @@ struct Check {
         (at / "failed").is_not_negative(now().failed());
         (at / "ready").is_not_negative(now().ready());
         (at / "terminating").is_not_negative(now().terminating());
-        if (now().ready() > now().active())
+        if (now().has_ready() && now().ready() > now().active())
             fault("ready", "cannot set more ready pods than active");
         if (now().failed() < was().failed()) fault("failed", "cannot decrease the failed counter");
         const bool elastic = job.spec().completionmode() == "Indexed" &&
@@ -153,19 +153,17 @@ struct Check {
         if (now().completedindexes() == was().completedindexes() &&
             now().failedindexes() == was().failedindexes())
             return;
-        if (job.spec().completionmode() != "Indexed") {
-            if (!now().completedindexes().empty())
-                fault("completedIndexes",
-                      "cannot set non-empty completedIndexes when non-indexed completion mode");
-            return;
-        }
+        if (job.spec().completionmode() != "Indexed" && !now().completedindexes().empty())
+            fault("completedIndexes",
+                  "cannot set non-empty completedIndexes when non-indexed completion mode");
+        if (!job.spec().has_completions()) return;
         const auto completed =
             base::IndexSet::parse(now().completedindexes(), job.spec().completions());
         const auto failed = base::IndexSet::parse(now().failedindexes(), job.spec().completions());
         if (!completed)
             fault("completedIndexes",
                   "error parsing completedIndexes: " + completed.error().message);
-        if (!failed)
+        if (!failed && job.spec().has_backofflimitperindex())
             fault("failedIndexes", "error parsing failedIndexes: " + failed.error().message);
         if (!completed || !failed) return;
         if (const auto twice = completed->first_common(*failed))

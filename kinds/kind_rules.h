@@ -44,6 +44,8 @@ struct Facts {
     bool status_alone = false;
     // Upstream has no Go type for it, which shows in the words of some answers.
     bool unstructured = false;
+    // Finalizers need not say whose they are.
+    bool plain_finalizers = false;
     // What is wrong with metadata.name, "" for nothing.
     Place::Rule bad_name = api::bad_dns1123_subdomain;
 };
@@ -86,8 +88,6 @@ class KindRules {
                               const Place& at) const = 0;
     // What its writer should know though it is right. `old`: null when it is new.
     virtual Warnings warnings(const api::Message& object, const api::Message* old) const = 0;
-    // What is wrong with the name of a finalizer that is a qualified one; "" for nothing.
-    virtual std::string bad_finalizer(std::string_view name) const = 0;
 
     // The resources whose objects are the same things, this one among them.
     virtual std::vector<const Resource*> versions(const Resource& resource) const = 0;

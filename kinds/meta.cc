@@ -59,6 +59,13 @@ void check_owners(const Meta& m, const Place& at) {
     }
 }
 
+// One of the API's own, or it says whose it is.
+std::string bad_finalizer(std::string_view name) {
+    const bool is_own = name == "kubernetes" || name == "orphan" || name == "foregroundDeletion";
+    if (is_own || name.find('/') != name.npos) return {};
+    return "name is neither a standard finalizer name nor is it fully qualified";
+}
+
 void check_finalizers(const Meta& m, const Place& at) {
     const auto& all = m.finalizers();
     for (const auto& name : all)
@@ -111,9 +118,8 @@ void check_meta(const KindRules& rules, const Meta& m, const Place& at) {
     check_owners(m, at / "ownerReferences");
     check_finalizers(m, at / "finalizers");
     check_managers(m, at / "managedFields");
-    for (int i = 0; i < m.finalizers_size(); ++i)
-        if (auto wrong = rules.bad_finalizer(m.finalizers(i)); !wrong.empty())
-            (at / "finalizers")[i].invalid(m.finalizers(i), std::move(wrong));
+    for (int i = 0; i < m.finalizers_size() && !rules.facts().plain_finalizers; ++i)
+        (at / "finalizers")[i].obeys(m.finalizers(i), bad_finalizer);
 }
 
 void check_meta_update(const Meta& m, const Meta& old, const Place& at) {

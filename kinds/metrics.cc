@@ -1,5 +1,7 @@
 #include "kinds/metrics.h"
 
+#include <algorithm>
+
 #include "api/names.h"
 #include "api/proto/autoscaling_v2.pb.h"
 #include "api/quantity.h"
@@ -126,6 +128,9 @@ void check_scaled_object(const api::autoscalingv2::CrossVersionObjectReference& 
                          const Place& at) {
     (at / "kind").needs(object.kind(), api::bad_path_segment);
     (at / "name").needs(object.name(), api::bad_path_segment);
+    const std::string& version = object.apiversion();
+    if (std::ranges::count(version, '/') > 1)
+        (at / "apiVersion").invalid(version, "unexpected GroupVersion string: " + version);
 }
 
 void check_metrics(const api::autoscalingv2::HorizontalPodAutoscalerSpec& spec, const Place& at) {

@@ -11,7 +11,7 @@ class HorizontalPodAutoscalerSpec;
 
 namespace kinds {
 
-// Its kind and its name.
+// Its kind, name and version.
 void check_scaled_object(const api::autoscalingv2::CrossVersionObjectReference& object,
                          const Place& at);
 void check_metrics(const api::autoscalingv2::HorizontalPodAutoscalerSpec& spec, const Place& at);

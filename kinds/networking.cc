@@ -28,7 +28,7 @@ void check_parameters(const api::networking::IngressClassParametersReference& p,
     (at / "kind").needs(p.kind(), api::bad_path_segment);
     (at / "name").needs(p.name(), api::bad_path_segment);
     const Place where = at / "namespace";
-    if (!(at / "scope").needs_one_of(p.scope(), {"Cluster", "Namespace"})) return;
+    if (!(at / "scope").is_one_of(p.scope(), {"Cluster", "Namespace"})) return;
     if (p.scope() == "Cluster") {
         if (p.has_namespace_()) where.forbidden("`parameters.scope` is set to 'Cluster'");
     } else if (p.namespace_().empty()) {
@@ -64,7 +64,7 @@ void check_address(const IPAddress& address, const Place& root) {
 
 void check_address_update(const IPAddress& now, const IPAddress& old, const Place& at) {
     if (!api::equivalent(now.spec().parentref(), old.spec().parentref()))
-        (at / "spec" / "parentRef").invalid_json(go_json(now.spec().parentref()), kStands);
+        (at / "spec" / "parentRef").changed();
 }
 
 void check_ranges(const ServiceCIDR& range, const Place& root) {

@@ -1,5 +1,7 @@
 // The group node: runtime classes.
 
+#include <boost/algorithm/string/replace.hpp>
+
 #include "api/names.h"
 #include "api/proto/core_v1_reference.pb.h"
 #include "api/proto/node_v1.pb.h"
@@ -31,8 +33,12 @@ void check_scheduling(const api::node::Scheduling& scheduling, const Place& at) 
             }
 }
 
+std::string bad_handler(std::string_view name) {
+    return boost::replace_first_copy(api::bad_dns1123_label(name), "63 characters", "63 bytes");
+}
+
 void check_class(const RuntimeClass& one, const Place& at) {
-    (at / "handler").needs(one.handler(), api::bad_dns1123_label);
+    (at / "handler").needs(one.handler(), bad_handler);
     const Place limits = at / "overhead" / "limits";
     for (const auto& [resource, amount] : one.overhead().podfixed())
         check_container_resource(resource, amount, limits.key(resource));
@@ -41,7 +47,7 @@ void check_class(const RuntimeClass& one, const Place& at) {
 
 void check_class_update(const RuntimeClass& now, const RuntimeClass& old, const Place& at) {
     if (now.handler() != old.handler())
-        (at / "handler").invalid(now.handler(), "field is immutable");
+        (at / "handler").changed();
 }
 
 Cells runtime_class_cells(const api::node::RuntimeClass& object, const CellContext& c) {

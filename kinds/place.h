@@ -40,6 +40,8 @@ class Place {
     void invalid_json(std::string json, std::string detail) const;
     void not_supported(std::string_view value, Words allowed) const;
     void forbidden(std::string detail) const;
+    // "field is immutable" of fields where upstream shows no value.
+    void changed() const { invalid_json("null", "field is immutable"); }
     void duplicate(std::string_view value) const;
     void duplicate_json(std::string json) const;
     void not_found(std::string_view value) const;

@@ -1,5 +1,7 @@
 // The group resource: classes of devices, and claims to them.
 
+#include <re2/re2.h>
+
 #include <algorithm>
 #include <set>
 #include <tuple>
@@ -35,8 +37,11 @@ void check_new_template(const ResourceClaimTemplate& made, const Place& at) {
     check_device_claim(made.spec().spec().devices(), at / "spec" / "spec" / "devices");
 }
 
-template <class T>
-void spec_stands(const T& now, const T& old, const Place& at) {
+void check_claim_update(const ResourceClaim& now, const ResourceClaim& old, const Place& at) {
+    if (go_json(now.spec()) != go_json(old.spec())) (at / "spec").changed();
+}
+void check_template_update(const ResourceClaimTemplate& now, const ResourceClaimTemplate& old,
+                           const Place& at) {
     if (go_json(now.spec()) != go_json(old.spec()))
         (at / "spec").invalid_json(go_json(now.spec()), "field is immutable");
 }
@@ -44,6 +49,11 @@ void spec_stands(const T& now, const T& old, const Place& at) {
 void prepare_claim_update(ResourceClaim* now, const ResourceClaim& old,
                           std::string_view subresource) {
     if (subresource == "status") keep_meta(now->mutable_metadata(), old.metadata());
+}
+
+std::string bad_uuid(std::string_view text) {
+    static const re2::RE2 kUuid("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}");
+    return re2::RE2::FullMatch(text, kUuid) ? "" : "must be a lowercase UUID in 8-4-4-4-12 format";
 }
 
 void check_allocation(const ResourceClaim& claim, const Place& at) {
@@ -55,13 +65,10 @@ void check_allocation(const ResourceClaim& claim, const Place& at) {
     results.has_at_most(given.results(), kMostDeviceEntries);
     for (int i = 0; i < given.results_size(); ++i) {
         const auto& result = given.results(i);
-        if (!requests.contains(result.request()))
-            (results[i] / "request")
-                .invalid(result.request(),
-                         "must be the name of a request in the claim or the name of a request and "
-                         "a subrequest separated by '/'");
-        check_driver_name(result.driver(), results[i] / "driver");
-        check_pool_name(result.pool(), results[i] / "pool");
+        check_request_name(result.request(), requests, results[i] / "request");
+        check_caseless_name(result.driver(), results[i] / "driver");
+        check_pool_name(result.pool(), results[i] / "pool", true);
+        if (result.has_shareid()) (results[i] / "shareID").obeys(result.shareid(), bad_uuid);
         check_binding(result.bindingconditions(), result.bindingfailureconditions(), results[i]);
         (results[i] / "device").obeys(result.device(), api::bad_dns1123_label);
     }
@@ -86,7 +93,7 @@ void check_reserved(const ResourceClaim& now, const ResourceClaim& old, const Pl
         (at[i] / "resource").needs(users[i].resource());
         (at[i] / "name").needs(users[i].name());
         (at[i] / "uid").needs(users[i].uid());
-        if (!seen.insert(users[i].uid()).second) at[i].duplicate(users[i].uid());
+        if (!seen.insert(users[i].uid()).second) at[i].duplicate_json(api::to_json(users[i]));
     }
     if (users.empty()) return;
     if (!now.status().has_allocation())
@@ -103,6 +110,8 @@ void check_reserved(const ResourceClaim& now, const ResourceClaim& old, const Pl
 // There are bits behind the prefix.
 std::string bad_address_in_network(std::string_view text) {
     auto wrong = bad_cidr(text);
+    if (wrong.starts_with("must be a valid CIDR"))
+        return "must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)";
     return wrong.find("beyond the prefix") == wrong.npos ? wrong : std::string();
 }
 
@@ -135,8 +144,11 @@ void check_statuses(const ResourceClaimStatus& status, const Place& at) {
         given.insert(key(result));
     for (int i = 0; i < status.devices_size(); ++i) {
         const auto& device = status.devices(i);
-        const std::string name = device.driver() + "/" + device.pool() + "/" + device.device();
-        if (!seen.insert(key(device)).second) at[i].duplicate(name);
+        check_driver_name(device.driver(), at[i] / "driver");
+        check_pool_name(device.pool(), at[i] / "pool");
+        (at[i] / "device").obeys(device.device(), api::bad_dns1123_label);
+        if (device.has_shareid()) (at[i] / "shareID").obeys(device.shareid(), bad_uuid);
+        if (!seen.insert(key(device)).second) at[i].duplicate_json(api::to_json(device));
         if (!given.contains(key(device)))
             at[i].invalid_json(api::json_text(boost::json::object{{"Driver", device.driver()},
                                                                   {"Pool", device.pool()},
@@ -160,8 +172,20 @@ void check_claim_status(const ResourceClaim& now, const ResourceClaim& old, cons
     check_reserved(now, old, at / "reservedFor");
     if (now.status().has_allocation() && had &&
         !api::equivalent(now.status().allocation(), old.status().allocation()))
-        allocation.invalid_json(go_json(now.status().allocation()), "field is immutable");
+        allocation.invalid_json("null", "field cannot be modified once set");
     check_statuses(now.status(), at / "devices");
+}
+
+void check_extended_name(const std::string& name, const Place& at) {
+    if (name.find('/') == name.npos)
+        at.invalid(name, "a name must be a domain-prefixed path, such as 'example.com/my-prop'");
+    else if (is_native_resource(name))
+        at.invalid(name, "must not have \"kubernetes.io/\" domain");
+    if (name.starts_with("requests.")) at.invalid(name, "must not have \"requests.\" prefix");
+    // As a quota names it.
+    at.obeys(name, [](std::string_view text) {
+        return api::bad_qualified_name("requests." + std::string(text));
+    });
 }
 
 void check_class(const DeviceClass& one, const Place& root) {
@@ -172,9 +196,8 @@ void check_class(const DeviceClass& one, const Place& root) {
     configs.has_at_most(spec.config(), kMostDeviceEntries);
     for (int i = 0; i < spec.config_size(); ++i)
         check_configuration(spec.config(i).deviceconfiguration(), configs[i]);
-    if (spec.has_extendedresourcename() && !is_extended_resource(spec.extendedresourcename()))
-        (at / "extendedResourceName")
-            .invalid(spec.extendedresourcename(), "must be a valid extended resource name");
+    if (spec.has_extendedresourcename())
+        check_extended_name(spec.extendedresourcename(), at / "extendedResourceName");
 }
 
 void check_rule(const DeviceTaintRule& rule, const Place& root) {
@@ -221,7 +244,7 @@ Rows resource_kinds() {
     return {{"resourceclaims",
              {.prepare_update = typed<prepare_claim_update>,
               .check_new = typed<check_new_claim>,
-              .check_update = typed<spec_stands<ResourceClaim>>,
+              .check_update = typed<check_claim_update>,
               .check_status = typed<check_claim_status>,
               .defaults = {.constants = {{"resource.v1.DeviceToleration", "operator", "Equal"}},
                            .completions = {{"resource.v1.ExactDeviceRequest",
@@ -231,7 +254,7 @@ Rows resource_kinds() {
               .cells = typed<claim_cells>}},
             {"resourceclaimtemplates",
              {.check_new = typed<check_new_template>,
-              .check_update = typed<spec_stands<ResourceClaimTemplate>>,
+              .check_update = typed<check_template_update>,
               .cells = typed<named_cells<ResourceClaimTemplate>>}},
             {"deviceclasses",
              {.facts = {.generation = true},

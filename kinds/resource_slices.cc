@@ -56,13 +56,17 @@ std::string bad_version(std::string_view text) {
 
 void check_attribute(const DeviceAttribute& a, const Place& at) {
     constexpr std::size_t kLongest = 64;
-    const int count = int{a.has_int_()} + int{a.has_bool_()} + int{a.has_string()} +
-                      int{a.has_version()} + int{!a.ints().empty()} + int{!a.bools().empty()} +
-                      int{!a.strings().empty()} + int{!a.versions().empty()};
+    std::vector<const google::protobuf::FieldDescriptor*> set;
+    a.GetReflection()->ListFields(a, &set);
+    std::vector<std::string> names;
+    for (const auto* field : set)
+        names.push_back(field->name());
     const std::string one =
         "one of: `int`, `bool`, `string`, `version`, `ints`, `bools`, `strings`, `versions`";
-    if (count == 0) return at.invalid("", "must specify " + one);
-    if (count > 1) return at.invalid_json(api::to_json(a), "must specify exactly " + one);
+    if (names.empty()) return at.invalid("", "must specify " + one);
+    if (names.size() > 1)
+        return at.invalid(fmt::format("{{{}}}", fmt::join(names, ", ")),
+                          "must specify exactly " + one);
     if (a.string().size() > kLongest) (at / "string").too_long(kLongest);
     if (a.version().size() > kLongest) (at / "version").too_long(kLongest);
     if (a.has_version()) (at / "version").obeys(a.version(), bad_version);
@@ -124,7 +128,7 @@ template <class List, class Name>
 void check_counters(const List& sets, int most, const char* name_field, Name name,
                     const Place& at) {
     std::set<std::string> names;
-    at.has_at_most(sets, most);
+    if (!at.has_at_most(sets, most)) return;
     for (int i = 0; i < sets.size(); ++i) {
         const Place counters = at[i] / "counters";
         (at[i] / name_field).needs(name(sets[i]), api::bad_dns1123_label);
@@ -133,7 +137,7 @@ void check_counters(const List& sets, int most, const char* name_field, Name nam
             counters.obeys(counter, api::bad_dns1123_label);
         if (sets[i].counters().size() > std::size_t{kMostDeviceEntries})
             counters.too_many(sets[i].counters().size(), kMostDeviceEntries);
-        if (!names.insert(name(sets[i])).second) at[i].duplicate(name(sets[i]));
+        if (!names.insert(name(sets[i])).second) at[i].duplicate_json(api::to_json(sets[i]));
     }
 }
 
@@ -141,11 +145,18 @@ bool allows(const devices::CapacityRequestPolicy& policy, const api::Quantity& a
     const auto is = [&](const auto& one) { return api::Quantity::from(one) == amount; };
     if (!policy.has_validrange()) return std::ranges::any_of(policy.validvalues(), is);
     const auto& range = policy.validrange();
+    return amount >= api::Quantity::from(range.min()) &&
+           (!range.has_max() || amount <= api::Quantity::from(range.max()));
+}
+
+void check_step(const api::Quantity& amount, const devices::CapacityRequestPolicyRange& range,
+                const Place& at) {
     const auto least = api::Quantity::from(range.min());
-    if (amount < least || (range.has_max() && amount > api::Quantity::from(range.max())))
-        return false;
-    const std::int64_t step = range.has_step() ? api::Quantity::from(range.step()).value() : 0;
-    return step <= 0 || (amount - least).value() % step == 0;
+    const auto step = api::Quantity::from(range.step());
+    if (step.value() > 0 && (amount - least).value() % step.value() != 0)
+        at.invalid(amount.to_string(),
+                   fmt::format("value is not a multiple of a given step ({}) from ({})",
+                               step.to_string(), least.to_string()));
 }
 
 // How much of a capacity one claim may ask for.
@@ -165,6 +176,9 @@ void check_request_policy(const devices::CapacityRequestPolicy& policy, bool is_
     else if (!allows(policy, api::Quantity::from(policy.default_())))
         first.invalid(policy.default_().string(),
                       "default value is not valid according to the requestPolicy");
+    else
+        check_step(api::Quantity::from(policy.default_()), policy.validrange(),
+                   at / "validRange" / "step");
 }
 
 void check_device(const Device& device, const ResourceSliceSpec& spec, const Place& at) {

@@ -49,7 +49,7 @@ void check_class(const PriorityClass& wanted, const Place& at) {
     }
     if (wanted.has_preemptionpolicy())
         (at / "preemptionPolicy")
-            .is_one_of(wanted.preemptionpolicy(), {"Never", "PreemptLowerPriority"});
+            .needs_one_of(wanted.preemptionpolicy(), {"PreemptLowerPriority", "Never"});
 }
 
 void check_class_update(const PriorityClass& now, const PriorityClass& before, const Place& at) {
@@ -77,7 +77,7 @@ const std::vector<SystemPriority>& system_priorities() {
 Rows scheduling_kinds() {
     return {{"priorityclasses",
              {.prepare = typed<prepare_class>,
-              .check = typed<check_class>,
+              .check_new = typed<check_class>,
               .check_update = typed<check_class_update>,
               .defaults = {.constants = {{"scheduling.v1.PriorityClass", "preemptionPolicy",
                                           "PreemptLowerPriority"}}},

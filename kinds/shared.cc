@@ -111,7 +111,7 @@ bool check_part(const api::IntOrString& value, const Place& at) {
 }
 
 bool is_none(const api::IntOrString& value) {
-    return api::scaled_value(value, 100, true).value_or(1) == 0;
+    return api::scaled_value(value, 100, true).value_or(0) == 0;
 }
 
 std::string shown(const api::IntOrString& value) {

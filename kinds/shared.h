@@ -35,7 +35,7 @@ void check_node_selector_term(const api::core::NodeSelectorTerm& term, const Pla
 bool check_share(const api::intstr::IntOrString& value, const Place& at);
 // The same, and a percentage of at most 100.
 bool check_part(const api::intstr::IntOrString& value, const Place& at);
-// Of a share or a part: none of anything, and the value as JSON has it.
+// Of a share or a part: none of anything (also what is neither), and the value as JSON has it.
 bool is_none(const api::intstr::IntOrString& value);
 std::string shown(const api::intstr::IntOrString& value);
 // A port's number, or its name.

@@ -34,15 +34,22 @@ void check_strategy(const api::apps::StatefulSetUpdateStrategy& strategy, const 
     (place / "partition").is_not_negative(rolling.partition());
     if (!rolling.has_maxunavailable()) return;
     const Place most = place / "maxUnavailable";
-    if (check_part(rolling.maxunavailable(), most) && is_none(rolling.maxunavailable()))
+    check_part(rolling.maxunavailable(), most);
+    if (is_none(rolling.maxunavailable()))
         most.invalid_json(shown(rolling.maxunavailable()), "cannot be 0");
 }
 
 // Each pod of a set is called by its number, and has volumes of its own.
 void check_pods(const Spec& spec, const Place& at) {
     std::set<std::string> claimed;
-    for (const auto& claim : spec.volumeclaimtemplates())
-        claimed.insert(claim.metadata().name());
+    for (const auto& claim : spec.volumeclaimtemplates()) {
+        const std::string& name = claim.metadata().name();
+        const Place volume =
+            (at / "template" / "spec" / "volumes")[static_cast<int>(claimed.size())];
+        if (!claimed.insert(name).second) continue;
+        (volume / "name").needs(name, api::bad_dns1123_label);
+        (volume / "persistentVolumeClaim" / "claimName").needs(name);
+    }
     const auto& pod = spec.template_().spec();
     if (pod.hostname().empty() && pod.subdomain().empty())
         return check_selected(spec, at, kCalled, claimed);

@@ -37,17 +37,17 @@ void check_attachment(const VolumeAttachment& attachment, const Place& root) {
     const Place at = root / "spec";
     const Place name = at / "source" / "persistentVolumeName";
     const char* one = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
-    check_driver_name(spec.attacher(), at / "attacher");
+    check_caseless_name(spec.attacher(), at / "attacher");
     if (source.has_inlinevolumespec() && source.has_persistentvolumename())
         (at / "source").forbidden(one);
     else if (!source.has_inlinevolumespec() && !source.has_persistentvolumename())
         (at / "source").required(one);
     else if (source.has_persistentvolumename() && source.persistentvolumename().empty())
         name.required("must specify non empty persistentVolumeName");
-    else if (source.has_persistentvolumename())
-        name.obeys(source.persistentvolumename(), api::bad_dns1123_subdomain);
-    if (source.has_inlinevolumespec())
+    else if (source.has_inlinevolumespec())
         check_inline_volume(source.inlinevolumespec(), at / "source" / "inlineVolumeSpec");
+    if (source.has_persistentvolumename())
+        name.obeys(source.persistentvolumename(), api::bad_dns1123_subdomain);
     (at / "nodeName").obeys(spec.nodename(), api::bad_dns1123_subdomain);
 }
 
@@ -59,7 +59,7 @@ void prepare_attachment_update(VolumeAttachment* now, const VolumeAttachment& ol
 void check_attachment_update(const VolumeAttachment& now, const VolumeAttachment& old,
                              const Place& at) {
     if (!api::equivalent(now.spec(), old.spec()))
-        (at / "spec").invalid_json(go_json(now.spec()), kStands);
+        (at / "spec").changed();
 }
 
 void check_attachment_status(const VolumeAttachment& now, const VolumeAttachment& /*old*/,
@@ -92,7 +92,8 @@ void check_node_driver(const CSINodeDriver& driver, const Place& at) {
     std::set<std::string_view> keys;
     for (const auto& key : driver.topologykeys()) {
         if (!key.empty() && !keys.insert(key).second) at.duplicate(key);
-        at.needs(key, api::bad_qualified_name);
+        at.needs(key);
+        at.obeys(key, api::bad_qualified_name);
     }
 }
 
@@ -229,11 +230,6 @@ Cells csi_driver_cells(const api::storage::CSIDriver& object, const CellContext&
             age_of(object, c)};
 }
 
-Cells capacity_cells(const api::storage::CSIStorageCapacity& s, const CellContext&) {
-    return {s.metadata().name(), s.storageclassname(),
-            s.has_capacity() ? s.capacity().string() : "<unset>"};
-}
-
 }  // namespace
 
 void check_driver_name(std::string_view name, const Place& at) {
@@ -242,6 +238,21 @@ void check_driver_name(std::string_view name, const Place& at) {
     if (name.size() > kLongest) at.too_long(kLongest);
     if (auto wrong = api::bad_dns1123_subdomain(lowered(name)); !wrong.empty())
         at.invalid(name, std::move(wrong));
+}
+
+void check_caseless_name(std::string_view name, const Place& at) {
+    constexpr std::size_t kLongest = 63;
+    if (!at.needs(name)) return;
+    if (name.size() > kLongest) {
+        at.too_long(kLongest);
+        at.errors()->back().detail = "may not be more than 63 characters";
+    }
+    if (!api::bad_dns1123_subdomain(lowered(name)).empty())
+        at.invalid(name,
+                   "an RFC 1123 subdomain must consist of alphanumeric characters, '-' or '.', and "
+                   "must start and end with an alphanumeric character (e.g. 'Example.com', regex "
+                   "used for validation is "
+                   R"('[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*'))");
 }
 
 Rows storage_kinds() {
@@ -274,8 +285,7 @@ Rows storage_kinds() {
         {"csistoragecapacities",
          {.facts = kFacts,
           .check = typed<check_capacity>,
-          .check_update = typed<check_capacity_update>,
-          .cells = typed<capacity_cells>}},
+          .check_update = typed<check_capacity_update>}},
         {"volumeattachments",
          {.facts = kFacts,
           .prepare_update = typed<prepare_attachment_update>,

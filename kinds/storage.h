@@ -15,6 +15,8 @@ namespace kinds {
 
 // The name of a driver, of storage or of devices.
 void check_driver_name(std::string_view name, const Place& at);
+// The same rule, in the words that upstream has for it in newer fields.
+void check_caseless_name(std::string_view name, const Place& at);
 
 // A volume that only its attachment knows.
 void check_inline_volume(const api::core::PersistentVolumeSpec& spec, const Place& at);

@@ -20,8 +20,8 @@ using api::storage::StorageClass;
 using api::storage::VolumeAttributesClass;
 
 // Names of provisioners may have capitals.
-std::string bad_provisioner(std::string_view text) {
-    return api::bad_qualified_name(lowered(text));
+void check_provisioner(std::string_view name, const Place& at) {
+    at.needs(lowered(name), api::bad_qualified_name);
 }
 
 void check_parameters(const api::Labels& parameters, const Place& at) {
@@ -65,7 +65,7 @@ void check_topology(const google::protobuf::RepeatedPtrField<api::core::Topology
 }
 
 void check_class(const StorageClass& one, const Place& at) {
-    (at / "provisioner").needs(one.provisioner(), bad_provisioner);
+    check_provisioner(one.provisioner(), at / "provisioner");
     check_parameters(one.parameters(), at / "parameters");
     if (!one.reclaimpolicy().empty())
         (at / "reclaimPolicy").is_one_of(one.reclaimpolicy(), {"Delete", "Retain"});
@@ -77,18 +77,16 @@ void check_class(const StorageClass& one, const Place& at) {
 // Volumes remember their class, not what it said.
 void check_class_update(const StorageClass& now, const StorageClass& old, const Place& at) {
     const auto stands = [&](const std::string& a, const std::string& b, const char* field) {
-        if (a != b) (at / field).invalid(a, "field is immutable");
+        if (a != b) (at / field).changed();
     };
-    const std::string parameters = api::labels_text(now.parameters());
-    if (parameters != api::labels_text(old.parameters()))
-        (at / "parameters").invalid_json(parameters, "field is immutable");
+    stands(api::labels_text(now.parameters()), api::labels_text(old.parameters()), "parameters");
     stands(now.provisioner(), old.provisioner(), "provisioner");
     stands(now.reclaimpolicy(), old.reclaimpolicy(), "reclaimPolicy");
     stands(now.volumebindingmode(), old.volumebindingmode(), "volumeBindingMode");
 }
 
 void check_attributes(const VolumeAttributesClass& one, const Place& at) {
-    (at / "driverName").needs(one.drivername(), bad_provisioner);
+    check_provisioner(one.drivername(), at / "driverName");
     if (one.parameters().empty())
         (at / "parameters").required("must contain at least one key/value pair");
     check_parameters(one.parameters(), at / "parameters");

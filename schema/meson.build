@@ -1,6 +1,7 @@
 # schema: what a server knows of types: schemas and their rules, apply, conversion, OpenAPI.
 sources = files(
-  'custom_json.cc', 'custom_resource.cc', 'apply/apply.cc', 'apply/compare.cc', 'apply/conflicts.cc', 'apply/element.cc', 'apply/field_set.cc',
+  'custom_json.cc', 'custom_resource.cc', 'webhook_client.cc',
+  'apply/apply.cc', 'apply/compare.cc', 'apply/conflicts.cc', 'apply/element.cc', 'apply/field_set.cc',
   'apply/fields_text.cc', 'apply/last_applied.cc', 'apply/managers.cc', 'apply/merge.cc', 'apply/message_compare.cc', 'apply/message_types.cc',
   'apply/new_fields.cc', 'apply/shape.cc', 'apply/type.cc', 'cel/checker.cc', 'cel/convert.cc', 'cel/cost.cc', 'cel/evaluator.cc', 'cel/formats.cc',
   'cel/functions.cc', 'cel/functions_address.cc', 'cel/functions_authorizer.cc', 'cel/functions_conversion.cc', 'cel/functions_format.cc',

@@ -24,26 +24,42 @@ bool is_marked(const Admitting& write) {
     return mark != labels.end() && mark->second == "true";
 }
 
-// `path`: of the claim's spec.
-base::Status check(const Admitting& write, const dra::ResourceClaimSpec& claim,
-                   const std::string& path) {
-    std::vector<api::FieldError> errors;
-    for (int i = 0; i < claim.devices().requests_size(); ++i)
-        if (claim.devices().requests(i).exactly().adminaccess())
-            errors.push_back(api::FieldError::forbidden(
-                fmt::format("{}.devices.requests[{}].exactly.adminAccess", path, i),
+// The fields of a list's elements that ask for it. `path`: of the list.
+template <class List, class Asks>
+std::vector<api::FieldError> asking(const List& list, std::string_view path, Asks asks) {
+    std::vector<api::FieldError> out;
+    for (int i = 0; i < list.size(); ++i)
+        if (asks(list[i]))
+            out.push_back(api::FieldError::forbidden(
+                fmt::format("{}[{}].adminAccess", path, i),
                 "admin access to devices requires the `resource.kubernetes.io/admin-access: true` "
                 "label on the containing namespace"));
-    if (errors.empty() || is_marked(write)) return {};
-    return api::invalid(write.resource, write.write.name, errors);
+    return out;
+}
+
+std::vector<api::FieldError> asking(const Admitting& write) {
+    const auto requested = [](const auto& request) { return request.exactly().adminaccess(); };
+    if (write.write.object->GetDescriptor() != dra::ResourceClaim::descriptor())
+        return asking(
+            write.object_as<dra::ResourceClaimTemplate>()->spec().spec().devices().requests(),
+            "spec.devices.requests", requested);
+    const auto& claim = *write.object_as<dra::ResourceClaim>();
+    const auto* old = write.old_as<dra::ResourceClaim>();
+    if (old == nullptr)
+        return asking(claim.spec().devices().requests(), "spec.devices.requests", requested);
+    // What was given stays, also when the namespace has lost its mark.
+    if (old->status().has_allocation()) return {};
+    return asking(claim.status().allocation().devices().results(),
+                  "status.allocation.devices.results",
+                  [](const auto& result) { return result.adminaccess(); });
 }
 
 }  // namespace
 
 base::Status check_admin_access(const Admitting& write) {
-    if (write.write.object->GetDescriptor() == dra::ResourceClaim::descriptor())
-        return check(write, write.object_as<dra::ResourceClaim>()->spec(), "spec");
-    return check(write, write.object_as<dra::ResourceClaimTemplate>()->spec().spec(), "spec.spec");
+    const auto errors = asking(write);
+    if (errors.empty() || is_marked(write)) return {};
+    return api::invalid(write.resource, write.write.name, errors);
 }
 
 }  // namespace apiserver

@@ -42,7 +42,7 @@ base::Status settle_addresses(core::Service* service, const api::ObjectPtr& old)
     kinds::FieldErrors errors;
     const auto spec = kinds::Place("", &errors) / "spec";
     kinds::check_service_addresses(service->spec(), spec);
-    if (old)
+    if (old && errors.empty())
         kinds::check_address_changes(service->spec(), api::as<core::Service>(*old).spec(), spec);
     if (errors.empty()) kinds::settle_families(service->mutable_spec(), spec);
     if (errors.empty()) return {};

@@ -41,11 +41,7 @@ api::Quantity size_of(const core::PersistentVolumeClaim& claim) {
 
 base::Status add_overhead(const Admitting& write, const RuntimeClass& runtime,
                           core::PodSpec* spec) {
-    if (!runtime.has_overhead()) {
-        if (spec->overhead().empty()) return {};
-        return write.refuse(
-            "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead");
-    }
+    if (!runtime.has_overhead()) return {};
     core::PodSpec wanted;
     *wanted.mutable_overhead() = runtime.overhead().podfixed();
     core::PodSpec said;
@@ -76,6 +72,17 @@ base::Status add_scheduling(const Admitting& write, const RuntimeClass& runtime,
         if (!has) *spec->add_tolerations() = toleration;
     }
     return {};
+}
+
+// One that says nothing where the pod names none.
+base::Task<std::shared_ptr<const RuntimeClass>> runtime_of(Admitting write) {
+    static const auto kNone = std::make_shared<const RuntimeClass>();
+    const std::string name = write.object_as<core::Pod>()->spec().runtimeclassname();
+    if (name.empty()) co_return kNone;
+    const auto found = co_await write.registry.get(api::resource_of<RuntimeClass>(), "", name);
+    if (found) co_return api::as<RuntimeClass>((*found)->object());
+    if (!api::is_not_found(found.error())) co_return found.error();
+    co_return write.refuse(fmt::format("pod rejected: RuntimeClass \"{}\" not found", name));
 }
 
 }  // namespace
@@ -118,19 +125,18 @@ base::Status check_claim_growth(const Admitting& write) {
 
 base::Task<void> apply_runtime_class(Admitting write) {
     auto* spec = write.object_as<core::Pod>()->mutable_spec();
-    const std::string name = spec->runtimeclassname();
-    if (name.empty()) {
-        if (spec->overhead().empty()) co_return base::Status();
-        co_return write.refuse(
-            "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead");
-    }
-    const auto found = co_await write.registry.get(api::resource_of<RuntimeClass>(), "", name);
-    if (!found && !api::is_not_found(found.error())) co_return found.error();
-    if (!found)
-        co_return write.refuse(fmt::format("pod rejected: RuntimeClass \"{}\" not found", name));
-    const auto runtime = api::as<RuntimeClass>((*found)->object());
+    if (spec->runtimeclassname().empty()) co_return base::Status();
+    CO_TRY(const auto runtime, co_await runtime_of(write));
     CO_TRY_VOID(add_overhead(write, *runtime, spec));
     co_return add_scheduling(write, *runtime, spec);
+}
+
+base::Task<void> check_overhead(Admitting write) {
+    if (write.object_as<core::Pod>()->spec().overhead().empty()) co_return base::Status();
+    CO_TRY(const auto runtime, co_await runtime_of(write));
+    if (runtime->has_overhead()) co_return base::Status();
+    co_return write.refuse(
+        "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead");
 }
 
 }  // namespace apiserver

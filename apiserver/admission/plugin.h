@@ -71,6 +71,7 @@ base::Status set_ingress_class(const Admitting& write);
 base::Status protect_in_use(const Admitting& write);
 base::Status check_claim_growth(const Admitting& write);
 base::Task<void> apply_runtime_class(Admitting write);
+base::Task<void> check_overhead(Admitting write);
 base::Status check_new_security_labels(const Admitting& write);
 base::Status check_security_labels(const Admitting& write);
 base::Status check_pod_security(const Admitting& write);

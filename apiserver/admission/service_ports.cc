@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <map>
+
+#include "api/names.h"
 #include "api/proto/core_v1_service.pb.h"
 #include "api/status.h"
 #include "apiserver/admission/allocation.h"
@@ -17,6 +20,7 @@ namespace {
 constexpr int kAttempts = 64;
 constexpr std::int32_t kFirst = 30000;
 constexpr std::int32_t kCount = 2768;
+constexpr const char* kTaken = "provided port is already allocated";
 
 std::string port_key(std::int32_t port) {
     return "/registry/ranges/servicenodeports/" + std::to_string(port);
@@ -31,7 +35,7 @@ base::Task<std::string> take(Registry& registry, const core::Service* service, s
             kFirst + kCount - 1);
     CO_TRY(const bool got,
            co_await reserve(registry, port_key(port), api::key_of(*service), allocation));
-    co_return std::string(got ? "" : "provided port is already allocated");
+    co_return std::string(got ? "" : kTaken);
 }
 
 base::Task<std::int32_t> take_any(Registry& registry, const core::Service* service,
@@ -63,11 +67,16 @@ std::int32_t same_port(const core::ServiceSpec& spec, const core::ServicePort& p
 base::Task<void> allocate_node_ports(Registry& registry, core::Service* service,
                                      Allocation* allocation) {
     auto* spec = service->mutable_spec();
+    std::map<std::int32_t, std::int32_t> leads_to;
     // First those that are asked for: none of them is given away.
     for (int i = 0; i < spec->ports_size(); ++i) {
         const std::int32_t asked = spec->ports(i).nodeport();
         if (asked == 0) continue;
-        CO_TRY(const std::string trouble, co_await take(registry, service, asked, allocation));
+        CO_TRY(std::string trouble, co_await take(registry, service, asked, allocation));
+        // In a new service, two ports share one only if they differ in nothing but their protocol.
+        if (allocation->before.empty() &&
+            leads_to.emplace(asked, spec->ports(i).port()).first->second != spec->ports(i).port())
+            trouble = kTaken;
         if (!trouble.empty())
             co_return api::invalid(api::resource_of<core::Service>(), service->metadata().name(),
                                    {api::FieldError::invalid(
@@ -94,6 +103,8 @@ base::Task<void> allocate_health_port(Registry& registry, core::Service* service
         spec->set_healthchecknodeport(got);
         co_return base::Status();
     }
+    // What is no port at all is refused by the kind's rules.
+    if (!api::bad_port_number(asked).empty()) co_return base::Status();
     CO_TRY(const std::string trouble, co_await take(registry, service, asked, allocation));
     if (!trouble.empty())
         co_return base::internal_error(fmt::format(

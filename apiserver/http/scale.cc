@@ -21,9 +21,7 @@ base::Task<Scale> put_scale(ApiServer& server, std::shared_ptr<RequestContext> c
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto decoded,
            decode_body(*context, body, "k8s.io.api.autoscaling.v1.Scale", kScaleType));
-    ScaleChange replace = [given = api::as<Scale>(*decoded.object)](const base::Result<Scale>&) {
-        return given;
-    };
+    ScaleChange replace = [given = api::as<Scale>(*decoded.object)](const Scale&) { return given; };
     co_return co_await change_scale(server.registry(), target(*context), std::move(replace),
                                     context->write_context());
 }
@@ -31,9 +29,8 @@ base::Task<Scale> put_scale(ApiServer& server, std::shared_ptr<RequestContext> c
 base::Task<Scale> patch_scale(ApiServer& server, std::shared_ptr<RequestContext> context) {
     CO_TRY(const api::PatchType type, patch_type_of(*context));
     CO_TRY(std::string body, co_await read_write(context));
-    ScaleChange patch =
-        [type, body = std::move(body)](const base::Result<Scale>& before) -> base::Result<Scale> {
-        TRY(const Scale current, before);
+    ScaleChange patch = [type,
+                         body = std::move(body)](const Scale& current) -> base::Result<Scale> {
         std::vector<std::string> problems;
         TRY(const auto patched, apply_patch(current, kScaleType, type, body, &problems));
         auto out = api::as<Scale>(*patched);

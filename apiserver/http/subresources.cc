@@ -62,7 +62,7 @@ base::Task<void> handle_binding(ApiServer& server, std::shared_ptr<RequestContex
         co_return api::bad_request("the name in the binding (" + m->name() +
                                    ") does not match the name of the pod (" + pod + ")");
     CO_TRY_VOID(match_namespace(*context->resource, info.namespace_, m));
-    if (pod.empty()) co_return api::bad_request("metadata.name: Required value");
+    if (pod.empty()) co_return api::bad_request("Name parameter required.");
     CO_TRY_VOID(co_await bind_pod(server.registry(), info.namespace_, pod,
                                   std::move(decoded.object), context->write_context()));
     respond_success(*context);

@@ -62,7 +62,7 @@ base::Task<api::ObjectPtr> bind_pod(Registry& registry, std::string namespace_na
     // Upstream answers this as if it were its own fault: clients look for the text alone.
     if (const auto errors = kinds::validate_create(api::resource_of<core::Binding>(), *object);
         !errors.empty())
-        co_return base::internal_error(kinds::text_of(errors));
+        co_return api::unclassified(kinds::text_of(errors));
     CO_TRY_VOID(co_await registry.admission().confirm_request(pods(), "binding", namespace_name,
                                                               name, object, context));
     Registry::Transform assign = [object](const api::Message& current) {

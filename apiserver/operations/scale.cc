@@ -1,5 +1,7 @@
 #include "apiserver/operations/scale.h"
 
+#include <limits>
+
 #include "api/status.h"
 #include "kinds/kind_rules.h"
 
@@ -9,9 +11,24 @@ using api::autoscaling::Scale;
 
 namespace {
 
-base::Status check(const Scale& scale, const std::string& name) {
-    if (scale.spec().replicas() >= 0) return {};
-    return api::invalid(kScaleType, name,
+// The replicas of a custom object that has none, for whoever is about to give it some.
+constexpr std::int32_t kUnset = std::numeric_limits<std::int32_t>::min();
+
+base::Result<Scale> scale_to_change(const api::ResourceInfo& resource, const api::Message& object) {
+    const kinds::KindRules& rules = kinds::rules_of(resource);
+    if (auto scale = rules.scale(resource, object)) return scale;
+    const auto copy = api::clone(object);
+    TRY_VOID(rules.set_replicas(resource, copy.get(), kUnset));
+    return rules.scale(resource, *copy);
+}
+
+base::Status check(const Scale& scale, const ScaleOf& of) {
+    const bool is_custom = kinds::rules_of(*of.resource).facts().unstructured;
+    if (is_custom && scale.spec().replicas() == kUnset)
+        return api::bad_request("the spec replicas field cannot be empty");
+    // A custom object has this rule itself.
+    if (is_custom || scale.spec().replicas() >= 0) return {};
+    return api::invalid(kScaleType, of.name,
                         {api::FieldError::invalid("spec.replicas", scale.spec().replicas(),
                                                   "must be greater than or equal to 0")});
 }
@@ -21,8 +38,9 @@ Registry::Transform scaled(const ScaleOf& of, ScaleChange change) {
     return [of, change = std::move(change)](
                const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
         const kinds::KindRules& rules = kinds::rules_of(*of.resource);
-        TRY(const Scale wanted, change(rules.scale(*of.resource, current)));
-        TRY_VOID(check(wanted, of.name));
+        TRY(const Scale before, scale_to_change(*of.resource, current));
+        TRY(const Scale wanted, change(before));
+        TRY_VOID(check(wanted, of));
         auto out = api::clone(current);
         TRY_VOID(rules.set_replicas(*of.resource, out.get(), wanted.spec().replicas()));
         auto* m = api::mutable_meta(out.get());

@@ -21,10 +21,9 @@ struct ScaleOf {
 
 base::Task<api::autoscaling::Scale> get_scale(Registry& registry, ScaleOf of);
 
-// What shall stand in place of `current`, which may be an error: not everybody looks at it. May be
-// called again.
-using ScaleChange = std::function<base::Result<api::autoscaling::Scale>(
-    const base::Result<api::autoscaling::Scale>& current)>;
+// What shall stand in place of `current`. May be called again.
+using ScaleChange =
+    std::function<base::Result<api::autoscaling::Scale>(const api::autoscaling::Scale& current)>;
 base::Task<api::autoscaling::Scale> change_scale(Registry& registry, ScaleOf of, ScaleChange change,
                                                  WriteContext context);
 

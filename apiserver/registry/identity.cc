@@ -20,6 +20,18 @@ base::Status check_preconditions(const api::ResourceInfo& resource, const api::m
     return {};
 }
 
+base::Error replaced(const api::ResourceInfo& resource, const api::meta::ObjectMeta& m,
+                     std::string_view uid) {
+    constexpr std::string_view kRoot = "/registry";
+    return api::conflict(
+        resource.qualified(), m.name(),
+        fmt::format("StorageError: invalid object, Code: 4, Key: {}, ResourceVersion: 0, "
+                    "AdditionalErrorMsg: Precondition failed: UID in precondition: {}, UID in "
+                    "object meta: {}",
+                    resource.storage_key(m.namespace_(), m.name()).substr(kRoot.size()), uid,
+                    m.uid()));
+}
+
 base::Status match_name(std::string_view requested, const api::meta::ObjectMeta& m) {
     if (m.name().empty())
         return api::bad_request(fmt::format(

@@ -12,6 +12,9 @@ namespace apiserver {
 // Conflict when `m`, which is stored, is not of this uid or version. "": any.
 base::Status check_preconditions(const api::ResourceInfo& resource, const api::meta::ObjectMeta& m,
                                  std::string_view uid, std::string_view version);
+// The same Conflict in the words that an update gets, whose object has another `uid`.
+base::Error replaced(const api::ResourceInfo& resource, const api::meta::ObjectMeta& m,
+                     std::string_view uid);
 
 // An object must have the name that was asked for: BadRequest.
 base::Status match_name(std::string_view requested, const api::meta::ObjectMeta& m);

@@ -67,7 +67,7 @@ void clear_server_meta(api::meta::ObjectMeta* m) {
 base::Status check_successor(const api::ResourceInfo& asked, const api::meta::ObjectMeta& m,
                              const api::meta::ObjectMeta& old) {
     const std::string& name = old.name();
-    TRY_VOID(check_preconditions(asked, old, m.uid(), ""));
+    if (!m.uid().empty() && m.uid() != old.uid()) return replaced(asked, old, m.uid());
     // "0" is any.
     if (!m.resourceversion().empty() && m.resourceversion() != "0" &&
         m.resourceversion() != old.resourceversion())
@@ -88,9 +88,14 @@ base::Status check_successor(const api::ResourceInfo& asked, const api::meta::Ob
     return {};
 }
 
-base::Error name_is_taken(const api::ResourceInfo& asked, const std::string& name,
+base::Error name_is_taken(const api::ResourceInfo& asked, const api::meta::ObjectMeta& m,
                           const api::ObjectPtr& by) {
-    auto status = api::to_status(api::already_exists(asked.qualified(), name));
+    auto status = api::to_status(api::already_exists(asked.qualified(), m.name()));
+    if (!m.generatename().empty()) {
+        *status.mutable_message() +=
+            ", the server was not able to generate a unique name for the object";
+        status.mutable_details()->set_retryafterseconds(1);
+    }
     if (by != nullptr && api::is_deleting(*by))
         status.mutable_message()->insert(0, "object is being deleted: ");
     return api::from_status(std::move(status));
@@ -268,17 +273,18 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
     base::Status right;
     if (auto errors = kinds::validate_create(resource, *shared, asked); !errors.empty())
         right = api::invalid(asked, m->name(), std::move(errors));
-    else
+    if (right) {
+        warn(kinds::rules_of(resource).warnings(*shared, nullptr), context);
         right = co_await admission_->confirm(resource, told, context);
+    }
     if (!right) {
         co_await admission_->release(std::move(reserved), nullptr);
         co_return right.error();
     }
-    warn(kinds::rules_of(resource).warnings(*shared, nullptr), context);
     if (context.dry_run) {
         CO_TRY(const CachedPtr there,
                co_await read_store(resource, resource.storage_key(m->namespace_(), m->name())));
-        if (there) co_return name_is_taken(asked, m->name(), there->object());
+        if (there) co_return name_is_taken(asked, *m, there->object());
         co_return api::ObjectPtr(std::move(shared));
     }
     for (int attempt = 0;; ++attempt) {
@@ -305,7 +311,7 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
         // back.
         if (!written) co_return written.error();
         co_await admission_->release(std::move(reserved), object_of(found));
-        co_return name_is_taken(asked, m->name(), object_of(found));
+        co_return name_is_taken(asked, *m, object_of(found));
     }
 }
 
@@ -337,13 +343,12 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
     if (auto errors = kinds::validate_update(resource, *out.object, *old, subresource, asked);
         !errors.empty())
         right = api::invalid(asked, name, std::move(errors));
-    else
-        right = co_await admission_->confirm(resource, told, context);
-    if (right) right = co_await set_value(resource, current, context.applied, &out);
     if (right) {
         warn(kinds::rules_of(resource).warnings(*out.object, old.get()), context);
-        co_return out;
+        right = co_await admission_->confirm(resource, told, context);
     }
+    if (right) right = co_await set_value(resource, current, context.applied, &out);
+    if (right) co_return out;
     co_await admission_->release(std::move(out.reserved), old);
     co_return right.error();
 }

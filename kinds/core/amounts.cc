@@ -76,9 +76,10 @@ void check_positive(const Amount& amount, const Place& at) {
         at.invalid(amount.string(), "must be greater than zero");
 }
 
-void check_basic_amount(const Amount& amount, const Place& at) {
+bool check_basic_amount(const Amount& amount, const Place& at) {
     const std::int64_t value = Quantity::from(amount).value();
     if (value < 0) at.invalid_number(value, "must be a valid resource quantity");
+    return value >= 0;
 }
 
 }  // namespace kinds

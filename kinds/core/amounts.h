@@ -26,7 +26,7 @@ void check_quota_name(std::string_view name, const Place& at);
 // None is negative, and some come only whole.
 void check_amount(std::string_view name, const Amount& amount, const Place& at);
 void check_positive(const Amount& amount, const Place& at);
-// What only has to be an amount.
-void check_basic_amount(const Amount& amount, const Place& at);
+// What only has to be an amount; true when it is one.
+bool check_basic_amount(const Amount& amount, const Place& at);
 
 }  // namespace kinds

@@ -62,6 +62,8 @@ void check_data_source(const Reference& source, const Place& at) {
 void check_data_sources(const Spec& spec, const Place& at) {
     if (spec.has_datasource()) check_data_source(spec.datasource(), at / "dataSource");
     if (spec.has_datasourceref()) check_data_source(spec.datasourceref(), at / "dataSourceRef");
+    if (const auto& from = spec.datasourceref().namespace_(); !from.empty())
+        (at / "dataSourceRef" / "namespace").obeys(from, api::bad_dns1123_label);
     if (!spec.has_datasource() || !spec.has_datasourceref()) return;
     const auto& one = spec.datasource();
     const auto& other = spec.datasourceref();
@@ -153,11 +155,11 @@ void check_claim_update(const Claim& now, const Claim& old, const Place& root) {
 }
 
 // Of what a claim says of its growth, only storage can be told.
-void check_grown_name(std::string_view name, const Place& at) {
-    if (!at.obeys(name, api::bad_qualified_name)) return;
+bool check_grown_name(std::string_view name, const Place& at) {
+    if (!at.obeys(name, api::bad_qualified_name)) return false;
     const auto slash = name.find('/');
     const bool is_own = slash == name.npos || name.substr(0, slash).ends_with("kubernetes.io");
-    if (is_own && name != "storage") at.not_supported(name, {"storage"});
+    return !is_own || at.is_one_of(name, {"storage"});
 }
 
 constexpr const char* kStates[] = {"ControllerResizeInProgress", "ControllerResizeInfeasible",
@@ -181,9 +183,8 @@ void check_claim_status(const Claim& now, const Claim& /*old*/, const Place& roo
     const Place grown = at / "allocatedResources";
     for (const auto name : names_of(status.allocatedresources())) {
         const auto& amount = status.allocatedresources().at(std::string(name));
-        check_grown_name(name, grown);
-        check_basic_amount(amount, grown.key(name));
-        check_amount(name, amount, grown.key(name));
+        if (check_grown_name(name, grown) && check_basic_amount(amount, grown.key(name)))
+            check_amount(name, amount, grown.key(name));
     }
 }
 

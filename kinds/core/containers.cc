@@ -77,8 +77,9 @@ void check_mount(const core::VolumeMount& mount, const Container& c, const Place
     }
     if (mount.has_recursivereadonly()) {
         const Place place = all / "recursiveReadOnly";
-        place.is_one_of(mount.recursivereadonly(), {"Disabled", "Enabled", "IfPossible"});
-        if (mount.recursivereadonly() == "Disabled") return;
+        if (!place.is_one_of(mount.recursivereadonly(), {"Disabled", "Enabled", "IfPossible"}) ||
+            mount.recursivereadonly() == "Disabled")
+            return;
         if (!mount.readonly()) place.forbidden("may only be specified when readOnly is true");
         if (mount.has_mountpropagation() && mount.mountpropagation() != "None")
             place.forbidden("may only be specified when mountPropagation is None or not specified");
@@ -142,8 +143,7 @@ void check_volumes(const Container& c, const Place& at, const CheckedPod& pod) {
 
 // --- restarts
 
-template <class Container>
-void check_restarts(const Container& c, const Place& at) {
+void check_restarts(const core::Container& c, const Place& at) {
     const Place rules = at / "restartPolicyRules";
     if (!c.restartpolicyrules().empty() && !c.has_restartpolicy())
         (at / "restartPolicy").required("must specify restartPolicy when restart rules are used");
@@ -201,7 +201,7 @@ void check_container(const Container& c, const Place& at, const CheckedPod& pod,
     check_resources(c.resources(), at / "resources", pod.claims);
     check_resize(c, at, pod);
     check_container_security(c.securitycontext(), at / "securityContext", pod.spec);
-    check_restarts(c, at);
+    if constexpr (std::is_same_v<Container, core::Container>) check_restarts(c, at);
 }
 
 // They come and go before the others: nobody asks them, unless they stay.

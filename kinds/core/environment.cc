@@ -40,14 +40,13 @@ void check_source(const core::EnvVarSource& source, const Place& at, const Check
         const auto& ref = source.filekeyref();
         const Place place = at / "fileKeyRef";
         (place / "key").needs(ref.key(), api::bad_env_name);
-        if ((place / "volumeName").needs(ref.volumename(), api::bad_dns1123_label)) {
-            const auto volume = pod.volumes.find(ref.volumename());
-            if (volume == pod.volumes.end())
-                (place / "volumeName").not_found(ref.volumename());
-            else if (volume->second == nullptr || !volume->second->has_emptydir())
-                (place / "volumeName")
-                    .invalid(ref.volumename(), "referenced volume must be of type emptyDir");
-        }
+        const Place name = place / "volumeName";
+        name.needs(ref.volumename(), api::bad_dns1123_label);
+        const auto volume = pod.volumes.find(ref.volumename());
+        if (volume == pod.volumes.end())
+            name.not_found(ref.volumename());
+        else if (volume->second == nullptr || !volume->second->has_emptydir())
+            name.invalid(ref.volumename(), "referenced volume must be of type emptyDir");
         (place / "path").needs(ref.path(), bad_back_steps);
     }
     if (sources == 0)
@@ -137,7 +136,8 @@ void check_field_reference(const core::ObjectFieldSelector& reference, const Pla
 void check_resource_reference(const core::ResourceFieldSelector& reference, const Place& at,
                               bool needs_container) {
     const std::string& name = reference.resource();
-    if (needs_container && reference.containername().empty()) (at / "containerName").required();
+    if (needs_container && reference.containername().empty())
+        return (at / "containerName").required();
     if (name.empty()) return (at / "resource").required();
     const std::string_view plain = std::string_view(name).substr(name.find('.') + 1);
     const bool is_huge = plain.starts_with("hugepages-");

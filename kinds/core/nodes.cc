@@ -47,7 +47,8 @@ void check_annotations(const Node& node, const Place& at) {
         const auto text = api::annotation(node, key);
         if (text.empty()) continue;
         if (const auto value = api::parse_json(text); !value)
-            at.invalid(key, value.error().message);
+            (std::string_view(key).ends_with("AvoidPods") ? at / "AvoidPods" : at)
+                .invalid(key, value.error().message);
     }
 }
 

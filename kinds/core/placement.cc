@@ -16,6 +16,8 @@ namespace core = api::core;
 
 namespace {
 
+constexpr const char* kNoSelector = "must not be specified when labelSelector is not set";
+
 void check_weight(std::int32_t weight, const Place& at) {
     if (weight < 1 || weight > 100)
         (at / "weight").invalid_number(weight, "must be in the range 1-100");
@@ -44,8 +46,7 @@ void check_mentioned_once(const Keys& keys, const api::meta::LabelSelector& sele
 template <class Term>
 void check_label_keys(const Term& term, const Place& at) {
     const auto check = [&](const auto& keys, const char* field) {
-        if (!keys.empty() && !term.has_labelselector())
-            (at / field).forbidden("must not be specified when labelSelector is not set");
+        if (!keys.empty() && !term.has_labelselector()) (at / field).forbidden(kNoSelector);
         for (int i = 0; i < keys.size(); ++i)
             (at / field)[i].obeys(keys[i], api::bad_qualified_name);
         check_mentioned_once(keys, term.labelselector(), at);
@@ -136,8 +137,12 @@ void check_spread(const core::PodSpec& spec, const Place& at) {
             (one / "nodeAffinityPolicy").is_one_of(c.nodeaffinitypolicy(), {"Honor", "Ignore"});
         if (c.has_nodetaintspolicy())
             (one / "nodeTaintsPolicy").is_one_of(c.nodetaintspolicy(), {"Honor", "Ignore"});
-        check_label_keys(c, one);
-        if (c.has_labelselector()) check_selector(c.labelselector(), one / "labelSelector");
+        if (c.has_labelselector()) {
+            check_label_keys(c, one);
+            check_selector(c.labelselector(), one / "labelSelector");
+        } else if (!c.matchlabelkeys().empty()) {
+            (one / "matchLabelKeys").forbidden(kNoSelector);
+        }
     }
 }
 

@@ -37,6 +37,21 @@ void complete_container(C* c) {
     if (c->imagepullpolicy().empty()) c->set_imagepullpolicy(pull_policy(c->image()));
 }
 
+void complete_ephemeral(core::EphemeralContainer* c) {
+    c->mutable_ephemeralcontainercommon();
+}
+
+// Where the two fields differ, the older one counts.
+void complete_addresses(core::PodStatus* status) {
+    if (status->podip().empty() && !status->podips().empty())
+        status->set_podip(status->podips(0).ip());
+    if (!status->podip().empty() &&
+        (status->podips().empty() || status->podips(0).ip() != status->podip())) {
+        status->clear_podips();
+        status->add_podips()->set_ip(status->podip());
+    }
+}
+
 void complete_volume(core::Volume* v) {
     auto* source = v->mutable_volumesource();
     if (source->ByteSizeLong() == 0) source->mutable_emptydir();
@@ -165,6 +180,8 @@ Defaults pod_defaults() {
             .completions = {{"core.v1.Container", typed<complete_container<core::Container>>},
                             {"core.v1.EphemeralContainerCommon",
                              typed<complete_container<core::EphemeralContainerCommon>>},
+                            {"core.v1.EphemeralContainer", typed<complete_ephemeral>},
+                            {"core.v1.PodStatus", typed<complete_addresses>},
                             {"core.v1.Volume", typed<complete_volume>},
                             {"core.v1.Pod", typed<complete_pod>}}};
 }

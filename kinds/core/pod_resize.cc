@@ -64,13 +64,12 @@ bool check_same(const Containers& now, const Containers& old, const char* field,
         at.forbidden(fmt::format("{} may not be added or removed on resize", field));
         return false;
     }
+    const std::size_t faults = at.errors()->size();
     for (int i = 0; i < now.size(); ++i)
-        if (now[i].name() != old[i].name()) {
+        if (now[i].name() != old[i].name())
             (at[i] / "name")
                 .forbidden(fmt::format("{} may not be renamed or reordered on resize", field));
-            return false;
-        }
-    return true;
+    return at.errors()->size() == faults;
 }
 
 void check_kept(const core::Container& now, const core::Container& old, const Place& at) {

@@ -172,7 +172,7 @@ void check_spec(CheckedPod pod, const Place& at, const api::meta::ObjectMeta* m)
     for (const auto& claim : spec.resourceclaims())
         pod.claims.insert(claim.name());
     check_containers(pod, at);
-    check_pod_level_resources(spec, at / "resources");
+    check_pod_level_resources(spec, at / "resources", pod.claims);
     check_host_network(pod, at);
     (at / "restartPolicy").needs_one_of(spec.restartpolicy(), {"Always", "OnFailure", "Never"});
     const bool has_dns_policy =
@@ -213,6 +213,9 @@ void check_tolerations(const google::protobuf::RepeatedPtrField<core::Toleration
             if (!t.value().empty())
                 (one / "operator")
                     .invalid(t.value(), "value must be empty when `operator` is 'Exists'");
+        } else if (t.operator_() == "Lt" || t.operator_() == "Gt") {
+            // Upstream lists them, though their feature gate is off.
+            (one / "operator").not_supported(t.operator_(), {"Equal", "Exists", "Lt", "Gt"});
         } else {
             (one / "operator").not_supported(t.operator_(), {"Equal", "Exists"});
         }

@@ -33,8 +33,7 @@ void check_addresses(const Addresses& now, const Addresses& old, const std::stri
     }
     if (families[0] > 1 || families[1] > 1)
         at.invalid_json("[" + shown + "]", "may specify no more than one IP for each IP family");
-    if (!now.empty() && !one.empty() && now[0].ip() != one)
-        (at[0] / "ip").invalid(now[0].ip(), refusal);
+    if (!now.empty() && now[0].ip() != one) (at[0] / "ip").invalid(now[0].ip(), refusal);
 }
 
 void check_conditions(const core::PodStatus& status, const Place& at) {
@@ -115,13 +114,6 @@ void complete_pod_status(core::PodStatus* status, const core::PodStatus& old) {
         status->set_observedgeneration(old.observedgeneration());
     if (status->resourceclaimstatuses().empty())
         *status->mutable_resourceclaimstatuses() = old.resourceclaimstatuses();
-    if (status->podip().empty() && !status->podips().empty())
-        status->set_podip(status->podips(0).ip());
-    if (!status->podip().empty() &&
-        (status->podips().empty() || status->podips(0).ip() != status->podip())) {
-        status->clear_podips();
-        status->add_podips()->set_ip(status->podip());
-    }
 }
 
 void check_pod_status(const core::Pod& pod, const core::Pod& old, const Place& root) {

@@ -11,7 +11,7 @@ class PodStatus;
 
 namespace kinds {
 
-// Keeps of `old` what the writer left out, and the first of the addresses with the single one.
+// Keeps of `old` what the writer left out.
 void complete_pod_status(api::core::PodStatus* status, const api::core::PodStatus& old);
 void check_pod_status(const api::core::Pod& pod, const api::core::Pod& old, const Place& at);
 

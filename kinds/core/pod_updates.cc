@@ -152,11 +152,8 @@ void check_pod_update(const core::Pod& pod, const core::Pod& old, const Place& a
     settle_gates(&now, before, spec / "schedulingGates");
     if (!before.schedulinggates().empty()) {
         settle_placement(&now, before, spec);
-        // Empty parts that are left of what was added are no change.
-        if (api::equivalent(now.affinity(), before.affinity())) {
-            now.clear_affinity();
-            if (before.has_affinity()) *now.mutable_affinity() = before.affinity();
-        }
+        // Where there was only what has been added.
+        if (!before.has_affinity() && now.affinity().ByteSizeLong() == 0) now.clear_affinity();
     }
     if (before.terminationgraceperiodseconds() < 0 && now.terminationgraceperiodseconds() == 1)
         now.set_terminationgraceperiodseconds(before.terminationgraceperiodseconds());

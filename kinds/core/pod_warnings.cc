@@ -59,13 +59,12 @@ void warn_of_profiles(const api::Labels& annotations, const core::PodSpec& pod, 
 
 void warn_of_secrets(const core::PodSpec& pod, const Place& at, Notes* notes) {
     std::set<std::string_view> seen;
-    for (int i = 0; i < pod.imagepullsecrets_size(); ++i) {
-        const std::string& name = pod.imagepullsecrets(i).name();
-        if (name.empty())
-            notes->add(at[i] / "name", "invalid empty name \"\"");
-        else if (!seen.insert(name).second)
-            notes->add(at[i] / "name", "duplicate name \"{}\"", name);
-    }
+    const auto& all = pod.imagepullsecrets();
+    for (int i = 0; i < all.size(); ++i)
+        if (!seen.insert(all[i].name()).second)
+            notes->add(at[i] / "name", "duplicate name \"{}\"", all[i].name());
+    for (int i = 0; i < all.size(); ++i)
+        if (all[i].name().empty()) notes->add(at[i] / "name", "invalid empty name \"\"");
 }
 
 void warn_of_addresses(const core::PodSpec& pod, const Place& spec, Notes* notes) {

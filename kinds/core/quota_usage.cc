@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <vector>
 
@@ -11,6 +12,7 @@
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/core_v1_service.pb.h"
+#include "api/proto/resource_v1.pb.h"
 #include "api/storage_class.h"
 #include "api/util.h"
 #include "kinds/core/pod_usage.h"
@@ -21,12 +23,14 @@
 namespace kinds {
 
 namespace core = api::core;
+namespace dra = ::k8s::io::api::resource::v1;
 using Requirement = core::ScopedResourceSelectorRequirement;
 
 namespace {
 
 constexpr std::string_view kClaims = "persistentvolumeclaims";
 constexpr std::string_view kOfClass = ".storageclass.storage.k8s.io/";
+constexpr std::string_view kDevices = ".deviceclass.resource.k8s.io/devices";
 
 // Core resources that are counted by their names alone, too.
 constexpr std::string_view kShort[] = {"configmaps", "pods",     "replicationcontrollers",
@@ -141,6 +145,22 @@ void add_claim(const core::PersistentVolumeClaim& claim, QuotaAmounts* out) {
     (*out)[fmt::format("{}{}{}", name, kOfClass, kClaims)] = api::Quantity::of(1);
 }
 
+// The most that it may get: of alternatives the largest in each class.
+void add_devices(const dra::DeviceClaim& claim, QuotaAmounts* out) {
+    constexpr std::int64_t kAll = 32;  // no claim gets more
+    for (const auto& request : claim.requests()) {
+        std::map<std::string, std::int64_t> most;
+        const auto add = [&most](const auto& wish) {
+            auto& count = most[wish.deviceclassname()];
+            count = std::max(count, wish.allocationmode() == "All" ? kAll : wish.count());
+        };
+        if (request.has_exactly()) add(request.exactly());
+        std::ranges::for_each(request.firstavailable(), add);
+        for (const auto& [name, count] : most)
+            (*out)[name + std::string(kDevices)] += api::Quantity::of(count);
+    }
+}
+
 std::string count_name(const api::ResourceInfo& resource) {
     return fmt::format("count/{}", resource.qualified());
 }
@@ -160,6 +180,8 @@ QuotaAmounts all_usage(const api::ResourceInfo& resource, const api::Message& ob
         add_service(api::as<core::Service>(object).spec(), &out);
     if (type == core::PersistentVolumeClaim::descriptor())
         add_claim(api::as<core::PersistentVolumeClaim>(object), &out);
+    if (type == dra::ResourceClaim::descriptor())
+        add_devices(api::as<dra::ResourceClaim>(object).spec().devices(), &out);
     return out;
 }
 
@@ -176,6 +198,7 @@ QuotaAmounts quota_usage(const core::ResourceQuota& quota, const api::ResourceIn
 
 bool counts(std::string_view name, const api::ResourceInfo& resource) {
     if (name == count_name(resource)) return true;
+    if (name.ends_with(kDevices)) return resource.qualified() == "resourceclaims.resource.k8s.io";
     if (!resource.group.empty() || name.starts_with("count/")) return false;
     if (std::ranges::find(kShort, name) != std::end(kShort)) return name == resource.plural;
     if (name.starts_with("services.")) return resource.plural == "services";

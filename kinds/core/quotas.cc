@@ -267,6 +267,12 @@ void check_limits(const Item& item, const std::string& name, const Place& at) {
                                        limit.text, request.text, name));
 }
 
+// The one kind that needs no name.
+void prepare_limit_range(core::LimitRange* range) {
+    if (range->metadata().name().empty())
+        range->mutable_metadata()->set_name(range->metadata().uid());
+}
+
 void check_limit_range(const core::LimitRange& range, const Place& root) {
     std::set<std::string_view> types;
     const Place at = root / "spec" / "limits";
@@ -325,6 +331,7 @@ BuiltIn quota_rules() {
 
 BuiltIn limit_range_rules() {
     return {.facts = {.create_on_update = true},
+            .prepare = typed<prepare_limit_range>,
             .check = typed<check_limit_range>,
             .defaults = {.completions = {{"core.v1.LimitRangeItem", typed<complete_limits>}}}};
 }

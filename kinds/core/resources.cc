@@ -10,6 +10,7 @@
 #include "api/names.h"
 #include "api/proto/core_v1_podspec.pb.h"
 #include "api/quantity.h"
+#include "kinds/core/amounts.h"
 
 namespace kinds {
 
@@ -20,27 +21,6 @@ namespace {
 
 constexpr std::string_view kHuge = "hugepages-";
 constexpr std::string_view kOfContainers[] = {"cpu", "memory", "ephemeral-storage"};
-// Names without a domain that mean something somewhere.
-constexpr std::string_view kStandard[] = {"cpu",
-                                          "memory",
-                                          "ephemeral-storage",
-                                          "storage",
-                                          "requests.cpu",
-                                          "requests.memory",
-                                          "requests.storage",
-                                          "requests.ephemeral-storage",
-                                          "limits.cpu",
-                                          "limits.memory",
-                                          "limits.ephemeral-storage",
-                                          "pods",
-                                          "resourcequotas",
-                                          "services",
-                                          "replicationcontrollers",
-                                          "secrets",
-                                          "configmaps",
-                                          "persistentvolumeclaims",
-                                          "services.nodeports",
-                                          "services.loadbalancers"};
 
 template <class List>
 bool has(const List& list, std::string_view name) {
@@ -48,12 +28,9 @@ bool has(const List& list, std::string_view name) {
 }
 
 void check_container_name(std::string_view name, const Place& at) {
-    if (!at.obeys(name, api::bad_qualified_name)) return;
+    check_resource_name(name, at);
     if (name.find('/') == name.npos) {
-        const bool is_huge = name.starts_with(kHuge);
-        if (!is_huge && !has(kStandard, name) && !name.starts_with("requests.hugepages-"))
-            at.invalid(name, "must be a standard resource type or fully qualified");
-        if (!is_huge && !has(kOfContainers, name))
+        if (!name.starts_with(kHuge) && !has(kOfContainers, name))
             at.invalid(name, "must be a standard resource for containers");
     } else if (!is_native_resource(name) && !is_extended_resource(name)) {
         at.invalid(name, "doesn't follow extended resource name standard");
@@ -62,14 +39,7 @@ void check_container_name(std::string_view name, const Place& at) {
 
 void check_pod_level_name(std::string_view name, const Place& at) {
     if (at.obeys(name, api::bad_qualified_name) && !name.starts_with(kHuge))
-        at.is_one_of(name, {"cpu", "memory"});
-}
-
-void check_amount(std::string_view name, const api::resource::Quantity& amount, const Place& at) {
-    const Quantity quantity = Quantity::from(amount);
-    if (quantity.sign() < 0) at.invalid(amount.string(), "must be greater than or equal to 0");
-    const bool is_whole = Quantity::of(quantity.value()) == quantity;
-    if (is_extended_resource(name) && !is_whole) at.invalid(amount.string(), "must be an integer");
+        at.is_one_of(name, {"cpu", "hugepages-", "memory"});
 }
 
 // A page's size is in the name.
@@ -105,8 +75,8 @@ void check_claims(const core::ResourceRequirements& resources, const Place& at,
         const std::string part = all + "/" + claim.request();
         const bool twice = claim.request().empty() ? taken.contains(all) || has_part(taken, all)
                                                    : taken.contains(all) || taken.contains(part);
+        if (twice) one.duplicate(claim.request().empty() || taken.contains(all) ? all : part);
         taken.insert(claim.request().empty() ? all : part);
-        if (twice) one.duplicate(claim.request().empty() ? all : part);
         if (known.contains(claim.name())) continue;
         one.not_found(claim.name());
         if (known.size() > kMostShown) continue;
@@ -210,13 +180,15 @@ void check_resources(const core::ResourceRequirements& resources, const Place& a
     check_claims(resources, at, claims);
 }
 
-void check_pod_level_resources(const core::PodSpec& pod, const Place& at) {
+void check_pod_level_resources(const core::PodSpec& pod, const Place& at,
+                               const std::set<std::string_view>& claims) {
     if (!pod.has_resources()) return;
     const auto& resources = pod.resources();
     if (pod.os().name() == "windows") at.forbidden("may not be set for a windows pod");
     if (!resources.claims().empty())
         (at / "claims").forbidden("claims may not be set for Resources at pod-level");
     check_amounts(resources, at, check_pod_level_name);
+    check_claims(resources, at, claims);
     const auto check_sum = [&](const Amounts& amounts, Side side, const char* field) {
         const auto sums = asked_together(pod, side);
         for (const auto name : names_of(amounts)) {

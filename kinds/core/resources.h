@@ -26,7 +26,8 @@ bool is_extended_resource(std::string_view name);
 void check_resources(const api::core::ResourceRequirements& resources, const Place& at,
                      const std::set<std::string_view>& claims);
 // Of a pod as a whole: spec.resources, which is `at`.
-void check_pod_level_resources(const api::core::PodSpec& pod, const Place& at);
+void check_pod_level_resources(const api::core::PodSpec& pod, const Place& at,
+                               const std::set<std::string_view>& claims);
 // Of a pod's overhead: as check_resources() has one entry of a container.
 void check_container_resource(std::string_view name, const api::resource::Quantity& amount,
                               const Place& at);

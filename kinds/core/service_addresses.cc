@@ -49,7 +49,9 @@ void check_lone_fields(const Spec& spec, const Place& at) {
         (at / "ipFamilyPolicy")
             .is_one_of(spec.ipfamilypolicy(),
                        {"PreferDualStack", "RequireDualStack", "SingleStack"});
-    if (spec.ipfamilypolicy() != "SingleStack") return;
+}
+
+void check_single_stack(const Spec& spec, const Place& at) {
     const auto refuse = [&](const List& list, const char* what) {
         if (list.size() > 1)
             (at / "ipFamilyPolicy")
@@ -95,8 +97,7 @@ void keep_addresses(Spec* spec, const Spec& before) {
     const bool same_ips = spec->clusterip() == before.clusterip();
     if (has_address(*spec) && has_address(before)) {
         if (spec->clusterip().empty()) spec->set_clusterip(before.clusterip());
-        if (spec->clusterips().empty() && spec->clusterip() == before.clusterip())
-            *spec->mutable_clusterips() = before.clusterips();
+        if (spec->clusterips().empty()) *spec->mutable_clusterips() = before.clusterips();
         if (spec->ipfamilies().empty()) *spec->mutable_ipfamilies() = before.ipfamilies();
         if (!spec->has_ipfamilypolicy() && before.has_ipfamilypolicy())
             spec->set_ipfamilypolicy(before.ipfamilypolicy());
@@ -138,11 +139,12 @@ void check_no_addresses(const Spec& spec, const Place& at) {
 
 void check_service_addresses(const Spec& spec, const Place& at) {
     constexpr int kMost = 2;
+    const std::size_t faults = at.errors()->size();
     check_lone_fields(spec, at);
     const List& ips = spec.clusterips();
     const Place place = at / "clusterIPs";
     const bool right = are_addresses(ips, place);
-    if (ips.size() > kMost) place.invalid_json(shown(ips), "may only hold up to 2 values");
+    if (ips.size() > kMost) return place.invalid_json(shown(ips), "may only hold up to 2 values");
     if (!right) return;
     const auto of_v6 = std::ranges::count_if(ips, is_ipv6);
     if (of_v6 > 1 || ips.size() - of_v6 > 1)
@@ -154,6 +156,8 @@ void check_service_addresses(const Spec& spec, const Place& at) {
                 ips[i],
                 fmt::format("expected an {} value as indicated by `ipFamilies[{}]`", family, i));
     }
+    if (at.errors()->size() == faults && spec.ipfamilypolicy() == "SingleStack")
+        check_single_stack(spec, at);
 }
 
 void settle_families(Spec* spec, const Place& at) {

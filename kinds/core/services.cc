@@ -273,7 +273,7 @@ void check_service_status(const Service& service, const Service& /*old*/, const 
     const Place at = root / "status" / "loadBalancer" / "ingress";
     const auto& ingress = service.status().loadbalancer().ingress();
     if (!ingress.empty() && service.spec().type() != "LoadBalancer")
-        at.forbidden("may only be used when `spec.type` is 'LoadBalancer'");
+        return at.forbidden("may only be used when `spec.type` is 'LoadBalancer'");
     for (int i = 0; i < ingress.size(); ++i) {
         const auto& one = ingress[i];
         const Place mode = at[i] / "ipMode";

@@ -9,6 +9,7 @@
 #include "kinds/core/annotations.h"
 #include "kinds/core/environment.h"
 #include "kinds/core/signer_name.h"
+#include "kinds/go_json.h"
 #include "kinds/shared.h"
 
 namespace kinds {
@@ -49,15 +50,17 @@ namespace {
 void check_trust_bundle(const core::ClusterTrustBundleProjection& p, const Place& at) {
     const bool by_name = p.has_name(), by_signer = p.has_signername();
     if (by_name && by_signer) {
-        at.invalid("", "only one of name and signerName may be used");
+        at.invalid_json(go_json(p), "only one of name and signerName may be used");
     } else if (by_name) {
         if (p.name().empty()) (at / "name").required("must be a valid object name");
         const std::string name = p.name().substr(p.name().rfind(':') + 1);
         const std::string wrong = api::bad_dns1123_subdomain(name);
-        if (!p.name().empty() && !wrong.empty())
+        if (!wrong.empty())
             (at / "name").invalid(p.name(), "not a valid clustertrustbundlename: " + wrong);
         if (p.has_labelselector())
-            (at / "labelSelector").invalid("", "labelSelector must be unset if name is specified");
+            (at / "labelSelector")
+                .invalid_json(go_json(p.labelselector()),
+                              "labelSelector must be unset if name is specified");
     } else if (by_signer) {
         if (p.signername().empty()) (at / "signerName").required("must be a valid signer name");
         check_signer(p.signername(), at / "signerName");
@@ -129,7 +132,8 @@ class Paths {
 
 void check_projection(const core::VolumeProjection& source, const Place& at, const Place& volume,
                       const CheckedPod& pod, Paths* paths) {
-    OnlyOne kinds(at, "may not specify more than 1 volume type per source");
+    int count = 0;
+    const auto has = [&count](bool is_set) { return is_set && ++count > 0; };
     const auto check_object = [&](const auto& object, const char* field) {
         const std::string& name = object.localobjectreference().name();
         (at / field / "name").needs(name);
@@ -137,31 +141,31 @@ void check_projection(const core::VolumeProjection& source, const Place& at, con
         for (const auto& item : object.items())
             paths->take(item.path(), name);
     };
-    if (kinds.takes(source.has_secret(), "secret")) check_object(source.secret(), "secret");
-    if (kinds.takes(source.has_configmap(), "configMap"))
-        check_object(source.configmap(), "configMap");
-    if (kinds.takes(source.has_downwardapi(), "downwardAPI")) {
+    if (has(source.has_secret())) check_object(source.secret(), "secret");
+    if (has(source.has_configmap())) check_object(source.configmap(), "configMap");
+    if (has(source.has_downwardapi())) {
         check_downward_files(source.downwardapi().items(), at / "downwardAPI");
         for (const auto& file : source.downwardapi().items())
             paths->take(file.path());
     }
-    if (kinds.takes(source.has_serviceaccounttoken(), "serviceAccountToken")) {
+    if (has(source.has_serviceaccounttoken())) {
         const Place token = at / "serviceAccountToken";
         if (!pod.is_template && pod.spec.serviceaccountname().empty())
             token.forbidden("must not be specified when serviceAccountName is not set");
         check_token(source.serviceaccounttoken(), token, volume);
     }
-    if (kinds.takes(source.has_clustertrustbundle(), "clusterTrustBundle")) {
+    if (has(source.has_clustertrustbundle())) {
         check_trust_bundle(source.clustertrustbundle(), at / "clusterTrustBundle");
         paths->take(source.clustertrustbundle().path());
     }
-    if (kinds.takes(source.has_podcertificate(), "podCertificate")) {
+    if (has(source.has_podcertificate())) {
         const auto& c = source.podcertificate();
         check_certificate(c, at / "podCertificate");
         paths->take(c.credentialbundlepath());
         paths->take(c.keypath());
         paths->take(c.certificatechainpath());
     }
+    if (count > 1) at.forbidden("may not specify more than 1 volume type per source");
 }
 
 }  // namespace

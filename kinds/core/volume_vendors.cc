@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/core_v1_podspec.pb.h"
 #include "kinds/shared.h"
@@ -99,7 +100,8 @@ void check_fc(const core::FCVolumeSource& v, const Place& at) {
     if (v.targetwwns().empty() && v.wwids().empty())
         names.required("must specify either targetWWNs or wwids, but not both");
     if (!v.targetwwns().empty() && !v.wwids().empty())
-        names.invalid("", "targetWWNs and wwids can not be specified simultaneously");
+        names.invalid_json(api::json_text(api::to_value(v).at("targetWWNs")),
+                           "targetWWNs and wwids can not be specified simultaneously");
     if (v.targetwwns().empty()) return;
     if (!v.has_lun())
         (at / "lun").required("lun is required if targetWWNs is specified");

@@ -117,13 +117,9 @@ base::Status Application::check_config() const {
     const auto* metadata = request_.config.is_object()
                                ? request_.config.get_object().if_contains("metadata")
                                : nullptr;
-    meta::Status status;
-    status.set_status("Failure");
-    status.set_code(500);
-    status.set_message("failed to create typed patch object (" + text_of(metadata, "namespace") +
-                       "/" + text_of(metadata, "name") + "; " + version_ +
-                       ", Kind=" + text_of(&request_.config, "kind") + "): " + text);
-    return from_status(std::move(status));
+    return unclassified("failed to create typed patch object (" + text_of(metadata, "namespace") +
+                        "/" + text_of(metadata, "name") + "; " + version_ +
+                        ", Kind=" + text_of(&request_.config, "kind") + "): " + text);
 }
 
 // Objects that are older than their managedFields: whoever made them owns all that they say.

@@ -29,8 +29,8 @@ namespace {
 // +structType=atomic on the type). The options have it for single fields of the same package only.
 bool is_atomic_type(const Descriptor& d) {
     static constexpr std::string_view kNames[] = {
-        "LabelSelector",  "LocalObjectReference",      "NodeSelector", "ObjectReference",
-        "OwnerReference", "TypedLocalObjectReference", "Variable"};
+        "EvictionResponder", "LabelSelector",  "LocalObjectReference",      "NodeSelector",
+        "ObjectReference",   "OwnerReference", "TypedLocalObjectReference", "Variable"};
     return std::find(std::begin(kNames), std::end(kNames), d.name()) != std::end(kNames);
 }
 

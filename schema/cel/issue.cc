@@ -10,6 +10,7 @@ namespace api::cel {
 namespace {
 
 std::string display(const Issue& issue, std::string_view source) {
+    if (source.empty()) return "ERROR: <input>:1:0: " + issue.message;
     const std::string_view before = source.substr(0, issue.position);
     const auto line = std::count(before.begin(), before.end(), '\n') + 1;
     const auto last_break = before.rfind('\n');

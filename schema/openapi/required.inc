@@ -457,6 +457,8 @@
 {"k8s.io.api.resource.v1.DeviceClassList", 2},
 {"k8s.io.api.resource.v1.DeviceCounterConsumption", 1},
 {"k8s.io.api.resource.v1.DeviceCounterConsumption", 2},
+{"k8s.io.api.resource.v1.DeviceDerivedAttribute", 1},
+{"k8s.io.api.resource.v1.DeviceDerivedAttribute", 2},
 {"k8s.io.api.resource.v1.DeviceRequest", 1},
 {"k8s.io.api.resource.v1.DeviceRequestAllocationResult", 1},
 {"k8s.io.api.resource.v1.DeviceRequestAllocationResult", 2},

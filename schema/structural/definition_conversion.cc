@@ -1,5 +1,4 @@
-// The conversion of a definition, and the webhook that carries it out: apiserver's
-// pkg/util/webhook/validation.go.
+// The conversion of a definition, and the webhook that carries it out.
 
 #include <fmt/format.h>
 #include <openssl/bio.h>
@@ -11,75 +10,24 @@
 
 #include "api/names.h"
 #include "base/bytes.h"
-#include "schema/cel/formats.h"
 #include "schema/structural/definition.h"
 #include "schema/structural/definition_checks.h"
+#include "schema/webhook_client.h"
 
 namespace api::structural {
 namespace {
 
 using Webhook = crd::WebhookConversion;
 
-void check_url(const std::string& url, const std::string& path, FieldErrors* errors) {
-    constexpr auto kForm = "; desired format: https://host[/path]";
-    const auto invalid = [&](std::string_view value, const std::string& why) {
-        errors->push_back(FieldError::invalid(path, value, why));
-    };
-    const auto colon = url.find(':');
-    const std::string scheme = colon == std::string::npos ? "" : url.substr(0, colon);
-    if (scheme != "https")
-        invalid(scheme, std::string("'https' is the only allowed URL scheme") + kForm);
-    const auto host = url.find("//") == std::string::npos ? url.size() : url.find("//") + 2;
-    const std::string authority = url.substr(host, url.find_first_of("/?#", host) - host);
-    if (authority.empty()) invalid("", std::string("host must be specified") + kForm);
-    if (!url.empty() && !has_format("uri", url))
-        errors->push_back(
-            FieldError::required(path, std::string("url must be a valid URL") + kForm));
-    if (authority.find('@') != std::string::npos)
-        invalid(authority.substr(0, authority.find('@')),
-                "user information is not permitted in the URL");
-    if (const auto hash = url.find('#'); hash != std::string::npos)
-        invalid(url.substr(hash + 1), "fragments are not permitted in the URL");
-    if (const auto query = url.find('?'); query != std::string::npos)
-        invalid(url.substr(query + 1), "query parameters are not permitted in the URL");
-}
-
-void check_service(const crd::ServiceReference& service, const std::string& path,
-                   FieldErrors* errors) {
-    if (service.name().empty()) errors->push_back(FieldError::required(path + ".name", ""));
-    if (service.namespace_().empty())
-        errors->push_back(FieldError::required(path + ".namespace", ""));
-    if (const auto wrong = bad_port_number(service.port()); !wrong.empty())
-        errors->push_back(
-            FieldError::invalid(path + ".port", service.port(), "port is not valid: " + wrong));
-    const std::string& url_path = service.path();
-    if (url_path.empty() || url_path == "/") return;
-    const auto invalid = [&](const std::string& why) {
-        errors->push_back(FieldError::invalid(path + ".path", url_path, why));
-    };
-    if (url_path.front() != '/') invalid("must start with a '/'");
-    std::string_view rest = std::string_view(url_path).substr(1);
-    if (rest.size() > 1 && rest.ends_with('/')) rest.remove_suffix(1);
-    for (int i = 0;; ++i) {
-        const auto slash = rest.find('/');
-        const std::string_view segment = rest.substr(0, slash);
-        if (segment.empty())
-            invalid(fmt::format("segment[{}] may not be empty", i));
-        else if (const auto wrong = bad_dns1123_subdomain(segment); !wrong.empty())
-            invalid(fmt::format("segment[{}]: {}", i, wrong));
-        if (slash == std::string_view::npos) return;
-        rest.remove_prefix(slash + 1);
-    }
-}
-
 void check_client(const crd::WebhookClientConfig& client, const Leniency& leniency,
                   const std::string& path, FieldErrors* errors) {
+    const auto& s = client.service();
     if (client.has_url() == client.has_service())
         errors->push_back(FieldError::required(path, "exactly one of url or service is required"));
     else if (client.has_url())
-        check_url(client.url(), path + ".url", errors);
+        check_webhook_url(client.url(), path + ".url", errors);
     else
-        check_service(client.service(), path + ".service", errors);
+        check_webhook_service({s.name(), s.namespace_(), s.port(), s.path()}, path + ".service", errors);
     if (!client.cabundle().empty() && !leniency.any_ca_bundle && !is_ca_bundle(client.cabundle()))
         errors->push_back(FieldError::invalid(path + ".caBundle",
                                               base::base64_encode(client.cabundle()),

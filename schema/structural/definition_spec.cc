@@ -152,7 +152,7 @@ void Checker::unpruned() {
 
 void Checker::name() {
     const std::string& name = definition_.metadata().name();
-    if (old_ == nullptr && name != spec_.names().plural() + "." + spec_.group())
+    if (old_ == nullptr && !name.empty() && name != spec_.names().plural() + "." + spec_.group())
         invalid("metadata.name", name, "must be spec.names.plural+\".\"+spec.group");
 }
 
@@ -230,8 +230,11 @@ void Checker::versions() {
 void Checker::version(int i, const Alike& alike) {
     const Version& version = spec_.versions(i);
     const std::string path = fmt::format("spec.versions[{}]", i);
-    if (const auto wrong = bad_dns1035_label(version.name()); !wrong.empty())
+    if (const auto wrong = bad_dns1035_label(version.name()); !wrong.empty()) {
         invalid(path + ".name", version.name(), wrong);
+        // Upstream keeps the first one's name in a field of v1beta1, too.
+        if (i == 0 && !version.name().empty()) invalid("spec.version", version.name(), wrong);
+    }
     deprecation(version, path + ".deprecationWarning");
 
     Leniency leniency = leniency_;

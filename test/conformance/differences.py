@@ -48,7 +48,7 @@ def walk(a, b, path=""):
 
 
 def between(upstream, ours):
-    a, b = ({**answer, "body": sorted_faults(answer["body"])} for answer in (upstream, ours))
+    a, b = ({**answer, "body": sorted_faults(answer["body"]), "warnings": sorted(answer["warnings"])} for answer in (upstream, ours))
     return list(walk(a, b))
 
 

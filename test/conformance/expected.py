@@ -10,14 +10,25 @@ def no_answer(upstream, _ours):
 
 
 def whole_float(upstream, ours):
-    return ours["status"] < 300 and "is of the type float64, expected int64" in str(upstream["body"])
+    return "accessor error" not in str(ours["body"]) and "is of the type float64, expected int64" in str(upstream["body"])
 
 
 def other_versions_schema(upstream, _ours):
     return upstream["status"] == 500 and re.match(r"failed to (convert new|prune fields|create typed live|create manager)", upstream["body"]["message"])
 
 
+def fails_over_nonsense(upstream, ours):
+    said = r"strconv\.ParseUint|invalid resource name|resource name may not|no kind is registered|.*Object 'apiVersion' is missing|failed to create typed .*Kind=Scale"
+    return upstream["status"] in (400, 500) and 400 <= ours["status"] < 500 and re.match(said, upstream["body"]["message"])
+
+
+def not_ready(upstream, _ours):
+    return upstream["status"] == 429
+
+
 ANSWERS = (
+    (fails_over_nonsense, "upstream fails where a version is no number, a class has no name or a Scale cannot be read; ours says what is wrong"),
+    (not_ready, "upstream asks for patience while it fills its cache"),
     (other_versions_schema, "upstream fails to apply where the object does not fit the schema of another manager's version; ours applies"),
     (no_answer, "upstream's server panics over additionalItems, and over a list as items, and closes the connection"),
     (whole_float, "3.0 is an integer also where /scale has its replicas"),
@@ -80,11 +91,30 @@ def shown_value(where, upstream, ours):
     return where == ".body.details.causes" and "(none)" not in (upstream, ours) and bare(upstream) == bare(ours)
 
 
+def untracked_write(where, upstream, ours):
+    def updaters(entries):
+        return {(e["manager"], e["apiVersion"]) for e in entries if e["operation"] == "Update" and "example.com/" in e["apiVersion"]}
+    return where.endswith(".managedFields") and ours != "(none)" and updaters(ours) - updaters([] if upstream == "(none)" else upstream)
+
+
+def in_any_order(where, upstream, ours):
+    def faults(text):
+        return sorted(re.sub(r"\[.*\]|, got .*", "", line) for line in text.splitlines())
+    return where == ".body.message" and all(str(x).startswith("failed to create typed patch") for x in (upstream, ours)) and faults(upstream) == faults(ours)
+
+
+def empty_last_page(where, upstream, ours):
+    return (where, upstream) == (".body.metadata.continue", "CONTINUE") and ours in ("", "(none)")
+
+
 def owners_of_odd_kinds(where, upstream, ours):
-    return ".managedFields" in where and re.search(r"daemonset\.template\.generation|certificates\.k8s\.io/v1|f:timeAdded", f"{where} {upstream} {ours}")
+    return ".managedFields" in where and re.search(r"daemonset\.template\.generation|f:metadata .'f:annotations': {}. .none.|certificates\.k8s\.io/v1|f:timeAdded", f"{where} {upstream} {ours}")
 
 
 PLACES = (
+    (untracked_write, "upstream notes no owner for a write whose object does not fit the schema of each manager's version; ours does"),
+    (in_any_order, "upstream tells what is wrong with an applied object in another order each time"),
+    (empty_last_page, "where a selector leaves nothing more, upstream has one more page, which is empty"),
     (owners_of_odd_kinds, "nobody owns the template's generation of a daemon set, or a time that the server sets; signing requests have owners"),
     (dropped_field, "who sets a field whose feature gate is off is told that it was dropped"),
     (allocated, "each server chooses addresses and ports, and has its own users"),

@@ -190,7 +190,8 @@ class Servers:
     def __init__(self):
         cluster, store = Cluster("--members", "1"), Store("upstream-store").start()
         store.ready()
-        self.ours, self.upstream = api_of(cluster), CustomApi(cluster, store).start()
+        # Neither has controllers: no garbage is collected.
+        self.ours, self.upstream = LoneApi("ours", COXSWAIN), CustomApi(cluster, store).start()
 
     def both(self):
         return self.upstream, self.ours

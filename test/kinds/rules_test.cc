@@ -175,6 +175,8 @@ TEST(RulesTest, ObjectsAreRefusedForWhatUpstreamRefusesThemFor) {
     }
     for (const auto& id : shown)
         absent.erase(id);
+    for (const auto& id : rules)
+        EXPECT_TRUE(shown.contains(id) || absent.contains(id)) << id << " has no line";
     std::map<char, std::size_t> of;
     for (const auto& id : rules)
         ++of[id[0]];
