@@ -7,6 +7,7 @@
 
 #include "api/quantity.h"
 #include "api/util.h"
+#include "kinds/defaults.h"
 
 namespace controllers {
 
@@ -84,6 +85,7 @@ int max_unavailable(const Deployment& d) {
 std::string template_bytes(const api::core::PodTemplateSpec& pod_template) {
     api::core::PodTemplateSpec plain = pod_template;
     plain.mutable_metadata()->mutable_labels()->erase(kTemplateHash);
+    kinds::set_defaults(&plain);
     return api::stable_bytes(plain);
 }
 

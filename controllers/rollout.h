@@ -32,7 +32,8 @@ bool is_rolling(const api::apps::Deployment& d);
 int max_surge(const api::apps::Deployment& d);
 int max_unavailable(const api::apps::Deployment& d);
 
-// The template without its hash label, as bytes: equal templates have equal bytes.
+// The template without its hash label, as bytes: equal templates have equal bytes, also where one
+// was stored before there was some default.
 std::string template_bytes(const api::core::PodTemplateSpec& pod_template);
 // Changes with the Deployment's collisionCount.
 std::string template_hash(const api::apps::Deployment& d);

@@ -59,17 +59,23 @@ std::string bad_identifier(std::string_view name) {
     return right ? "" : "must be a valid CEL identifier";
 }
 
-// What the expressions of a policy may speak of.
+// What of `all` the expressions of a policy may speak of; of its own variables, the first `count`.
 template <class Spec>
-ExpressionVariables known_to(const Spec& spec) {
-    return spec.has_paramkind() ? policy_variables() : without(policy_variables(), "params");
+ExpressionVariables known_to(const Spec& spec, ExpressionVariables all, int count) {
+    api::cel::Type own{.kind = Kind::kObject};
+    for (int i = 0; i < count; ++i) {
+        const std::string& name = spec.variables(i).name();
+        own.fields[name] = {name, api::cel::make_type(Kind::kDyn)};
+    }
+    std::ranges::find(all, "variables", &api::cel::Variable::name)->type =
+        std::make_shared<const api::cel::Type>(std::move(own));
+    return spec.has_paramkind() ? all : without(std::move(all), "params");
 }
 
-template <class Variables>
-void check_variables(const Variables& variables, const ExpressionVariables& known,
-                     const Place& at) {
-    for (int i = 0; i < variables.size(); ++i) {
-        const auto& variable = variables[i];
+template <class Spec>
+void check_variables(const Spec& spec, const ExpressionVariables& all, const Place& at) {
+    for (int i = 0; i < spec.variables_size(); ++i) {
+        const auto& variable = spec.variables(i);
         if (variable.name().empty())
             (at[i] / "name").required("name is not specified");
         else
@@ -77,12 +83,15 @@ void check_variables(const Variables& variables, const ExpressionVariables& know
         if (is_blank(variable.expression()))
             (at[i] / "expression").required("expression is not specified");
         else
-            check_expression(variable.expression(), known, Kind::kDyn, at[i] / "expression");
+            check_expression(variable.expression(), known_to(spec, all, i), Kind::kDyn,
+                             at[i] / "expression");
     }
 }
 
+// Answers what of `all` its other expressions may speak of.
 template <class Spec>
-void check_policy(const Spec& spec, const Place& at) {
+ExpressionVariables check_policy(const Spec& spec, const ExpressionVariables& all,
+                                 const Place& at) {
     (at / "failurePolicy").is_one_of(spec.failurepolicy(), {"Fail", "Ignore"});
     if (spec.has_paramkind()) check_param_kind(spec.paramkind(), at / "paramKind");
     const Place match = at / "matchConstraints";
@@ -92,10 +101,11 @@ void check_policy(const Spec& spec, const Place& at) {
     } else {
         match.required();
     }
-    const ExpressionVariables known = known_to(spec);
+    ExpressionVariables known = known_to(spec, all, spec.variables_size());
     check_match_conditions(spec.matchconditions(), without(known, "variables"),
                            at / "matchConditions");
-    check_variables(spec.variables(), known, at / "variables");
+    check_variables(spec, all, at / "variables");
+    return known;
 }
 
 // --- policies that refuse
@@ -123,7 +133,8 @@ void check_validation(const admission::Validation& validation, const ExpressionV
             .is_one_of(validation.reason(), {"Forbidden", "Invalid", "RequestEntityTooLarge"});
 }
 
-void check_audits(const admission::ValidatingAdmissionPolicy& policy, const Place& at) {
+void check_audits(const admission::ValidatingAdmissionPolicy& policy,
+                  const ExpressionVariables& known, const Place& at) {
     constexpr int kMost = 20;
     constexpr std::size_t kLongest = 5120;
     const auto& all = policy.spec().auditannotations();
@@ -140,7 +151,7 @@ void check_audits(const admission::ValidatingAdmissionPolicy& policy, const Plac
         else if (all[i].valueexpression().size() > kLongest)
             value.required("must not exceed 5120 bytes in length");
         else
-            check_audit_expression(all[i].valueexpression(), value);
+            check_audit_expression(all[i].valueexpression(), known, value);
         if (!keys.insert(all[i].key()).second) key.duplicate(all[i].key());
     }
 }
@@ -148,7 +159,7 @@ void check_audits(const admission::ValidatingAdmissionPolicy& policy, const Plac
 void check_validating(const admission::ValidatingAdmissionPolicy& policy, const Place& root) {
     const auto& spec = policy.spec();
     const Place at = root / "spec";
-    check_policy(spec, at);
+    const auto known = check_policy(spec, policy_variables(), at);
     if (spec.validations().empty() && spec.auditannotations().empty()) {
         constexpr const char* kWhy =
             "validations or auditAnnotations must contain at least one item";
@@ -156,8 +167,8 @@ void check_validating(const admission::ValidatingAdmissionPolicy& policy, const 
         (at / "auditAnnotations").required(kWhy);
     }
     for (int i = 0; i < spec.validations_size(); ++i)
-        check_validation(spec.validations(i), known_to(spec), (at / "validations")[i]);
-    check_audits(policy, at / "auditAnnotations");
+        check_validation(spec.validations(i), known, (at / "validations")[i]);
+    check_audits(policy, known, at / "auditAnnotations");
 }
 
 std::string bad_json_path(std::string_view text) {
@@ -190,7 +201,8 @@ void check_no_deletes(const Rules& rules, const Place& at) {
                     .not_supported(operation, {"*", "CONNECT", "CREATE", "UPDATE"});
 }
 
-void check_mutation(const admission::Mutation& mutation, const Place& at) {
+void check_mutation(const admission::Mutation& mutation, const ExpressionVariables& known,
+                    const Place& at) {
     const std::string& type = mutation.patchtype();
     if (!(at / "patchType").needs_one_of(type, {"ApplyConfiguration", "JSONPatch"})) return;
     const bool patches = type == "JSONPatch";
@@ -208,18 +220,18 @@ void check_mutation(const admission::Mutation& mutation, const Place& at) {
     const Place expression = at / field / "expression";
     if (patches ? !has_patch : !has_apply) return;
     if (is_blank(text)) return expression.required();
-    check_mutation_expression(text, patches ? "list(JSONPatch)" : "Object", expression);
+    check_mutation_expression(text, known, patches ? "list(JSONPatch)" : "Object", expression);
 }
 
 void check_mutating(const admission::MutatingAdmissionPolicy& policy, const Place& root) {
     const auto& spec = policy.spec();
     const Place at = root / "spec";
-    check_policy(spec, at);
+    const auto known = check_policy(spec, mutation_variables(), at);
     check_no_deletes(spec.matchconstraints().resourcerules(), at / "matchConstraints");
     if (spec.mutations().empty())
         (at / "mutations").required("mutations must contain at least one item");
     for (int i = 0; i < spec.mutations_size(); ++i)
-        check_mutation(spec.mutations(i), (at / "mutations")[i]);
+        check_mutation(spec.mutations(i), known, (at / "mutations")[i]);
     (at / "reinvocationPolicy").needs_one_of(spec.reinvocationpolicy(), {"IfNeeded", "Never"});
 }
 

@@ -47,6 +47,13 @@ bool same_content(const api::Message& a, const api::Message& b) {
     });
 }
 
+// What an earlier version stored may lack a default of this one: getting it is no change.
+std::unique_ptr<api::Message> with_defaults(const api::Message& stored) {
+    auto out = api::clone(stored);
+    set_defaults(out.get());
+    return out;
+}
+
 class BuiltInRules final : public KindRules {
   public:
     explicit BuiltInRules(const BuiltIn& own) : KindRules(own.facts), own_(own) {}
@@ -102,7 +109,8 @@ class BuiltInRules final : public KindRules {
         kinds::set_defaults(object);
         // A node's name is no wish of the pod's owner.
         const bool counts = subresource != "status" && subresource != "binding";
-        if (facts().generation && counts && !same_content(*object, old))
+        if (facts().generation && counts && !same_content(*object, old) &&
+            !same_content(*object, *with_defaults(old)))
             api::mutable_meta(object)->set_generation(api::meta_of(old).generation() + 1);
     }
 
@@ -121,7 +129,7 @@ class BuiltInRules final : public KindRules {
                       const Place& at) const override {
         if (subresource.empty()) {
             if (own_.check != nullptr) check_again(object, old, at);
-            if (own_.check_update != nullptr) own_.check_update(object, old, at);
+            if (own_.check_update != nullptr) check_change(object, old, at);
         } else if (subresource == "status") {
             if (own_.check_status != nullptr) own_.check_status(object, old, at);
         } else if (own_.check_part != nullptr) {
@@ -204,6 +212,12 @@ class BuiltInRules final : public KindRules {
         FieldErrors before;
         own_.check(old, Place("", &before));
         note_new(std::move(now), before, at.errors());
+    }
+
+    void check_change(const api::Message& object, const api::Message& old, const Place& at) const {
+        FieldErrors found;
+        own_.check_update(object, old, Place("", &found));
+        if (!found.empty()) own_.check_update(object, *with_defaults(old), at);
     }
 
     const BuiltIn own_;

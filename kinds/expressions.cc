@@ -63,14 +63,16 @@ void check_expression(const std::string& text, const ExpressionVariables& variab
                                      cel::make_type(wanted)->text(), got->text()));
 }
 
-void check_audit_expression(const std::string& text, const Place& at) {
-    const auto got = compiled(text, policy_variables(), at);
+void check_audit_expression(const std::string& text, const ExpressionVariables& variables,
+                            const Place& at) {
+    const auto got = compiled(text, variables, at);
     if (got && !may_be(*got, Kind::kString) && !may_be(*got, Kind::kNull))
         at.invalid(text, "must evaluate to one of [string null_type] but got " + got->text());
 }
 
-void check_mutation_expression(const std::string& text, const char* wanted, const Place& at) {
-    const auto type = compiled(text, mutation_variables(), at);
+void check_mutation_expression(const std::string& text, const ExpressionVariables& variables,
+                               const char* wanted, const Place& at) {
+    const auto type = compiled(text, variables, at);
     if (!type) return;
     const std::string got = type->text();
     if (got != wanted && got != "dyn" && got != "list(dyn)")

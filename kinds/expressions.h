@@ -26,9 +26,11 @@ ExpressionVariables without(ExpressionVariables variables, std::string_view name
 void check_expression(const std::string& text, const ExpressionVariables& variables,
                       api::cel::Type::Kind wanted, const Place& at);
 // Of the value of a policy's audit annotation: a text, or null.
-void check_audit_expression(const std::string& text, const Place& at);
+void check_audit_expression(const std::string& text, const ExpressionVariables& variables,
+                            const Place& at);
 // Of a mutation. `wanted`: the type as text, "Object" or "list(JSONPatch)".
-void check_mutation_expression(const std::string& text, const char* wanted, const Place& at);
+void check_mutation_expression(const std::string& text, const ExpressionVariables& variables,
+                               const char* wanted, const Place& at);
 // Whether it chooses devices, and not too slowly.
 void check_device_selector(const std::string& text, const Place& at);
 

@@ -33,7 +33,7 @@ using devices::ResourceClaimTemplate;
 void check_new_claim(const ResourceClaim& claim, const Place& at) {
     check_device_claim(claim.spec().devices(), at / "spec" / "devices");
 }
-void check_new_template(const ResourceClaimTemplate& made, const Place& at) {
+void check_template(const ResourceClaimTemplate& made, const Place& at) {
     check_device_claim(made.spec().spec().devices(), at / "spec" / "spec" / "devices");
 }
 
@@ -253,7 +253,7 @@ Rows resource_kinds() {
                                             typed<complete_request<devices::DeviceSubRequest>>}}},
               .cells = typed<claim_cells>}},
             {"resourceclaimtemplates",
-             {.check_new = typed<check_new_template>,
+             {.check = typed<check_template>,
               .check_update = typed<check_template_update>,
               .cells = typed<named_cells<ResourceClaimTemplate>>}},
             {"deviceclasses",
@@ -261,7 +261,7 @@ Rows resource_kinds() {
               .check = typed<check_class>,
               .cells = typed<named_cells<DeviceClass>>}},
             {"devicetaintrules",
-             {.facts = {.generation = true},
+             {.facts = {.generation = true, .unconditional_update = false},
               .check = typed<check_rule>,
               .check_status = typed<check_rule_status>,
               .cells = typed<rule_cells>}},

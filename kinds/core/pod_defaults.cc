@@ -37,6 +37,13 @@ void complete_container(C* c) {
     if (c->imagepullpolicy().empty()) c->set_imagepullpolicy(pull_policy(c->image()));
 }
 
+// The older of the two names says the same, whichever the client has set.
+void complete_account(core::PodSpec* spec) {
+    if (spec->serviceaccountname().empty() && !spec->serviceaccount().empty())
+        spec->set_serviceaccountname(spec->serviceaccount());
+    if (!spec->serviceaccountname().empty()) spec->set_serviceaccount(spec->serviceaccountname());
+}
+
 void complete_ephemeral(core::EphemeralContainer* c) {
     c->mutable_ephemeralcontainercommon();
 }
@@ -181,6 +188,7 @@ Defaults pod_defaults() {
                             {"core.v1.EphemeralContainerCommon",
                              typed<complete_container<core::EphemeralContainerCommon>>},
                             {"core.v1.EphemeralContainer", typed<complete_ephemeral>},
+                            {"core.v1.PodSpec", typed<complete_account>},
                             {"core.v1.PodStatus", typed<complete_addresses>},
                             {"core.v1.Volume", typed<complete_volume>},
                             {"core.v1.Pod", typed<complete_pod>}}};

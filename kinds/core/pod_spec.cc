@@ -170,7 +170,7 @@ void check_spec(CheckedPod pod, const Place& at, const api::meta::ObjectMeta* m)
     check_pod_volumes(&pod, at, m == nullptr ? "" : m->name());
     check_claims(spec, m, at / "resourceClaims");
     for (const auto& claim : spec.resourceclaims())
-        pod.claims.insert(claim.name());
+        if (!claim.name().empty()) pod.claims.insert(claim.name());
     check_containers(pod, at);
     check_pod_level_resources(spec, at / "resources", pod.claims);
     check_host_network(pod, at);

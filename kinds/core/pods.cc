@@ -23,13 +23,9 @@ namespace core = api::core;
 
 namespace {
 
-void complete_old_ways(core::Pod* pod) {
+void complete_grace(core::Pod* pod) {
     auto* spec = pod->mutable_spec();
     if (spec->terminationgraceperiodseconds() < 0) spec->set_terminationgraceperiodseconds(1);
-    // The older of the two names says the same, whichever the client has set.
-    if (spec->serviceaccountname().empty() && !spec->serviceaccount().empty())
-        spec->set_serviceaccountname(spec->serviceaccount());
-    if (!spec->serviceaccountname().empty()) spec->set_serviceaccount(spec->serviceaccountname());
 }
 
 template <class Keys>
@@ -179,7 +175,7 @@ void check_subresource(const core::Pod& pod, const core::Pod& old, std::string_v
 
 BuiltIn pod_rules() {
     Defaults defaults = pod_defaults();
-    defaults.completions.push_back({"core.v1.Pod", typed<complete_old_ways>});
+    defaults.completions.push_back({"core.v1.Pod", typed<complete_grace>});
     return {.facts = {.generation = true},
             .prepare = typed<prepare_pod>,
             .prepare_update = typed<prepare_pod_update>,

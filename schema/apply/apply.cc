@@ -118,7 +118,8 @@ base::Status Application::check_config() const {
                                ? request_.config.get_object().if_contains("metadata")
                                : nullptr;
     return unclassified("failed to create typed patch object (" + text_of(metadata, "namespace") +
-                        "/" + text_of(metadata, "name") + "; " + version_ +
+                        "/" + text_of(metadata, "name") + "; " +
+                        (version_.find('/') == version_.npos ? "/" : "") + version_ +
                         ", Kind=" + text_of(&request_.config, "kind") + "): " + text);
 }
 

@@ -46,6 +46,16 @@ class DeploymentTest : public test::Cluster {
     }
 };
 
+TEST(RolloutTest, AReplicaSetFromBeforeADefaultIsStillTheNewOne) {
+    Deployment d;
+    auto* pod = d.mutable_spec()->mutable_template_()->mutable_spec();
+    pod->set_serviceaccountname("a");
+    const auto stored = std::make_shared<ReplicaSet>();
+    *stored->mutable_spec()->mutable_template_() = d.spec().template_();
+    pod->set_serviceaccount("a");
+    EXPECT_EQ(controllers::find_new(d, {stored}), stored);
+}
+
 TEST_F(DeploymentTest, MakesAReplicaSetAndSaysHowItGoes) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         co_await begin();

@@ -14,7 +14,8 @@
 // requests.http has what only a whole server can show (test/integration/answers_test.py).
 //
 // CHANGES: a JSON pointer and what is to stand there (nothing: it is removed), several with " & "
-// between them; "-" for none. FAULTS: several with " + " between them; "-" for none.
+// between them; "-" for none. FAULTS: the first line of each, with " + " between them; "-" for
+// none.
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -72,8 +73,10 @@ std::string joined(const List& list) {
 
 std::string in_words(const FieldErrors& errors) {
     std::vector<std::string> out;
-    for (const auto& error : errors)
-        out.push_back(error.to_string());
+    for (const auto& error : errors) {
+        const std::string text = error.to_string();
+        out.push_back(text.substr(0, text.find('\n')));
+    }
     return joined(out);
 }
 

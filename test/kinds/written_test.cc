@@ -6,6 +6,7 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/proto/apps_v1.pb.h"
+#include "api/proto/batch_v1.pb.h"
 #include "api/proto/discovery_v1.pb.h"
 #include "api/proto/policy_v1.pb.h"
 #include "api/proto/scheduling_v1.pb.h"
@@ -49,6 +50,21 @@ template <class T>
 std::string fault_of_status(const T& now, const T& old) {
     const auto errors = validate_update(api::resource_of<T>(), now, old, "status");
     return errors.empty() ? "" : errors[0].to_string();
+}
+
+TEST(Written, ADefaultThatTheStoredObjectLacksIsNoChange) {
+    using api::batch::Job;
+    const auto& jobs = api::resource_of<Job>();
+    auto old = made<Job>(
+        "{metadata: {name: j, uid: u}, spec: {template: {spec: {serviceAccountName: a, "
+        "restartPolicy: Never, containers: [{name: c, image: i}]}}}}");
+    Job now = old;
+    auto* pod = old.mutable_spec()->mutable_template_()->mutable_spec();
+    EXPECT_EQ(pod->serviceaccount(), "a");
+    pod->clear_serviceaccount();
+    prepare_update(jobs, &now, old, "");
+    EXPECT_EQ(now.metadata().generation(), 1);
+    EXPECT_EQ(text_of(validate_update(jobs, now, old, "")), "[]");
 }
 
 TEST(Written, CountsWhatIsWorkForSomebody) {
