@@ -12,19 +12,52 @@
 namespace apiserver {
 namespace {
 
-template <class T, class Make>
-std::shared_ptr<const T> shared_once(std::weak_ptr<const T>* slot, Make make) {
-    if (auto have = slot->lock()) return have;
-    std::shared_ptr<const T> made = make();
-    *slot = made;
-    return made;
-}
-
 api::TypeMeta type_meta(const api::ResourceInfo& r) {
     return {r.api_version(), std::string(r.kind)};
 }
 
+std::int64_t generation_of(const api::ResourceInfo& r) {
+    return r.custom == nullptr ? 0 : r.custom->definition().metadata().generation();
+}
+
 }  // namespace
+
+Cached::Cached(const api::ResourceInfo& resource, std::string key, std::int64_t revision,
+               std::string bytes)
+    : resource_(resource),
+      key_(std::move(key)),
+      revision_(revision),
+      bytes_(std::move(bytes)),
+      generation_(generation_of(resource)) {}
+
+bool Cached::is_in(const api::ResourceInfo& resource) const {
+    return &resource_ == &resource && generation_ == generation_of(resource);
+}
+
+struct Cached::Forms {
+    api::ObjectPtr object;
+    net::SharedBytes json;
+    net::SharedBytes protobuf;
+    CachedPtr view;
+    Kept of_view;
+};
+
+Cached::Kept Cached::keep() const {
+    if (auto kept = kept_.lock()) return kept;
+    auto kept = std::make_shared<Forms>(Forms{object_.lock(), json_.lock(), protobuf_.lock()});
+    kept_ = kept;
+    return kept;
+}
+
+template <class T, class Make>
+std::shared_ptr<const T> Cached::once(std::weak_ptr<const T>* slot,
+                                      std::shared_ptr<const T> Forms::*form, Make make) const {
+    if (auto have = slot->lock()) return have;
+    std::shared_ptr<const T> made = make();
+    *slot = made;
+    if (const auto kept = kept_.lock()) (*kept).*form = made;
+    return made;
+}
 
 std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, std::string key,
                                            std::int64_t revision, std::string bytes,
@@ -44,8 +77,9 @@ std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, st
 std::shared_ptr<const Cached> Cached::at(std::int64_t revision) const {
     std::shared_ptr<Cached> out(new Cached(resource_, key_, revision, bytes_));
     out->node_ = node_;
-    for (const auto& [generation, object] : converted_)
-        out->converted_.push_back({generation, object->at(revision)});
+    out->generation_ = generation_;
+    for (const auto& object : converted_)
+        out->converted_.push_back(object->at(revision));
     return out;
 }
 
@@ -63,11 +97,15 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
         if (auto converted = object->converted(resource)) return converted;
         if (&object->stored_in(resource) != &resource) return nullptr;
     }
-    if (auto view = object->view_.lock(); view && &view->resource_ == &resource) return view;
+    if (auto view = object->view_.lock(); view && view->is_in(resource)) return view;
     std::shared_ptr<Cached> view(
         new Cached(resource, object->key_, object->revision_, object->bytes_));
     view->source_ = object;
     object->view_ = view;
+    if (const auto kept = object->kept_.lock()) {
+        kept->view = view;
+        kept->of_view = view->keep();
+    }
     return view;
 }
 
@@ -82,22 +120,20 @@ const api::ResourceInfo& Cached::stored_in(const api::ResourceInfo& resource) co
 void Cached::keep_converted(const std::shared_ptr<const Cached>& object,
                             const api::ResourceInfo& resource, const api::Message& converted) {
     auto& kept = object->converted_;
-    std::erase_if(kept, [&](const Converted& old) { return &old.object->resource_ == &resource; });
+    std::erase_if(kept, [&](const CachedPtr& old) { return &old->resource_ == &resource; });
     std::shared_ptr<const Cached> view(new Cached(resource, object->key_, object->revision_,
                                                   api::to_json(converted, type_meta(resource))));
-    kept.push_back({resource.custom->definition().metadata().generation(), std::move(view)});
+    kept.push_back(std::move(view));
 }
 
 std::shared_ptr<const Cached> Cached::converted(const api::ResourceInfo& resource) const {
-    for (const auto& [generation, object] : converted_)
-        if (&object->resource_ == &resource &&
-            generation == resource.custom->definition().metadata().generation())
-            return object;
+    for (const auto& object : converted_)
+        if (object->is_in(resource)) return object;
     return nullptr;
 }
 
 api::ObjectPtr Cached::object() const {
-    return shared_once(&object_, [this]() -> api::ObjectPtr {
+    return once(&object_, &Forms::object, [this]() -> api::ObjectPtr {
         if (source_ != nullptr)
             return kinds::rules_of(resource_).shown(resource_, source_->object(), revision_);
         auto decoded = decode();
@@ -107,7 +143,7 @@ api::ObjectPtr Cached::object() const {
 }
 
 net::SharedBytes Cached::json() const {
-    return shared_once(&json_, [this] {
+    return once(&json_, &Forms::json, [this] {
         auto ready = api::answer_as_stored(resource_, bytes_, revision_);
         return net::share(ready ? std::move(*ready)
                                 : api::to_json(*object(), type_meta(resource_)));
@@ -115,7 +151,7 @@ net::SharedBytes Cached::json() const {
 }
 
 net::SharedBytes Cached::protobuf() const {
-    return shared_once(&protobuf_, [this] {
+    return once(&protobuf_, &Forms::protobuf, [this] {
         return net::share(api::encode_envelope(type_meta(resource_), *object()));
     });
 }

@@ -48,19 +48,26 @@ class Cached {
     const std::string& node() const { return node_; }
     // With metadata.resourceVersion set. Never null.
     api::ObjectPtr object() const;
-    // The same if somebody holds it; else null.
-    api::ObjectPtr decoded() const { return object_.lock(); }
     // Its JSON and its protobuf envelope as answers carry them.
     net::SharedBytes json() const;
     net::SharedBytes protobuf() const;
 
+    // While somebody holds this, what was and will be made of the object stays, its last view in
+    // another version too: watchers that read it at different times find what the first one made.
+    struct Forms;
+    using Kept = std::shared_ptr<Forms>;
+    Kept keep() const;
+
   private:
     Cached(const api::ResourceInfo& resource, std::string key, std::int64_t revision,
-           std::string bytes)
-        : resource_(resource),
-          key_(std::move(key)),
-          revision_(revision),
-          bytes_(std::move(bytes)) {}
+           std::string bytes);
+    // Whether it is in the version of `resource` as that is defined now.
+    bool is_in(const api::ResourceInfo& resource) const;
+    // What is in `slot`; else what `make` gives, which is put there, and as `form` with what is
+    // kept.
+    template <class T, class Make>
+    std::shared_ptr<const T> once(std::weak_ptr<const T>* slot,
+                                  std::shared_ptr<const T> Forms::*form, Make make) const;
     // Null when the bytes are none.
     api::ObjectPtr decode() const;
     // What was kept; null when there is none.
@@ -71,17 +78,16 @@ class Cached {
     std::int64_t revision_;
     std::string bytes_;
     std::string node_;
+    // Of the definition of a custom resource when this was made.
+    std::int64_t generation_;
     // Of a view in another version: what is stored. Its views are shared as long as one is held.
     std::shared_ptr<const Cached> source_;
     mutable std::weak_ptr<const Cached> view_;
-    struct Converted {
-        std::int64_t generation;  // of the definition
-        std::shared_ptr<const Cached> object;
-    };
-    mutable std::vector<Converted> converted_;
+    mutable std::vector<std::shared_ptr<const Cached>> converted_;
     mutable std::weak_ptr<const api::Message> object_;
     mutable std::weak_ptr<const std::string> json_;
     mutable std::weak_ptr<const std::string> protobuf_;
+    mutable std::weak_ptr<Forms> kept_;
 };
 using CachedPtr = std::shared_ptr<const Cached>;
 

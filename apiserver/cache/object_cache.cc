@@ -100,6 +100,7 @@ void ObjectCache::apply(const kvstore::Event& event) {
     recent_.add(shared);
     if (subscribers_.empty()) return;
     const api::ObjectPtr before = shared->previous ? shared->previous->object() : nullptr;
+    const Cached::Kept kept = shared->shown().keep();
     tell_all([&](Subscriber& s) { s.on_event(shared); });
 }
 

@@ -68,10 +68,9 @@ void CacheWatch::on_event(const CacheEventPtr& event) {
 bool CacheWatch::offer(const WatchItem& item) {
     if (!waiting_ || !reader_ || options_.selection.needs_shown()) return false;
     const auto* resource = options_.resource;
-    WatchItem shown{item.type, resource ? Cached::in_version(item.object, *resource) : item.object};
-    if (!shown.object || !reader_(shown)) return false;
-    if (!over_) last_shown_ = std::move(shown.object);
-    return true;
+    const WatchItem shown{item.type,
+                          resource ? Cached::in_version(item.object, *resource) : item.object};
+    return shown.object && reader_(shown);
 }
 
 void CacheWatch::on_reset() {
@@ -87,7 +86,7 @@ void CacheWatch::push(WatchItem item) {
         return end(base::Error(base::Code::kResourceExhausted, "the watch is read too slowly"));
     }
     queued_bytes_ += bytes;
-    if (item.object) item.held = item.object->decoded();
+    if (item.object) item.kept = item.object->keep();
     queue_.push_back({std::move(item), bytes});
     wake();
 }
@@ -98,7 +97,6 @@ void CacheWatch::end(base::Status why) {
     ended_ = std::move(why);
     cache_.unsubscribe(this);
     bookmark_.cancel();
-    last_shown_.reset();
     wake();
 }
 
@@ -163,7 +161,6 @@ std::optional<WatchItem> CacheWatch::pop() {
     queue_.pop_front();
     queued_bytes_ -= first.bytes;
     if (initial_ > 0) --initial_;
-    if (reader_) last_shown_ = shown;
     first.item.object = std::move(shown);
     first.item.previous = std::move(previous);
     return std::move(first.item);

@@ -19,8 +19,8 @@ struct WatchItem {
     CachedPtr object;           // null for a bookmark
     std::int64_t revision = 0;  // of a bookmark
     bool initial_events_end = false;
-    // Keeps the object decoded on its way, if it was: every form of answer is made from that.
-    api::ObjectPtr held;
+    // Of one that had to wait: what other watchers make of the object meanwhile is not made again.
+    Cached::Kept kept;
     // Of a change that the selection can judge only after conversion: what was there before.
     CachedPtr previous;
 };
@@ -96,9 +96,6 @@ class CacheWatch final : public ObjectCache::Subscriber {
     base::Timer bookmark_;
     base::UniqueFunction<void(int)> waiting_;
     Reader reader_;
-    // What `reader_` took last, so that the next watchers share its view and JSON. A view must not
-    // outlive its definition: such watches end when that changes.
-    CachedPtr last_shown_;
     bool over_ = false;
     base::Status ended_;
 };

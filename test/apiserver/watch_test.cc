@@ -146,6 +146,20 @@ TEST_F(WatchTest, AReaderThatIsTooSlowIsCutOffAndHoldsNothing) {
     EXPECT_EQ(read(*watch, 1), "over: the watch is read too slowly");
 }
 
+TEST_F(WatchTest, ThoseWhoReadLaterFindWhatTheFirstMadeAndTheLastLeavesNothing) {
+    const auto first = open(revision_).value();
+    const auto last = open(revision_).value();
+    put("a", "red");
+    const auto json_of = [](CacheWatch& watch) { return watch.take().value().object->json(); };
+    const std::weak_ptr<const std::string> made = json_of(*first);
+    EXPECT_FALSE(made.expired());
+    {
+        const auto again = json_of(*last);
+        EXPECT_EQ(again, made.lock());
+    }
+    EXPECT_TRUE(made.expired());
+}
+
 TEST_F(WatchTest, TheInitialStateMayBeLargerThanTheBound) {
     for (int i = 0; i < 20; ++i)
         put("a" + std::to_string(i), "red", 1 << 20);
