@@ -44,10 +44,9 @@ class Load {
 
     base::Awaitable<void> start() {
         for (int i = 0; i < options_.watchers; ++i) {
-            net::Request request;
-            request.target = options_.watch;
-            Stream stream = co_await open(next_client(), std::move(request));
-            tasks_.spawn("watcher", count_events(std::move(stream)));
+            net::HttpClient* client = next_client();
+            Stream stream = co_await watch(client, "");
+            tasks_.spawn("watcher", count_events(client, std::move(stream)));
         }
         began_ = std::chrono::steady_clock::now();
         for (int i = 0; i < options_.in_flight; ++i)
@@ -91,12 +90,30 @@ class Load {
         }
     }
 
-    base::Awaitable<void> count_events(Stream stream) {
-        for (;;) {
-            const auto piece = co_await read(stream);
-            if (!piece) give_up("a watch was ended");
-            for (auto at = piece->find('\n'); at != std::string::npos;
-                 at = piece->find('\n', at + 1))
+    base::Awaitable<Stream> watch(net::HttpClient* client, const std::string& since) const {
+        net::Request request;
+        request.target = options_.watch + (since.empty() ? "" : "&resourceVersion=" + since);
+        return open(client, std::move(request));
+    }
+
+    static std::string last_version(const std::string& events) {
+        const std::string_view name = R"("resourceVersion":")";
+        const auto at = events.rfind(name);
+        if (at == std::string::npos) give_up("a watch was ended: " + events);
+        return std::to_string(std::stoll(events.substr(at + name.size())));
+    }
+
+    // Upstream's server ends watches that lag; its clients then go on where they were.
+    base::Awaitable<void> count_events(net::HttpClient* client, Stream stream) {
+        for (std::string before, last;;) {
+            auto piece = co_await read(stream);
+            if (!piece) {
+                const std::string since = last_version(before + last);
+                stream = co_await watch(client, since);
+                continue;
+            }
+            before = std::exchange(last, std::move(*piece));
+            for (auto at = last.find('\n'); at != std::string::npos; at = last.find('\n', at + 1))
                 count();
         }
     }
