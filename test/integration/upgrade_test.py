@@ -69,7 +69,9 @@ def the_earlier_version_runs():
         raise Skip("COXSWAIN_OLD names no earlier version")
     c = Cluster("--haproxy", "--hollow-nodes", "2", program=f"{OLD}/coxctl")
     load = Load(c.status())
-    c.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=3")
+    c.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=0")
+    c.kubectl("set", "serviceaccount", "deployment", "web", "default")
+    c.kubectl("scale", "deployment", "web", "--replicas=3")
     eventually("its pods run", lambda: c.kubectl("get", "deployment", "web", "-o", "jsonpath={.status.readyReplicas}") == "3")
 
 
@@ -85,9 +87,12 @@ def each_master_is_replaced(before, after):
 def this_version_takes_its_place():
     if not OLD:
         raise Skip("no earlier version")
+    sets = c.kubectl("get", "replicasets", "-o", "name")
     each_master_is_replaced(OLD, NEW)
+    c.kubectl("label", "deployments,replicasets,pods", "--all", "written=again")
     c.kubectl("scale", "deployment", "web", "--replicas=5")
     eventually("its pods run", lambda: c.kubectl("get", "deployment", "web", "-o", "jsonpath={.status.readyReplicas}") == "5")
+    equal(c.kubectl("get", "replicasets", "-o", "name"), sets, "replica sets: defaults that are new roll nothing out")
 
 
 def the_earlier_one_comes_back():
