@@ -83,12 +83,9 @@ base::Result<std::string> log_query(const RequestInfo& info) {
                 "", "at most one of `sinceTime` or `sinceSeconds` may be specified"));
         add_param("sinceTime", since, &out);
     }
-    if (const auto stream = info.param("stream"); !stream.empty()) {
-        if (stream != "All" && stream != "Stdout" && stream != "Stderr")
-            errors.push_back(
-                api::FieldError::not_supported("stream", stream, {"All", "Stderr", "Stdout"}));
-        add_param("stream", stream, &out);
-    }
+    // Its feature gate is off.
+    if (!info.param("stream").empty())
+        errors.push_back(api::FieldError::forbidden("stream", "may not be specified"));
     if (!errors.empty())
         return api::invalid(api::TypeMeta{"v1", "PodLogOptions"}, info.name, errors);
     return out;
@@ -161,13 +158,12 @@ base::Task<void> send_log_messages(base::Loop* loop, std::shared_ptr<net::Exchan
 }
 
 base::Task<void> serve_log(ApiServer* server, std::shared_ptr<RequestContext> context,
-                           net::Endpoint kubelet, std::string path) {
-    CO_TRY(const std::string query, log_query(context->info));
+                           net::Endpoint kubelet, std::string target) {
     const auto& options = server->options().kubelets;
     const bool unchecked = context->info.flag("insecureSkipTLSVerifyBackend");
     const auto client = server->proxy_clients().find(kubelet, kubelet_tls(options, unchecked));
     net::Request request;
-    request.target = query.empty() ? path : path + "?" + query;
+    request.target = std::move(target);
     const std::string url = "https://" + kubelet.to_string() + request.target;
     auto answer = co_await open_for(context->exchange, client, std::move(request), kNoHurry);
     if (!answer)
@@ -182,18 +178,17 @@ base::Task<void> serve_log(ApiServer* server, std::shared_ptr<RequestContext> co
 
 // Who may only read may not open a WebSocket either, which comes as a GET.
 base::Status check_rights(const ApiServer& server, const RequestContext& context) {
-    const auto& request = context.exchange->request();
-    if (net::wanted_upgrade(request).empty()) return api::bad_request("Upgrade request required");
-    if (!net::wants_websocket(request)) return {};
+    if (!net::wants_websocket(context.exchange->request())) return {};
     return authorize_creation(server, context);
 }
 
 base::Task<void> serve_upgrade(ApiServer* server, std::shared_ptr<RequestContext> context,
-                               net::Endpoint kubelet, std::string path) {
+                               net::Endpoint kubelet, std::string target) {
+    if (net::wanted_upgrade(context->exchange->request()).empty())
+        co_return api::bad_request("Upgrade request required");
     Passage passage;
     passage.client = server->proxy_clients().find(kubelet, kubelet_tls(server->options().kubelets));
-    const std::string query = stream_query(context->info);
-    passage.target = query.empty() ? path : path + "?" + query;
+    passage.target = std::move(target);
     auto passed = co_await pass_on(context->exchange, std::move(passage));
     if (!passed) co_return api::internal("error dialing backend: " + passed.error().message);
     co_return base::Status();
@@ -205,6 +200,7 @@ base::Task<void> handle_pod_stream(ApiServer& server, std::shared_ptr<RequestCon
     const auto& info = context->info;
     const bool is_log = info.subresource == "log";
     if (!is_log) CO_TRY_VOID(check_rights(server, *context));
+    CO_TRY(const std::string query, is_log ? log_query(info) : stream_query(info));
     CO_TRY(const CachedPtr found,
            co_await server.registry().get(api::resource_of<Pod>(), info.namespace_, info.name));
     const auto pod = api::as<Pod>(found->object());
@@ -213,6 +209,7 @@ base::Task<void> handle_pod_stream(ApiServer& server, std::shared_ptr<RequestCon
         CO_TRY(const auto container, container_of(*pod, std::string(info.param("container"))));
         path += "/" + container;
     }
+    if (!query.empty()) path += "?" + query;
     if (!is_log) CO_TRY_VOID(co_await admit_connection(server, context));
     const std::string& node = pod->spec().nodename();
     if (node.empty() && is_log) {

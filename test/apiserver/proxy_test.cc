@@ -145,7 +145,7 @@ TEST(StreamQueries, SpeakAsKubeletsDo) {
         {"limitBytes=0", "must be greater than 0"},
         {"tailLines=many", "tailLines is not a number: \"many\""},
         {"sinceSeconds=1&sinceTime=2024-01-01T00%3A00%3A00Z", "at most one of"},
-        {"stream=Both", "Unsupported value: \"Both\""},
+        {"stream=Stdout", "may not be specified"},
     };
     for (const auto& [query, expected] : logs) {
         const auto made = log_query(info(query));
