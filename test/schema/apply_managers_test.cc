@@ -227,7 +227,7 @@ TEST_F(ApplyTest, KubectlTakesOverWhatItAppliedAsAClient) {
 
 TEST_F(ApplyTest, AConfigurationThatDoesNotFitIsRefused) {
     EXPECT_EQ(apply("a", "{kind: Service, metadata: {name: s, namespace: 'n'}, spec: {foo: 1}}"),
-              "failed to create typed patch object (n/s; v1, Kind=Service): .spec.foo: field not "
+              "failed to create typed patch object (n/s; /v1, Kind=Service): .spec.foo: field not "
               "declared in schema");
 }
 
