@@ -27,9 +27,11 @@ namespace {
 void check_client(const admission::WebhookClientConfig& client, const Place& at) {
     if (client.has_url() == client.has_service())
         return at.required("exactly one of url or service is required");
-    if (client.has_url()) return api::check_webhook_url(client.url(), (at / "url").path(), at.errors());
+    if (client.has_url())
+        return api::check_webhook_url(client.url(), (at / "url").path(), at.errors());
     const auto& s = client.service();
-    api::check_webhook_service({s.name(), s.namespace_(), s.port(), s.path()}, (at / "service").path(), at.errors());
+    api::check_webhook_service({s.name(), s.namespace_(), s.port(), s.path()},
+                               (at / "service").path(), at.errors());
 }
 
 // --- webhooks

@@ -105,8 +105,7 @@ void check_slice(const EndpointSlice& slice, const Place& root) {
 }
 
 void check_slice_update(const EndpointSlice& now, const EndpointSlice& old, const Place& at) {
-    if (now.addresstype() != old.addresstype())
-        (at / "addressType").changed();
+    if (now.addresstype() != old.addresstype()) (at / "addressType").changed();
 }
 
 // Of v1beta1; what it said stands in fields of its own.

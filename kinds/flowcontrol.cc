@@ -147,14 +147,14 @@ constexpr const char* kLastSchema =
     R"("distinguisherMethod":{"type":"ByUser"},"rules":[{"subjects":[)"
     R"({"kind":"Group","group":{"name":"system:unauthenticated"}},)"
     R"({"kind":"Group","group":{"name":"system:authenticated"}}],)";
-constexpr const char* kLastLevel =
-    R"({"type":"Limited","limited":{"nominalConcurrencyShares":5,)"
-    R"("limitResponse":{"type":"Reject"},"lendablePercent":0}})";
+constexpr const char* kLastLevel = R"({"type":"Limited","limited":{"nominalConcurrencyShares":5,)"
+                                   R"("limitResponse":{"type":"Reject"},"lendablePercent":0}})";
 
 void check_fixed(const api::Message& spec, std::string_view json, const std::string& name,
                  const Place& at) {
     if (api::to_json(spec) != json)
-        at.invalid_json(go_json(spec), fmt::format("spec of '{}' must equal the fixed value", name));
+        at.invalid_json(go_json(spec),
+                        fmt::format("spec of '{}' must equal the fixed value", name));
 }
 
 void check_schema(const flow::FlowSchema& schema, const Place& root) {
@@ -162,7 +162,9 @@ void check_schema(const flow::FlowSchema& schema, const Place& root) {
     const auto& spec = schema.spec();
     const Place at = root / "spec";
     if (const auto& own = schema.metadata().name(); own == "exempt" || own == "catch-all")
-        check_fixed(spec, fmt::format("{}{}", own == "exempt" ? kExemptSchema : kLastSchema, kAllRequests), own, at);
+        check_fixed(
+            spec, fmt::format("{}{}", own == "exempt" ? kExemptSchema : kLastSchema, kAllRequests),
+            own, at);
     const Place precedence = at / "matchingPrecedence";
     const std::int32_t order = spec.matchingprecedence();
     if (order <= 0) precedence.invalid_number(order, "must be a positive value");
@@ -235,7 +237,9 @@ void check_level(const flow::PriorityLevelConfiguration& level, const Place& roo
     const std::string& name = level.metadata().name();
     if (name == "catch-all") check_fixed(spec, kLastLevel, name, at);
     if (name == "exempt" && (spec.type() != "Exempt" || spec.has_limited()))
-        at.invalid_json(go_json(spec), "spec of 'exempt' except the 'spec.exempt' field must equal the fixed value");
+        at.invalid_json(
+            go_json(spec),
+            "spec of 'exempt' except the 'spec.exempt' field must equal the fixed value");
     if ((name == "exempt") != (spec.type() == "Exempt"))
         (at / "type").invalid(spec.type(), "must be 'Exempt' if and only if `name` is 'exempt'");
     const bool is_known = (at / "type").needs_one_of(spec.type(), {"Exempt", "Limited"});

@@ -46,8 +46,7 @@ void check_class(const RuntimeClass& one, const Place& at) {
 }
 
 void check_class_update(const RuntimeClass& now, const RuntimeClass& old, const Place& at) {
-    if (now.handler() != old.handler())
-        (at / "handler").changed();
+    if (now.handler() != old.handler()) (at / "handler").changed();
 }
 
 Cells runtime_class_cells(const api::node::RuntimeClass& object, const CellContext& c) {

@@ -58,8 +58,7 @@ void prepare_attachment_update(VolumeAttachment* now, const VolumeAttachment& ol
 
 void check_attachment_update(const VolumeAttachment& now, const VolumeAttachment& old,
                              const Place& at) {
-    if (!api::equivalent(now.spec(), old.spec()))
-        (at / "spec").changed();
+    if (!api::equivalent(now.spec(), old.spec())) (at / "spec").changed();
 }
 
 void check_attachment_status(const VolumeAttachment& now, const VolumeAttachment& /*old*/,

@@ -90,7 +90,8 @@ void check_webhook_url(std::string_view text, const std::string& field,
 void check_webhook_service(const WebhookService& service, const std::string& field,
                            std::vector<FieldError>* errors) {
     // Upstream takes the one for the other.
-    if (service.namespace_name.empty()) errors->push_back(FieldError::required(field + ".name", ""));
+    if (service.namespace_name.empty())
+        errors->push_back(FieldError::required(field + ".name", ""));
     if (service.name.empty()) errors->push_back(FieldError::required(field + ".namespace", ""));
     if (const auto wrong = bad_port_number(service.port); !wrong.empty())
         errors->push_back(

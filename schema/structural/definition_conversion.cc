@@ -27,7 +27,8 @@ void check_client(const crd::WebhookClientConfig& client, const Leniency& lenien
     else if (client.has_url())
         check_webhook_url(client.url(), path + ".url", errors);
     else
-        check_webhook_service({s.name(), s.namespace_(), s.port(), s.path()}, path + ".service", errors);
+        check_webhook_service({s.name(), s.namespace_(), s.port(), s.path()}, path + ".service",
+                              errors);
     if (!client.cabundle().empty() && !leniency.any_ca_bundle && !is_ca_bundle(client.cabundle()))
         errors->push_back(FieldError::invalid(path + ".caBundle",
                                               base::base64_encode(client.cabundle()),
