@@ -55,6 +55,8 @@ class Master(Cluster):
 
         def is_ready(number):
             value = self.api("GET", f"{path}-{number}")["status"].get(field)
+            if kind == "Job" and (value or 0) > pods:
+                sys.exit(f"{value} pods of {pods} have succeeded")
             return value if kind == "CronJob" else value == pods
         for number in range(count):
             wait(f"{path}-{number} is ready", lambda: is_ready(number), 900)

@@ -16,11 +16,21 @@ namespace {
 using api::batch::Job;
 using api::core::Pod;
 using JobPtr = api::Ptr<Job>;
+using Uids = std::unordered_set<std::string>;
 constexpr int kWorkers = 8;
 
 OwnedPodsOptions rules() {
     OwnedPodsOptions out;
     out.finalizer = kJobTracking;
+    return out;
+}
+
+// Those of `let_go` that still look held among `pods`.
+Uids looking_held(const Uids& let_go, const Pods& pods) {
+    Uids out;
+    for (const auto& pod : pods)
+        if (let_go.contains(pod->metadata().uid()) && api::has_finalizer(*pod, kJobTracking))
+            out.insert(pod->metadata().uid());
     return out;
 }
 
@@ -41,10 +51,6 @@ class Jobs final : public api::Controller {
             owned_.on_owner(before, now, selector);
             if (now == nullptr) failures_.erase(api::meta_of(*before).uid());
         });
-        informers.of<Pod>().on_change([this](const auto& before, const auto& now) {
-            if (before != nullptr && (now == nullptr || !api::has_finalizer(*now, kJobTracking)))
-                let_go_.erase(api::meta_of(*before).uid());
-        });
     }
 
   private:
@@ -63,8 +69,8 @@ class Jobs final : public api::Controller {
     base::Task<void> report(std::string key, JobView view, JobTally tally, JobFailures failures,
                             Acted acted, std::optional<JobEnd> end, bool managed);
     base::Task<JobPtr> write(JobPtr job, api::batch::JobStatus status);
-    base::Task<void> let_go(Pods pods);
-    base::Task<void> let_one_go(PodPtr pod);
+    base::Task<void> let_go(std::string key, Pods pods);
+    base::Task<void> let_one_go(Uids* known, PodPtr pod);
     void tell_end(const Job& job, const JobEnd& end);
 
     std::shared_ptr<api::Client> client_;
@@ -73,7 +79,9 @@ class Jobs final : public api::Controller {
     OwnedPods owned_;
     Written written_;
     std::unordered_map<std::string, JobFailures> failures_;  // by the job's uid
-    std::unordered_set<std::string> let_go_;                 // see JobView
+    // By the job's key; see JobView. Only its own reconcile() forgets any: the informer may be
+    // ahead of the pods that this is looking at, which would then be counted again.
+    std::unordered_map<std::string, Uids> let_go_;
 };
 
 base::Task<void> Jobs::reconcile(std::string key) {
@@ -82,10 +90,12 @@ base::Task<void> Jobs::reconcile(std::string key) {
     if (job == nullptr) {
         owned_.forget(key);
         written_.forget(key);
+        let_go_.erase(key);
         co_return base::Status();
     }
     if (!looks_after(*job)) {
         failures_.erase(job->metadata().uid());
+        let_go_.erase(key);
         co_return base::Status();
     }
     const std::string& mode = job->spec().completionmode();
@@ -97,7 +107,9 @@ base::Task<void> Jobs::reconcile(std::string key) {
     const bool may_act = owned_.settled(key);
     CO_TRY(auto selector, api::LabelSelector::from(job->spec().selector()));
     CO_TRY(Pods pods, co_await owned_.claim(job, std::move(selector)));
-    JobView view{job, std::move(pods), &let_go_, api::wall_now()};
+    Uids& known_gone = let_go_[key];
+    known_gone = looking_held(known_gone, pods);
+    JobView view{job, std::move(pods), &known_gone, api::wall_now()};
     JobTally tally = tally_of(view);
     const auto known = failures_.find(job->metadata().uid());
     const JobFailures failures =
@@ -121,7 +133,7 @@ base::Awaitable<Jobs::Acted> Jobs::act(std::string key, JobView view, JobTally t
     Acted out;
     if (!step.remove.empty()) {
         // What is suspended or too many has not failed.
-        if (!step.end) out.status = co_await let_go(step.remove);
+        if (!step.end) out.status = co_await let_go(key, step.remove);
         if (!out.status) co_return out;
         const auto done = co_await owned_.remove(key, view.job, step.remove);
         out.status = done.status;
@@ -157,7 +169,7 @@ base::Task<void> Jobs::report(std::string key, JobView view, JobTally tally, Job
         failures_.erase(uid);
     if (!turned.empty())
         events_.normal(*view.job, turned, turned == "Resumed" ? "Job resumed" : "Job suspended");
-    const auto gone = co_await let_go(count.let_go);
+    const auto gone = co_await let_go(key, count.let_go);
     status = view.job->status();
     settle_counted(view, &status);
     const bool ended = end && declare_end(*end, count, api::wall_now(), &status);
@@ -177,12 +189,12 @@ base::Task<JobPtr> Jobs::write(JobPtr job, api::batch::JobStatus status) {
     co_return written;
 }
 
-base::Task<void> Jobs::let_go(Pods pods) {
+base::Task<void> Jobs::let_go(std::string key, Pods pods) {
     base::Status out;
     for (std::size_t at = 0; at < pods.size();) {
         std::vector<base::Task<void>> batch;
         for (const auto end = std::min(at + api::kWritesAtOnce, pods.size()); at < end; ++at)
-            batch.push_back(let_one_go(pods[at]));
+            batch.push_back(let_one_go(&let_go_[key], pods[at]));
         const auto results = co_await api::run_all(std::move(batch));
         for (const auto& result : results)
             if (!result && out) out = result;
@@ -190,13 +202,13 @@ base::Task<void> Jobs::let_go(Pods pods) {
     co_return out;
 }
 
-base::Task<void> Jobs::let_one_go(PodPtr pod) {
+base::Task<void> Jobs::let_one_go(Uids* known, PodPtr pod) {
     const std::string uid = pod->metadata().uid();
-    if (!api::has_finalizer(*pod, kJobTracking) || !let_go_.insert(uid).second)
+    if (!api::has_finalizer(*pod, kJobTracking) || !known->insert(uid).second)
         co_return base::Status();
     const auto written = co_await client_->update<Pod>(without_finalizer(*pod, kJobTracking));
     if (written) co_return base::Status();
-    let_go_.erase(uid);
+    known->erase(uid);
     if (api::is_not_found(written.error())) co_return base::Status();
     co_return written.error();
 }

@@ -3,6 +3,7 @@
 #include "controllers/job.h"
 
 #include "controllers/job_pods.h"
+#include "test/controllers/fixture.h"
 #include "test/controllers/live_cluster.h"
 
 namespace {
@@ -177,6 +178,44 @@ TEST_F(JobTest, GoesWhenItsTimeIsOver) {
         EXPECT_FALSE(api::is_deleting(*j()));
         EXPECT_TRUE(
             co_await test::eventually([this] { return j() == nullptr || api::is_deleting(*j()); }));
+        co_await stop();
+    });
+}
+
+using JobWithSlowCache = test::Cluster;
+
+TEST_F(JobWithSlowCache, CountsAPodOnceWhenTheCacheCatchesUpWhileOthersAreMade) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        const auto status = [this] { return server_->find<Job>("default/j")->status(); };
+        const auto put_job = [this](std::shared_ptr<Job> job, int parallelism) {
+            job->mutable_spec()->set_parallelism(parallelism);
+            server_->put(job);
+        };
+        auto job = std::make_shared<Job>();
+        job->mutable_metadata()->set_name("j");
+        job->mutable_metadata()->set_namespace_("default");
+        job->mutable_spec()->set_completions(100);
+        job->mutable_spec()->set_manualselector(true);
+        (*job->mutable_spec()->mutable_selector()->mutable_matchlabels())["app"] = "j";
+        *job->mutable_spec()->mutable_template_() = pod_template("j");
+        job->mutable_spec()->mutable_template_()->mutable_spec()->set_restartpolicy("Never");
+        put_job(job, 1);
+        co_await start(controllers::make_job(loop_, client_, *informers_, *events_));
+        EXPECT_TRUE(co_await test::eventually([&] { return status().active() == 1; }));
+
+        // The cache stands still from when a pod is let go until another one is made.
+        server_->reactor = [this](const auto& call) {
+            if (call.resource == "pods")
+                server_->hold(call.verb == "update" ? &api::resource_of<Pod>() : nullptr);
+            return std::optional<base::Error>();
+        };
+        std::shared_ptr<Pod> first = api::copy(*server_->all<Pod>().at(0));
+        first->mutable_status()->set_phase("Succeeded");
+        server_->put(first);
+        EXPECT_TRUE(co_await test::eventually([&] { return status().succeeded() == 1; }));
+        put_job(api::copy(*server_->find<Job>("default/j")), 40);
+        EXPECT_TRUE(co_await test::eventually([&] { return status().active() == 40; }));
+        EXPECT_EQ(status().succeeded() + status().uncountedterminatedpods().succeeded_size(), 1);
         co_await stop();
     });
 }
