@@ -33,19 +33,19 @@ base::Result<std::int64_t> max_expiration(const std::string& text) {
 
 base::Result<apiserver::TokenSettings> token_settings(const Config& config) {
     apiserver::TokenSettings out;
-    out.issuers = config.service_account_issuers;
-    out.audiences = config.api_audiences;
-    out.jwks_uri = config.service_account_jwks_uri;
-    out.extend_expiration = config.service_account_extend_expiration;
-    TRY(out.max_expiration_seconds, max_expiration(config.service_account_max_expiration));
-    if (!config.service_account_signing_key.empty()) {
-        TRY(out.signing_key, base::read_file(config.service_account_signing_key));
+    out.issuers = config.api.service_account_issuers;
+    out.audiences = config.api.api_audiences;
+    out.jwks_uri = config.api.service_account_jwks_uri;
+    out.extend_expiration = config.api.service_account_extend_expiration;
+    TRY(out.max_expiration_seconds, max_expiration(config.api.service_account_max_expiration));
+    if (!config.api.service_account_signing_key.empty()) {
+        TRY(out.signing_key, base::read_file(config.api.service_account_signing_key));
     } else {
         LOG_WARN("api",
                  "service accounts get no tokens, and pods none mounted: "
                  "--service-account-signing-key-file and --service-account-issuer are not set");
     }
-    for (const auto& file : config.service_account_keys) {
+    for (const auto& file : config.api.service_account_keys) {
         TRY(std::string pem, base::read_file(file));
         out.keys.push_back(std::move(pem));
     }
@@ -54,16 +54,17 @@ base::Result<apiserver::TokenSettings> token_settings(const Config& config) {
 
 apiserver::KubeletOptions kubelet_options(const Config& config) {
     apiserver::KubeletOptions out;
-    if (!config.kubelet_certificate.empty()) {
-        out.certificate = net::PemSource::from_file(config.kubelet_certificate);
-        out.key = net::PemSource::from_file(config.kubelet_key);
+    if (!config.api.kubelet_certificate.empty()) {
+        out.certificate = net::PemSource::from_file(config.api.kubelet_certificate);
+        out.key = net::PemSource::from_file(config.api.kubelet_key);
     } else if (!config.insecure) {
         const net::ClientTls own = config.tls.client();
         out.certificate = own.certificate;
         out.key = own.key;
     }
-    out.authority.file = config.kubelet_ca;
-    if (!config.kubelet_address_types.empty()) out.address_types = config.kubelet_address_types;
+    out.authority.file = config.api.kubelet_ca;
+    if (!config.api.kubelet_address_types.empty())
+        out.address_types = config.api.kubelet_address_types;
     return out;
 }
 
@@ -86,30 +87,30 @@ struct ApiRole::Impl {
             store = kvstore::make_remote_client(loop, std::move(options));
         }
         TRY(const base::Millis interval,
-            parse_duration("--etcd-compaction-interval", config.compaction_interval));
+            parse_duration("--etcd-compaction-interval", config.api.compaction_interval));
         if (interval > interval.zero())
             tasks.spawn("compaction", kvstore::compact_history(store, interval));
-        TRY(const net::Endpoint listen, net::Endpoint::parse(config.listen_api));
+        TRY(const net::Endpoint listen, net::Endpoint::parse(config.api.listen_api));
         apiserver::ApiServerOptions options;
         options.http.name = "api";
         options.http.address = listen.host;
         options.http.port = listen.port;
         options.http.max_header_bytes = kMaxHeaderBytes;
         if (!config.insecure)
-            options.http.tls = config.tls.server(net::ClientAuth::kRequest, config.client_ca);
+            options.http.tls = config.tls.server(net::ClientAuth::kRequest, config.api.client_ca);
         options.insecure = config.insecure;
         options.kubelets = kubelet_options(config);
-        options.audit = config.audit;
-        options.anonymous = config.anonymous;
+        options.audit = config.api.audit;
+        options.anonymous = config.api.anonymous;
         options.advertise_address =
-            config.advertise_address.empty() ? listen.host : config.advertise_address;
-        if (!config.token_file.empty()) {
-            TRY(options.tokens_csv, base::read_file(config.token_file));
+            config.api.advertise_address.empty() ? listen.host : config.api.advertise_address;
+        if (!config.api.token_file.empty()) {
+            TRY(options.tokens_csv, base::read_file(config.api.token_file));
         }
         TRY(options.service_accounts, token_settings(config));
-        options.enabled_admission = config.enabled_admission;
-        options.disabled_admission = config.disabled_admission;
-        TRY(options.service_range, api::parse_range(config.service_range));
+        options.enabled_admission = config.api.enabled_admission;
+        options.disabled_admission = config.api.disabled_admission;
+        TRY(options.service_range, api::parse_range(config.api.service_range));
         if (!config.host_dir.empty()) {
             TRY_VOID(admit_hosts(&options));
         }

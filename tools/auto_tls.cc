@@ -39,10 +39,10 @@ base::Status use_auto_tls(Config* config) {
         return base::invalid_argument(
             "--auto-tls makes what --ca-file, --cert-file and --key-file "
             "would name: give one or the other");
-    if (config->initial_cluster.size() > 1 || !config->join.empty())
+    if (config->store.initial_cluster.size() > 1 || !config->store.join.empty())
         return base::invalid_argument(
             "--auto-tls is for a member alone: others would not know its authority");
-    const std::string directory = config->data_dir + "/auto-tls";
+    const std::string directory = config->store.data_dir + "/auto-tls";
     TRY_VOID(base::make_directories(directory, 0700));
     const std::string ca = directory + "/ca", own = directory + "/member";
     if (!std::filesystem::exists(ca + ".crt")) {
@@ -57,7 +57,7 @@ base::Status use_auto_tls(Config* config) {
     tls.ca = ca + ".crt";
     tls.certificate = own + ".crt";
     tls.key = own + ".key";
-    config->client_cert_auth = false;
+    config->store.client_cert_auth = false;
     return {};
 }
 

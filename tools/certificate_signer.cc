@@ -25,8 +25,9 @@ net::CertificateSpec spec_of(const controllers::CertificateOrder& order) {
 
 // Both are read each time: authorities are replaced while the process runs.
 controllers::SignCertificate certificate_signer(const Config& config) {
-    if (!config.signing_certificate.empty())
-        return [certificate = config.signing_certificate, key = config.signing_key](
+    if (!config.controllers.signing_certificate.empty())
+        return [certificate = config.controllers.signing_certificate,
+                key = config.controllers.signing_key](
                    const controllers::CertificateOrder& order) -> base::Result<std::string> {
             net::KeyPair authority;
             TRY(authority.certificate, base::read_file(certificate));

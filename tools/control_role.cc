@@ -37,7 +37,7 @@ struct ControlRole::Impl {
     }
 
     const std::string& authority_file() const {
-        return config.root_ca.empty() ? config.tls.ca : config.root_ca;
+        return config.controllers.root_ca.empty() ? config.tls.ca : config.controllers.root_ca;
     }
     // It is replaced without a restart, as certificates are.
     void follow_authority() {
@@ -53,9 +53,9 @@ struct ControlRole::Impl {
         if (!authority_file().empty()) {
             TRY(options->root_ca, base::read_file(authority_file()));
         }
-        const std::string& file = config.service_account_private_key.empty()
-                                      ? config.service_account_signing_key
-                                      : config.service_account_private_key;
+        const std::string& file = config.controllers.service_account_private_key.empty()
+                                      ? config.api.service_account_signing_key
+                                      : config.controllers.service_account_private_key;
         if (file.empty()) {
             LOG_WARN("controllers",
                      "secrets of type kubernetes.io/service-account-token stay without a token: "
@@ -79,23 +79,26 @@ struct ControlRole::Impl {
             *into = std::chrono::duration_cast<std::remove_pointer_t<decltype(into)>>(duration);
             return {};
         };
-        TRY_VOID(read("sync-period", config.autoscaler_sync_period, &out->sync_period));
-        TRY_VOID(read("downscale-stabilization", config.autoscaler_downscale_stabilization,
+        TRY_VOID(read("sync-period", config.controllers.autoscaler_sync_period, &out->sync_period));
+        TRY_VOID(read("downscale-stabilization",
+                      config.controllers.autoscaler_downscale_stabilization,
                       &out->downscale_stabilization));
-        TRY_VOID(read("cpu-initialization-period", config.autoscaler_cpu_initialization_period,
+        TRY_VOID(read("cpu-initialization-period",
+                      config.controllers.autoscaler_cpu_initialization_period,
                       &out->cpu_initialization_period));
-        TRY_VOID(read("initial-readiness-delay", config.autoscaler_initial_readiness_delay,
+        TRY_VOID(read("initial-readiness-delay",
+                      config.controllers.autoscaler_initial_readiness_delay,
                       &out->initial_readiness_delay));
-        out->tolerance = config.autoscaler_tolerance;
+        out->tolerance = config.controllers.autoscaler_tolerance;
         if (out->sync_period > base::Millis(0)) return {};
         return base::invalid_argument("--horizontal-pod-autoscaler-sync-period is not above 0");
     }
 
     base::Result<scheduler::Configuration> scheduler_configuration() const {
-        if (config.scheduler_config.empty()) return scheduler::default_configuration();
-        TRY(const std::string text, base::read_file(config.scheduler_config));
+        if (config.election.scheduler_config.empty()) return scheduler::default_configuration();
+        TRY(const std::string text, base::read_file(config.election.scheduler_config));
         auto read = scheduler::read_configuration(text);
-        if (!read) return read.error().with_context(config.scheduler_config);
+        if (!read) return read.error().with_context(config.election.scheduler_config);
         return read;
     }
 
@@ -112,21 +115,21 @@ struct ControlRole::Impl {
 
     base::Status open_hollow_nodes(ApiRole* api) {
         stages::StagePlayerOptions play;
-        for (const auto& file : config.stages) {
+        for (const auto& file : config.hollow.stages) {
             TRY(const std::string text, base::read_file(file));
             auto read = stages::read_stages(text);
             if (!read) return read.error().with_context(file);
             std::move(read->begin(), read->end(), std::back_inserter(play.stages));
         }
         HollowNodesOptions options;
-        options.count = config.count;
-        options.prefix = config.node_prefix;
-        options.start_delay = base::Millis(config.start_delay_ms);
+        options.count = config.hollow.count;
+        options.prefix = config.hollow.node_prefix;
+        options.start_delay = base::Millis(config.hollow.start_delay_ms);
         if (!config.insecure) options.kubelets.authority.file = config.tls.ca;
-        options.kubelets.address = config.kubelet_address;
-        options.kubelets.logs_file = config.logs_file;
-        options.kubelets.exec_file = config.exec_file;
-        options.kubelets.port_forward_to = config.port_forward_to;
+        options.kubelets.address = config.hollow.kubelet_address;
+        options.kubelets.logs_file = config.hollow.logs_file;
+        options.kubelets.exec_file = config.hollow.exec_file;
+        options.kubelets.port_forward_to = config.hollow.port_forward_to;
         for (const auto& stage : play.stages) {
             options.leave_pods |= stage.resource->kind == "Pod";
             options.leave_status |= stage.resource->kind == "Node";
@@ -137,8 +140,8 @@ struct ControlRole::Impl {
         volumes = std::make_unique<HollowVolumes>(loop, c);
         volumes->start();
         if (play.stages.empty()) return {};
-        play.number_of = [prefix = config.node_prefix,
-                          count = config.count](const std::string& node) {
+        play.number_of = [prefix = config.hollow.node_prefix,
+                          count = config.hollow.count](const std::string& node) {
             int number = -1;
             if (node.starts_with(prefix))
                 std::from_chars(node.data() + prefix.size(), node.data() + node.size(), number);
@@ -155,9 +158,9 @@ struct ControlRole::Impl {
         api::IsGone is_gone;
         if (store != nullptr)
             is_gone = [this](std::string who) { return presence->is_gone(std::move(who)); };
-        const base::Millis lease = std::chrono::seconds(config.lease_seconds);
-        const base::Millis renew = std::chrono::seconds(config.renew_seconds);
-        const base::Millis retry = std::chrono::seconds(config.retry_seconds);
+        const base::Millis lease = std::chrono::seconds(config.election.lease_seconds);
+        const base::Millis renew = std::chrono::seconds(config.election.renew_seconds);
+        const base::Millis retry = std::chrono::seconds(config.election.retry_seconds);
         if (parts.controllers) {
             controllers::ManagerOptions options;
             options.identity = config.name;
@@ -165,14 +168,15 @@ struct ControlRole::Impl {
             options.renew_deadline = renew;
             options.retry = retry;
             options.is_gone = is_gone;
-            options.node_grace = std::chrono::seconds(config.node_grace_seconds);
+            options.node_grace = std::chrono::seconds(config.election.node_grace_seconds);
             TRY_VOID(read_keys(&options));
             options.sign_certificate = certificate_signer(config);
             TRY_VOID(read_autoscaler(&options.autoscaler));
-            if (config.allocate_node_cidrs) {
+            if (config.controllers.allocate_node_cidrs) {
                 TRY(options.node_ranges,
-                    controllers::node_blocks({config.cluster_cidrs, config.node_mask_v4,
-                                              config.node_mask_v6, config.service_range}));
+                    controllers::node_blocks(
+                        {config.controllers.cluster_cidrs, config.controllers.node_mask_v4,
+                         config.controllers.node_mask_v6, config.api.service_range}));
             }
             TRY(auto c, client(api, "kube-controller-manager"));
             manager =

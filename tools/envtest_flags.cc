@@ -113,8 +113,8 @@ base::Status use_certificates(Config* c, const std::string& directory) {
         }
     }
     // Nobody but its own users: the store asks for no certificates.
-    tls.ca = c->client_ca.empty() ? tls.certificate : c->client_ca;
-    c->root_ca = tls.certificate;
+    tls.ca = c->api.client_ca.empty() ? tls.certificate : c->api.client_ca;
+    c->controllers.root_ca = tls.certificate;
     return {};
 }
 
@@ -138,31 +138,32 @@ void add_kube_apiserver_flags(CLI::App& app, Config& c, KubeApiserverFlags& f) {
     flag(app, "tls-cert-file", c.tls.certificate, "PEM: another certificate")
         ->check(CLI::ExistingFile);
     flag(app, "tls-private-key-file", c.tls.key, "PEM: its key")->check(CLI::ExistingFile);
-    flag(app, "client-ca-file", c.client_ca, "PEM: who signed the certificates of users")
+    flag(app, "client-ca-file", c.api.client_ca, "PEM: who signed the certificates of users")
         ->check(CLI::ExistingFile);
-    flag(app, "token-auth-file", c.token_file, "lines of token,user,uid,\"group1,group2\"");
-    add_audit_flags(app, c);
-    toggle(app, "anonymous-auth", c.anonymous,
+    flag(app, "token-auth-file", c.api.token_file, "lines of token,user,uid,\"group1,group2\"");
+    add_audit_flags(app, c.api.audit);
+    toggle(app, "anonymous-auth", c.api.anonymous,
            "requests without credentials are system:anonymous's");
     flag(app, "authorization-mode", f.authorization_modes, "RBAC, Node");
-    flag(app, "advertise-address", c.advertise_address,
+    flag(app, "advertise-address", c.api.advertise_address,
          "in the endpoints of the service kubernetes");
-    flag(app, "disable-admission-plugins", c.disabled_admission, "plug-ins to leave out");
-    flag(app, "enable-admission-plugins", c.enabled_admission, "plug-ins that must be there");
-    flag(app, "service-cluster-ip-range", c.service_range, "the services' addresses");
-    flag(app, "service-account-issuer", c.service_account_issuers,
+    flag(app, "disable-admission-plugins", c.api.disabled_admission, "plug-ins to leave out");
+    flag(app, "enable-admission-plugins", c.api.enabled_admission, "plug-ins that must be there");
+    flag(app, "service-cluster-ip-range", c.api.service_range, "the services' addresses");
+    flag(app, "service-account-issuer", c.api.service_account_issuers,
          "who signs the tokens of service accounts");
-    flag(app, "service-account-signing-key-file", c.service_account_signing_key,
+    flag(app, "service-account-signing-key-file", c.api.service_account_signing_key,
          "PEM: the private key that signs them");
-    flag(app, "service-account-key-file", c.service_account_keys,
+    flag(app, "service-account-key-file", c.api.service_account_keys,
          "PEM: keys or certificates that they may be signed with");
-    flag(app, "api-audiences", c.api_audiences, "whom a token must be for to be taken");
-    flag(app, "service-account-jwks-uri", c.service_account_jwks_uri, "where others find the keys");
-    flag(app, "service-account-max-token-expiration", c.service_account_max_expiration,
+    flag(app, "api-audiences", c.api.api_audiences, "whom a token must be for to be taken");
+    flag(app, "service-account-jwks-uri", c.api.service_account_jwks_uri,
+         "where others find the keys");
+    flag(app, "service-account-max-token-expiration", c.api.service_account_max_expiration,
          "longest life of a token");
-    toggle(app, "service-account-extend-token-expiration", c.service_account_extend_expiration,
+    toggle(app, "service-account-extend-token-expiration", c.api.service_account_extend_expiration,
            "tokens that pods have by default hold a year");
-    flag(app, "etcd-compaction-interval", c.compaction_interval, "of the store's history");
+    flag(app, "etcd-compaction-interval", c.api.compaction_interval, "of the store's history");
     flag(app, "shutdown-delay-duration", c.shutdown_delay, "serve on for so long when told to end");
     flag(app, "hollow-nodes", f.hollow_nodes,
          "with controllers, a scheduler and so many simulated nodes")
@@ -175,27 +176,27 @@ base::Status complete(Config* c, const KubeApiserverFlags& f) {
     if (c->store_endpoints.empty()) return base::invalid_argument("--etcd-servers is needed");
     TRY_VOID(check_known("--authorization-mode", f.authorization_modes, {"RBAC", "Node"}));
     const std::string host = f.bind_address == "localhost" ? "127.0.0.1" : f.bind_address;
-    c->listen_api = net::Endpoint{host, static_cast<std::uint16_t>(f.secure_port)}.to_string();
+    c->api.listen_api = net::Endpoint{host, static_cast<std::uint16_t>(f.secure_port)}.to_string();
     c->name = "kube-apiserver";
-    c->count = f.hollow_nodes;
-    c->start_delay_ms = 0;
+    c->hollow.count = f.hollow_nodes;
+    c->hollow.start_delay_ms = 0;
     TRY_VOID(use_certificates(c, f.cert_dir));
     return complete(c, FlagGroups{.store_client = true, .api = true});
 }
 
 void add_etcd_flags(CLI::App& app, Config& c, EtcdFlags& f) {
     flag(app, "name", c.name, "the member's name");
-    flag(app, "data-dir", c.data_dir, "where the data lies");
+    flag(app, "data-dir", c.store.data_dir, "where the data lies");
     flag(app, "listen-client-urls", f.listen_client, "where clients are served");
     flag(app, "advertise-client-urls", f.advertise_client, "what they are told of that");
     flag(app, "listen-peer-urls", f.listen_peer, "where other members would be served");
     flag(app, "initial-advertise-peer-urls", f.advertise_peer, "what they would be told of that");
-    app.add_flag("--unsafe-no-fsync", c.without_fsync, "never wait for the disk");
-    flag(app, "quota-backend-bytes", c.store.quota_bytes, "largest size of the database");
-    flag(app, "max-request-bytes", c.store.max_request_bytes, "largest request");
-    flag(app, "max-txn-ops", c.store.max_txn_ops, "most operations of a transaction");
-    flag(app, "auto-compaction-mode", c.auto_compaction_mode, "periodic or revision");
-    flag(app, "auto-compaction-retention", c.auto_compaction_retention, "history that stays");
+    app.add_flag("--unsafe-no-fsync", c.store.without_fsync, "never wait for the disk");
+    flag(app, "quota-backend-bytes", c.store.settings.quota_bytes, "largest size of the database");
+    flag(app, "max-request-bytes", c.store.settings.max_request_bytes, "largest request");
+    flag(app, "max-txn-ops", c.store.settings.max_txn_ops, "most operations of a transaction");
+    flag(app, "auto-compaction-mode", c.store.auto_compaction_mode, "periodic or revision");
+    flag(app, "auto-compaction-retention", c.store.auto_compaction_retention, "history that stays");
     flag(app, "log-level", c.log_level, "debug, info, warn or error")
         ->check(CLI::IsMember({"debug", "info", "warn", "error"}));
     ignore(app, kNoMatterToEtcd);
@@ -203,14 +204,14 @@ void add_etcd_flags(CLI::App& app, Config& c, EtcdFlags& f) {
 
 base::Status complete(Config* c, const EtcdFlags& f) {
     c->insecure = true;
-    c->listen_client.clear();
+    c->store.listen_client.clear();
     for (const auto& url : f.listen_client) {
         TRY(std::string address, listen_address("--listen-client-urls", url));
-        c->listen_client.push_back(std::move(address));
+        c->store.listen_client.push_back(std::move(address));
     }
-    TRY(c->listen_peer, listen_address("--listen-peer-urls", f.listen_peer.front()));
-    if (!f.advertise_client.empty()) c->advertise_client = f.advertise_client.front();
-    if (!f.advertise_peer.empty()) c->advertise_peer = f.advertise_peer.front();
+    TRY(c->store.listen_peer, listen_address("--listen-peer-urls", f.listen_peer.front()));
+    if (!f.advertise_client.empty()) c->store.advertise_client = f.advertise_client.front();
+    if (!f.advertise_peer.empty()) c->store.advertise_peer = f.advertise_peer.front();
     return complete(c, FlagGroups{.store = true});
 }
 

@@ -55,7 +55,7 @@ base::Status run_apiserver(const Config& config) {
     TRY_VOID(validate(config, {.store_client = true, .api = true}));
     TRY(const auto api, ApiRole::start(config, nullptr));
     std::unique_ptr<ControlRole> control;
-    if (config.count > 0) {
+    if (config.hollow.count > 0) {
         TRY(control,
             ControlRole::start(config, api.get(),
                                {.controllers = true, .scheduler = true, .hollow_nodes = true}));

@@ -11,16 +11,17 @@ namespace {
 
 // Where others find this host: in its certificate.
 std::vector<std::string> own_hosts(const Config& c) {
-    std::vector<std::string> urls = c.listen_client;
-    urls.insert(urls.end(), {c.advertise_peer, c.advertise_client, c.listen_peer, c.listen_api});
+    std::vector<std::string> urls = c.store.listen_client;
+    urls.insert(urls.end(), {c.store.advertise_peer, c.store.advertise_client, c.store.listen_peer,
+                             c.api.listen_api});
     std::vector<std::string> out;
     for (const auto& url : urls) {
         const auto endpoint = net::Endpoint::parse(url);
         if (endpoint && !is_everywhere(endpoint->host)) out.push_back(endpoint->host);
     }
-    if (!c.advertise_address.empty()) out.push_back(c.advertise_address);
+    if (!c.api.advertise_address.empty()) out.push_back(c.api.advertise_address);
     // The service `kubernetes`.
-    if (const auto range = api::parse_range(c.service_range))
+    if (const auto range = api::parse_range(c.api.service_range))
         out.push_back(api::address_at(*range, 0));
     return out;
 }
@@ -28,7 +29,7 @@ std::vector<std::string> own_hosts(const Config& c) {
 // Of this host alone: by the address that it tells of its store, and the port of its API.
 std::string own_api_url(const Config& c) {
     const auto known = net::Endpoint::parse(client_url(c));
-    const auto api = net::Endpoint::parse(c.listen_api);
+    const auto api = net::Endpoint::parse(c.api.listen_api);
     if (!known || !api) return {};
     return "https://" + net::Endpoint{known->host, api->port}.to_string();
 }

@@ -34,15 +34,17 @@ std::optional<std::uint64_t> hex(const std::string& text) {
 
 base::Result<Identity> ask_cluster(const Config& config) {
     Target target;
-    for (const auto& text : config.join) {
+    for (const auto& text : config.store.join) {
         TRY(auto endpoint, net::Endpoint::parse(text));
         target.endpoints.push_back(std::move(endpoint));
     }
     if (!config.insecure) target.tls = config.tls.client();
-    if (!config.join_user.empty()) {
-        const auto colon = std::min(config.join_user.find(':'), config.join_user.size());
-        target.user = config.join_user.substr(0, colon);
-        target.password = config.join_user.substr(std::min(colon + 1, config.join_user.size()));
+    if (!config.store.join_user.empty()) {
+        const auto colon =
+            std::min(config.store.join_user.find(':'), config.store.join_user.size());
+        target.user = config.store.join_user.substr(0, colon);
+        target.password =
+            config.store.join_user.substr(std::min(colon + 1, config.store.join_user.size()));
         TRY_VOID(sign_in(&target, kAskTimeout));
     }
     pb::MemberListRequest request;
@@ -88,31 +90,31 @@ base::Result<Identity> join(const Config& config) {
 
 Identity configured(const Config& config) {
     Identity out;
-    out.id = member_id(config.cluster_token, config.name);
-    std::vector<std::string> members = config.initial_cluster;
+    out.id = member_id(config.store.cluster_token, config.name);
+    std::vector<std::string> members = config.store.initial_cluster;
     if (members.empty()) members = {config.name + "=" + advertised_peer(config)};
     // Whatever the order in which each host has them.
     std::sort(members.begin(), members.end());
-    out.cluster = cluster_id(config.cluster_token, members);
+    out.cluster = cluster_id(config.store.cluster_token, members);
     return out;
 }
 
 // Of a member that began before identities were written down: names only, in the order given.
 Identity before_identities(const Config& config) {
     Identity out;
-    out.id = member_id(config.cluster_token, config.name);
+    out.id = member_id(config.store.cluster_token, config.name);
     std::vector<std::string> names;
-    for (const auto& m : config.initial_cluster)
+    for (const auto& m : config.store.initial_cluster)
         names.push_back(m.substr(0, m.find('=')));
-    out.cluster = cluster_id(config.cluster_token, names);
+    out.cluster = cluster_id(config.store.cluster_token, names);
     return out;
 }
 
 }  // namespace
 
 std::string advertised_peer(const Config& c) {
-    if (!c.advertise_peer.empty()) return c.advertise_peer;
-    return (c.insecure ? "http://" : "https://") + c.listen_peer;
+    if (!c.store.advertise_peer.empty()) return c.store.advertise_peer;
+    return (c.insecure ? "http://" : "https://") + c.store.listen_peer;
 }
 
 std::string encode(const Identity& identity) {
@@ -156,8 +158,9 @@ base::Result<Identity> decode_identity(const std::string& text) {
 }
 
 base::Result<Identity> find_identity(const Config& config) {
-    TRY(std::shared_ptr<const base::PlaceInUse> place, base::PlaceInUse::claim(config.data_dir));
-    const std::string path = config.data_dir + "/identity";
+    TRY(std::shared_ptr<const base::PlaceInUse> place,
+        base::PlaceInUse::claim(config.store.data_dir));
+    const std::string path = config.store.data_dir + "/identity";
     std::error_code ignored;
     if (std::filesystem::exists(path, ignored)) {
         TRY(const std::string text, base::read_file(path));
@@ -167,9 +170,9 @@ base::Result<Identity> find_identity(const Config& config) {
         return identity;
     }
     Identity out;
-    if (std::filesystem::exists(config.data_dir + "/log", ignored)) {
+    if (std::filesystem::exists(config.store.data_dir + "/log", ignored)) {
         out = before_identities(config);
-    } else if (config.join.empty()) {
+    } else if (config.store.join.empty()) {
         out = configured(config);
     } else {
         TRY(out, join(config));

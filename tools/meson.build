@@ -1,6 +1,8 @@
 # tools: the programs. Command line, wiring and signals only.
 # What both have.
-sources = files('auto_tls.cc', 'config.cc', 'config_flags.cc', 'describe.cc', 'identity.cc', 'member_id.cc', 'own_address.cc', 'store_call.cc')
+sources = files(
+  'api_config.cc', 'auto_tls.cc', 'config.cc', 'config_flags.cc', 'control_config.cc', 'describe.cc', 'flag_values.cc', 'hollow_config.cc', 'identity.cc', 'member_id.cc',
+  'own_address.cc', 'store_call.cc', 'store_config.cc', 'tls_files.cc')
 tools_lib = static_library('tools', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: cold, dependencies: [hosts_dep, dep_cli, dep_yaml])
 tools_dep = declare_dependency(link_with: tools_lib, dependencies: [hosts_dep, dep_cli, dep_yaml])

@@ -43,14 +43,14 @@ std::vector<kvstore::Member> initial_members(const Config& c) {
     std::vector<kvstore::Member> out;
     auto add = [&](const std::string& name, const std::string& peer_url) {
         kvstore::Member m;
-        m.id = raft::NodeId(member_id(c.cluster_token, name));
+        m.id = raft::NodeId(member_id(c.store.cluster_token, name));
         m.name = name;
         m.peer_urls = {peer_url};
         // Client URLs are published through the log later: what the log begins with must be the
         // same on every member.
         out.push_back(std::move(m));
     };
-    for (const auto& text : c.initial_cluster)
+    for (const auto& text : c.store.initial_cluster)
         add(text.substr(0, text.find('=')), text.substr(text.find('=') + 1));
     if (out.empty()) add(c.name, advertised_peer(c));
     return out;
@@ -58,25 +58,26 @@ std::vector<kvstore::Member> initial_members(const Config& c) {
 
 net::ServerTls peer_port_tls(const Config& c) {
     net::ServerTls out = c.peer_files().server(net::ClientAuth::kRequire);
-    out.revoked = net::PemSource::from_file(c.peer_crl);
-    out.allowed_names = c.peer_allowed_cn;
+    out.revoked = net::PemSource::from_file(c.store.peer_crl);
+    out.allowed_names = c.store.peer_allowed_cn;
     return out;
 }
 
 net::ServerTls client_port_tls(const Config& c) {
     net::ServerTls out = c.tls.server(
-        c.client_cert_auth ? net::ClientAuth::kRequire : net::ClientAuth::kRequest, c.trusted_ca);
-    out.revoked = net::PemSource::from_file(c.client_crl);
+        c.store.client_cert_auth ? net::ClientAuth::kRequire : net::ClientAuth::kRequest,
+        c.store.trusted_ca);
+    out.revoked = net::PemSource::from_file(c.store.client_crl);
     return out;
 }
 
 // What signs the tokens of users; null for simple ones.
 base::Result<std::shared_ptr<const kvstore::Jwt>> token_signer(const Config& c) {
-    if (c.auth_token == "simple") return std::shared_ptr<const kvstore::Jwt>();
-    if (!c.auth_token.starts_with("jwt,"))
-        return base::invalid_argument("--auth-token " + c.auth_token +
+    if (c.store.auth_token == "simple") return std::shared_ptr<const kvstore::Jwt>();
+    if (!c.store.auth_token.starts_with("jwt,"))
+        return base::invalid_argument("--auth-token " + c.store.auth_token +
                                       ": is neither simple nor jwt,…");
-    auto jwt = kvstore::Jwt::open(c.auth_token.substr(4));
+    auto jwt = kvstore::Jwt::open(c.store.auth_token.substr(4));
     if (!jwt) return jwt.error().with_context("--auth-token");
     return jwt;
 }
@@ -88,7 +89,7 @@ struct StoreRole::Impl {
 
     base::Status open() {
         kvstore::Machine::Options machine_options;
-        machine_options.directory = config.data_dir + "/db";
+        machine_options.directory = config.store.data_dir + "/db";
         machine_options.now_ms = [] {
             return std::chrono::duration_cast<base::Millis>(
                        std::chrono::steady_clock::now().time_since_epoch())
@@ -101,7 +102,7 @@ struct StoreRole::Impl {
         };
         TRY(machine, kvstore::Machine::open(std::move(machine_options)));
 
-        TRY(const net::Endpoint peer, net::Endpoint::parse(config.listen_peer));
+        TRY(const net::Endpoint peer, net::Endpoint::parse(config.store.listen_peer));
         kvstore::HostOptions host_options;
         host_options.replica.id = raft::NodeId(identity.id);
         host_options.replica.cluster_id = identity.cluster;
@@ -109,11 +110,11 @@ struct StoreRole::Impl {
             host_options.replica.join_members = identity.others;
         else
             host_options.replica.initial_members = initial_members(config);
-        host_options.replica.heartbeat = base::Millis(config.store.heartbeat_ms);
-        host_options.replica.election_min = base::Millis(config.store.election_ms);
-        host_options.replica.leader_priority = config.leader_priority;
-        host_options.replica.lease_reads = config.read_mode == "lease";
-        host_options.log_directory = config.data_dir + "/log";
+        host_options.replica.heartbeat = base::Millis(config.store.settings.heartbeat_ms);
+        host_options.replica.election_min = base::Millis(config.store.settings.election_ms);
+        host_options.replica.leader_priority = config.store.leader_priority;
+        host_options.replica.lease_reads = config.store.read_mode == "lease";
+        host_options.log_directory = config.store.data_dir + "/log";
         host_options.peers.cluster_id = host_options.replica.cluster_id;
         host_options.peers.id = host_options.replica.id;
         host_options.peers.listen_host = peer.host;
@@ -124,12 +125,13 @@ struct StoreRole::Impl {
         }
         TRY(host, kvstore::ReplicaHost::open(loop, std::move(host_options), *machine));
 
-        kvstore::Node::Options node_options{config.store};
-        node_options.min_lease_ttl_seconds = (config.store.election_ms * 3 / 2 + 999) / 1000;
+        kvstore::Node::Options node_options{config.store.settings};
+        node_options.min_lease_ttl_seconds =
+            (config.store.settings.election_ms * 3 / 2 + 999) / 1000;
         node_options.max_request_bytes = max_request_bytes();
         TRY(node_options.auto_compaction,
-            kvstore::AutoCompactor::parse(config.auto_compaction_mode,
-                                          config.auto_compaction_retention));
+            kvstore::AutoCompactor::parse(config.store.auto_compaction_mode,
+                                          config.store.auto_compaction_retention));
         leader_calls.emplace(loop, host->replica(),
                              config.insecure ? std::nullopt : std::optional(config.tls.client()));
         node_options.ask_leader = [this](const kvstore::Member& leader, std::string path,
@@ -148,7 +150,7 @@ struct StoreRole::Impl {
             else
                 LOG_ERROR("store", "writes wait for the disk: {}", state.error().message);
         });
-        machine->tokens().set_ttl(config.auth_token_ttl * 1000);
+        machine->tokens().set_ttl(config.store.auth_token_ttl * 1000);
         check_own_url();
         node = std::make_unique<kvstore::Node>(loop, *machine, host->replica(),
                                                std::move(node_options));
@@ -156,12 +158,12 @@ struct StoreRole::Impl {
     }
 
     std::size_t max_request_bytes() const {
-        return std::min<std::size_t>(config.store.max_request_bytes, kMaxRequestBytes);
+        return std::min<std::size_t>(config.store.settings.max_request_bytes, kMaxRequestBytes);
     }
 
     // The others dial what the membership says, not what this member's flags do.
     void check_own_url() const {
-        const auto listen = net::Endpoint::parse(config.listen_peer);
+        const auto listen = net::Endpoint::parse(config.store.listen_peer);
         for (const auto& m : host->replica().members()) {
             if (m.id != host->replica().id() || m.peer_urls.empty() || !listen) continue;
             const auto known = net::Endpoint::parse(m.peer_urls.front());
@@ -169,7 +171,7 @@ struct StoreRole::Impl {
             LOG_WARN("store",
                      "the cluster knows this member at {}, and it listens on {}: if the others do "
                      "not reach it, tell them by coxctl member update {:x} --peer-urls URL",
-                     m.peer_urls.front(), config.listen_peer, m.id);
+                     m.peer_urls.front(), config.store.listen_peer, m.id);
         }
     }
 
@@ -178,10 +180,10 @@ struct StoreRole::Impl {
         service->observe(kvstore::grpc_metrics());
         metrics = std::make_unique<kvstore::StoreMetrics>(loop, *node);
         kvstore::EtcdServiceOptions options;
-        options.spool_directory = config.data_dir;
-        options.bcrypt_cost = config.bcrypt_cost;
+        options.spool_directory = config.store.data_dir;
+        options.bcrypt_cost = config.store.bcrypt_cost;
         TRY(options.progress_interval,
-            parse_duration("--watch-progress-notify-interval", config.progress_interval));
+            parse_duration("--watch-progress-notify-interval", config.store.progress_interval));
         TRY(options.jwt, token_signer(config));
         kvstore::add_etcd_services(loop, *service, *node, std::move(options));
         auto aside = [this](base::UniqueFunction<void()> work, base::UniqueFunction<void()> then) {
@@ -190,7 +192,7 @@ struct StoreRole::Impl {
         // Bytes are a third longer in JSON.
         gateway = std::make_unique<kvstore::JsonGateway>(
             *service, std::move(aside), std::max(std::size_t{4} << 20, 2 * max_request_bytes()));
-        for (const auto& where : config.listen_client) {
+        for (const auto& where : config.store.listen_client) {
             net::ServerHandlers others;
             others.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
                 if (kvstore::JsonGateway::serves(exchange->request().path()))
@@ -202,7 +204,7 @@ struct StoreRole::Impl {
             TRY_VOID(listen_on("--listen-client", where, std::move(tls),
                                service->handlers(std::move(others))));
         }
-        for (const auto& url : config.listen_metrics) {
+        for (const auto& url : config.store.listen_metrics) {
             net::ServerHandlers monitoring;
             monitoring.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
                 return kvstore::serve_etcd_http(*node, *metrics, std::move(exchange));
@@ -221,8 +223,8 @@ struct StoreRole::Impl {
     }
 
     base::Status begin_snapshots() {
-        if (config.snapshot_schedule.empty()) return {};
-        TRY(times, snapshot_times(config));
+        if (config.store.snapshot_schedule.empty()) return {};
+        TRY(times, snapshot_times(config.store));
         next_snapshot = times(Clock::now());
         snapshots.emplace(loop);
         // The clock may be set meanwhile.
@@ -234,10 +236,10 @@ struct StoreRole::Impl {
 
     void save_snapshot() {
         next_snapshot.reset();
-        const std::string beside = config.data_dir + "/../snapshots";
-        kvstore::SnapshotSeries series({config.snapshot_dir.empty() ? beside : config.snapshot_dir,
-                                        config.name,
-                                        static_cast<std::size_t>(config.snapshot_keep)});
+        const std::string beside = config.store.data_dir + "/../snapshots";
+        kvstore::SnapshotSeries series(
+            {config.store.snapshot_dir.empty() ? beside : config.store.snapshot_dir, config.name,
+             static_cast<std::size_t>(config.store.snapshot_keep)});
         auto source = std::make_shared<kvstore::SnapshotExport>(machine->shared_database());
         auto saved = std::make_shared<std::optional<base::Result<std::string>>>();
         machine->in_background(
@@ -329,8 +331,8 @@ StoreRole::~StoreRole() {
 }
 
 base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) {
-    if (config.without_fsync) base::do_without_syncs();
-    TRY_VOID(base::make_directories(config.data_dir, 0700));
+    if (config.store.without_fsync) base::do_without_syncs();
+    TRY_VOID(base::make_directories(config.store.data_dir, 0700));
     TRY(Identity identity, find_identity(config));
     auto impl = std::make_unique<Impl>(config, std::move(identity));
     impl->loop.start();

@@ -1,0 +1,49 @@
+#pragma once
+// What an API server is told.
+
+#include <string>
+#include <vector>
+
+#include "api/address_range.h"
+#include "apiserver/audit/options.h"
+#include "base/result.h"
+
+namespace CLI {
+class App;
+}
+
+namespace tools {
+
+struct ApiConfig {
+    std::string listen_api = "127.0.0.1:6443";
+    std::string advertise_address;  // from listen_api when empty
+    std::string token_file;
+    std::string client_ca;  // of users who have nothing to do with the store
+    bool anonymous = true;
+    apiserver::audit::Options audit;
+    // Who it is to kubelets; the names are kube-apiserver's.
+    std::string kubelet_certificate;  // as to all other servers when empty
+    std::string kubelet_key;
+    std::string kubelet_ca;  // of theirs; not checked when empty
+    std::vector<std::string> kubelet_address_types;
+    // Tokens of service accounts; the names are kube-apiserver's.
+    std::vector<std::string> service_account_issuers;
+    std::string service_account_signing_key;
+    std::vector<std::string> service_account_keys;
+    std::vector<std::string> api_audiences;
+    std::string service_account_jwks_uri;
+    std::string service_account_max_expiration = "0s";
+    bool service_account_extend_expiration = true;
+    std::vector<std::string> enabled_admission;
+    std::vector<std::string> disabled_admission;
+    std::string service_range = api::kDefaultServiceRange;
+    std::string compaction_interval = "5m0s";
+};
+
+void add_flags(CLI::App& app, ApiConfig& config);
+// Those that begin with --audit-, by kube-apiserver's names.
+void add_audit_flags(CLI::App& app, apiserver::audit::Options& audit);
+// InvalidArgument names the flag.
+base::Status check(const ApiConfig& config, bool insecure);
+
+}  // namespace tools
