@@ -28,6 +28,11 @@ add_project_arguments(
   '-DBOOST_ASIO_NO_DEPRECATED', '-DBOOST_ASIO_DISABLE_BOOST_DATE_TIME',
   language: 'cpp')
 
+if cpp.get_id() == 'gcc'
+  # Libraries are position-independent: without the first flag none of their functions would be inlined.
+  add_project_arguments('-fno-semantic-interposition', '-fno-plt', language: 'cpp')
+endif
+
 if cpp.get_id() == 'clang'
   # For ccache, too: a precompiled header says nothing of when its headers were written.
   add_project_arguments('-Xclang', '-fno-pch-timestamp', language: 'cpp')
