@@ -62,9 +62,10 @@ void check_cron_job(const CronJob& cron, const Place& root) {
     if (job.has_selector())
         (made / "selector")
             .invalid_json(api::to_json(job.selector()), "`selector` will be auto-generated");
-    if (!job.manualselector()) return;
-    (made / "manualSelector").not_supported("true", {"nil", "false"});
-    made.errors()->back().value = "true";
+    if (job.manualselector())
+        (made / "manualSelector")
+            .note(api::FieldError::Type::kNotSupported, "true",
+                  R"(supported values: "nil", "false")");
 }
 
 constexpr const char* kZoneField =

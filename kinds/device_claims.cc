@@ -197,8 +197,8 @@ void check_pool_name(const std::string& name, const Place& at, bool numbered) {
     if (name.size() > kLongest) at.too_long(kLongest);
     const auto parts = parts_of(name);
     for (std::size_t i = 0; i < parts.size(); ++i)
-        if (!at.obeys(parts[i], api::bad_dns1123_subdomain) && numbered)
-            at.errors()->back().detail.insert(0, fmt::format("segment {}: ", i));
+        at.obeys(parts[i], api::bad_dns1123_subdomain,
+                 numbered ? fmt::format("segment {}: ", i) : "");
 }
 
 void check_device_claim(const devices::DeviceClaim& claim, const Place& at) {

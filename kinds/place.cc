@@ -61,8 +61,10 @@ void Place::duplicate(std::string_view value) const {
 void Place::duplicate_json(std::string json) const {
     add({FieldError::Type::kDuplicate, path(), std::move(json), ""});
 }
-void Place::not_found(std::string_view value) const {
-    add(FieldError::not_found(path(), value));
+void Place::not_found(std::string_view value, std::string detail) const {
+    auto error = FieldError::not_found(path(), value);
+    error.detail = std::move(detail);
+    add(std::move(error));
 }
 void Place::too_long(std::size_t most_bytes) const {
     add(FieldError::too_long(path(), most_bytes));
@@ -73,13 +75,16 @@ void Place::too_many(std::size_t have, std::size_t most) const {
 void Place::internal(std::string detail) const {
     add(FieldError::internal(path(), std::move(detail)));
 }
+void Place::note(FieldError::Type type, std::string json, std::string detail) const {
+    add({type, path(), std::move(json), std::move(detail)});
+}
 
-bool Place::obeys(std::string_view text, Rule bad) const {
+bool Place::obeys(std::string_view text, Rule bad, std::string_view prefix) const {
     const std::string all = bad(text);
     constexpr std::string_view kBetween = "; ";
     for (std::string_view left = all; !left.empty();) {
         const auto end = std::min(left.find(kBetween), left.size());
-        invalid(text, std::string(left.substr(0, end)));
+        invalid(text, std::string(prefix).append(left.substr(0, end)));
         left.remove_prefix(std::min(end + kBetween.size(), left.size()));
     }
     return all.empty();

@@ -44,15 +44,18 @@ class Place {
     void changed() const { invalid_json("null", "field is immutable"); }
     void duplicate(std::string_view value) const;
     void duplicate_json(std::string json) const;
-    void not_found(std::string_view value) const;
+    void not_found(std::string_view value, std::string detail = {}) const;
     void too_long(std::size_t most_bytes) const;
     void too_many(std::size_t have, std::size_t most) const;
     void internal(std::string detail) const;
+    // Where upstream has other words than its usual ones.
+    void note(api::FieldError::Type type, std::string json, std::string detail) const;
     // Where they are noted, those of other places too.
     FieldErrors* errors() const { return errors_; }
 
-    // Rules; true when they hold. `needs`: the text is there, too.
-    bool obeys(std::string_view text, Rule bad) const;
+    // Rules; true when they hold. `needs`: the text is there, too. `prefix` stands before each
+    // fault.
+    bool obeys(std::string_view text, Rule bad, std::string_view prefix = {}) const;
     bool needs(std::string_view text, Rule bad = nullptr) const;
     bool is_one_of(std::string_view text, Words allowed) const;
     bool needs_one_of(std::string_view text, Words allowed) const;

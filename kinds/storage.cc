@@ -242,10 +242,8 @@ void check_driver_name(std::string_view name, const Place& at) {
 void check_caseless_name(std::string_view name, const Place& at) {
     constexpr std::size_t kLongest = 63;
     if (!at.needs(name)) return;
-    if (name.size() > kLongest) {
-        at.too_long(kLongest);
-        at.errors()->back().detail = "may not be more than 63 characters";
-    }
+    if (name.size() > kLongest)
+        at.note(api::FieldError::Type::kTooLong, "", "may not be more than 63 characters");
     if (!api::bad_dns1123_subdomain(lowered(name)).empty())
         at.invalid(name,
                    "an RFC 1123 subdomain must consist of alphanumeric characters, '-' or '.', and "

@@ -78,12 +78,13 @@ void check_claims(const core::ResourceRequirements& resources, const Place& at,
         if (twice) one.duplicate(claim.request().empty() || taken.contains(all) ? all : part);
         taken.insert(claim.request().empty() ? all : part);
         if (known.contains(claim.name())) continue;
-        one.not_found(claim.name());
-        if (known.size() > kMostShown) continue;
-        one.errors()->back().detail =
-            known.empty() ? "must be one of the names in pod.spec.resourceClaims which is empty"
-                          : fmt::format("must be one of the names in pod.spec.resourceClaims: {}",
-                                        fmt::join(known, ", "));
+        const std::string rule = "must be one of the names in pod.spec.resourceClaims";
+        if (known.empty())
+            one.not_found(claim.name(), rule + " which is empty");
+        else if (known.size() > kMostShown)
+            one.not_found(claim.name());
+        else
+            one.not_found(claim.name(), fmt::format("{}: {}", rule, fmt::join(known, ", ")));
     }
 }
 

@@ -132,8 +132,6 @@ class Paths {
 
 void check_projection(const core::VolumeProjection& source, const Place& at, const Place& volume,
                       const CheckedPod& pod, Paths* paths) {
-    int count = 0;
-    const auto has = [&count](bool is_set) { return is_set && ++count > 0; };
     const auto check_object = [&](const auto& object, const char* field) {
         const std::string& name = object.localobjectreference().name();
         (at / field / "name").needs(name);
@@ -141,31 +139,38 @@ void check_projection(const core::VolumeProjection& source, const Place& at, con
         for (const auto& item : object.items())
             paths->take(item.path(), name);
     };
-    if (has(source.has_secret())) check_object(source.secret(), "secret");
-    if (has(source.has_configmap())) check_object(source.configmap(), "configMap");
-    if (has(source.has_downwardapi())) {
+    if (source.has_secret()) check_object(source.secret(), "secret");
+    if (source.has_configmap()) check_object(source.configmap(), "configMap");
+    if (source.has_downwardapi()) {
         check_downward_files(source.downwardapi().items(), at / "downwardAPI");
         for (const auto& file : source.downwardapi().items())
             paths->take(file.path());
     }
-    if (has(source.has_serviceaccounttoken())) {
+    if (source.has_serviceaccounttoken()) {
         const Place token = at / "serviceAccountToken";
         if (!pod.is_template && pod.spec.serviceaccountname().empty())
             token.forbidden("must not be specified when serviceAccountName is not set");
         check_token(source.serviceaccounttoken(), token, volume);
     }
-    if (has(source.has_clustertrustbundle())) {
+    if (source.has_clustertrustbundle()) {
         check_trust_bundle(source.clustertrustbundle(), at / "clusterTrustBundle");
         paths->take(source.clustertrustbundle().path());
     }
-    if (has(source.has_podcertificate())) {
+    if (source.has_podcertificate()) {
         const auto& c = source.podcertificate();
         check_certificate(c, at / "podCertificate");
         paths->take(c.credentialbundlepath());
         paths->take(c.keypath());
         paths->take(c.certificatechainpath());
     }
-    if (count > 1) at.forbidden("may not specify more than 1 volume type per source");
+    const std::array given{source.has_secret(),
+                           source.has_configmap(),
+                           source.has_downwardapi(),
+                           source.has_serviceaccounttoken(),
+                           source.has_clustertrustbundle(),
+                           source.has_podcertificate()};
+    if (std::ranges::count(given, true) > 1)
+        at.forbidden("may not specify more than 1 volume type per source");
 }
 
 }  // namespace
