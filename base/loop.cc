@@ -17,6 +17,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/calls.h"
 #include "base/later.h"
 #include "base/log.h"
 
@@ -25,6 +26,8 @@ namespace base {
 namespace asio = boost::asio;
 
 namespace {
+thread_local Loop* running = nullptr;
+
 int new_eventfd() {
     const int fd = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     CHECK(fd >= 0, "eventfd: {}", std::strerror(errno));
@@ -117,12 +120,18 @@ void Loop::start() {
     });
 }
 
+Loop* running_loop() {
+    return running;
+}
+
 void Loop::run() {
+    Loop* const outer = std::exchange(running, this);
     try {
         impl_->context.run();
     } catch (const std::exception& e) {
         CHECK(false, "an exception left a handler of loop {}: {}", impl_->name, e.what());
     }
+    running = outer;
 }
 
 void Loop::stop() {
