@@ -30,6 +30,11 @@ std::vector<std::string> name_entries(X509_NAME* name, int nid) {
     return out;
 }
 
+// SSL_get_error() wants none from before. Clearing takes longer than encrypting a short answer.
+void forget_errors() {
+    if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 bool is_ip_address(const std::string& host) {
     unsigned char scratch[16];
     return inet_pton(AF_INET, host.c_str(), scratch) == 1 ||
@@ -145,7 +150,7 @@ TlsSession::~TlsSession() {
 base::Status TlsSession::feed(std::string_view bytes, std::string* plain, std::string* wire) {
     in_ = bytes;
     out_ = wire;
-    ERR_clear_error();
+    forget_errors();
     if (!open_) {
         const int rc = SSL_do_handshake(ssl_);
         if (rc == 1) {
@@ -181,7 +186,7 @@ base::Status TlsSession::feed(std::string_view bytes, std::string* plain, std::s
 
 base::Status TlsSession::write(std::string_view plain, std::string* wire) {
     out_ = wire;
-    ERR_clear_error();
+    forget_errors();
     while (!plain.empty()) {
         const int n = SSL_write(ssl_, plain.data(),
                                 static_cast<int>(std::min(plain.size(), std::size_t{1} << 20)));

@@ -17,6 +17,7 @@ using std::chrono::steady_clock;
 namespace {
 
 constexpr std::size_t kReadSize = 64 << 10;
+constexpr std::size_t kSlice = 64 << 10;
 constexpr int kBurstsInTurn = 4;
 constexpr std::chrono::seconds kLinger{2};
 
@@ -183,6 +184,21 @@ bool Transport::send_some(std::string_view bytes) {
     return true;
 }
 
+// In slices, which the kernel finds in the processor's cache.
+bool Transport::send_encrypted(std::string_view plain) {
+    std::string& wire = scratch().wire;
+    base::Status encrypted;
+    for (bool sent = true; encrypted && owner_ && !plain.empty();) {
+        const std::string_view slice = plain.substr(0, kSlice);
+        plain.remove_prefix(slice.size());
+        wire.clear();
+        encrypted = tls_->write(slice, sent ? &wire : &pending_);
+        sent = sent && encrypted && send_some(wire);
+    }
+    if (!encrypted) end(encrypted.error());
+    return owner_ && pending_.empty();
+}
+
 bool Transport::send_pending() {
     while (pending_at_ < pending_.size()) {
         const ssize_t n = ::send(socket_.native_handle(), pending_.data() + pending_at_,
@@ -243,19 +259,9 @@ void Transport::flush() {
             break;
         }
         wrote_ = true;
-        std::string* out = &s.plain_out;
-        if (tls_) {
-            s.wire.clear();
-            if (const base::Status status = tls_->write(s.plain_out, &s.wire); !status) {
-                end(status.error());
-                break;
-            }
-            out = &s.wire;
-        }
-        if (!send_some(*out)) break;
+        if (!(tls_ ? send_encrypted(s.plain_out) : send_some(s.plain_out))) break;
     }
     empty(&s.plain_out);
-    empty(&s.wire);
     flushing_ = false;
     if (more) want_flush();
     if (!more && closing_ && owner_ && pending_.empty()) finish_output();

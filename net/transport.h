@@ -78,6 +78,7 @@ class Transport : public std::enable_shared_from_this<Transport> {
     // False when the socket is full or broken.
     bool send_pending();
     bool send_some(std::string_view bytes);
+    bool send_encrypted(std::string_view plain);
     void arm_write();
     void finish_output();
 
