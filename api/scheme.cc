@@ -12,14 +12,6 @@
 namespace api {
 namespace {
 
-const google::protobuf::Message* prototype_of(std::string_view full_name) {
-    const auto* pool = google::protobuf::DescriptorPool::generated_pool();
-    const auto* descriptor = pool->FindMessageTypeByName(std::string(full_name));
-    return descriptor == nullptr
-               ? nullptr
-               : google::protobuf::MessageFactory::generated_factory()->GetPrototype(descriptor);
-}
-
 struct Index {
     std::map<std::tuple<std::string_view, std::string_view, std::string_view>, const ResourceInfo*>
         by_plural;
@@ -27,12 +19,13 @@ struct Index {
     std::map<std::string_view, const ResourceInfo*> by_message;
 
     // Each is found when first asked for: protobuf takes long to describe all its files.
-    mutable std::unordered_map<const ResourceInfo*, std::atomic<const google::protobuf::Message*>>
+    mutable std::unordered_map<std::string_view, std::atomic<const google::protobuf::Message*>>
         prototypes;
 
     Index() {
+        prototypes[kCustomObject] = nullptr;
         for (const auto& r : all_resources()) {
-            prototypes[&r] = nullptr;
+            prototypes[r.message_name] = nullptr;
             by_plural[{r.group, r.version, r.plural}] = &r;
             by_kind[{r.api_version(), r.kind}] = &r;
             by_message[r.message_name] = &r;
@@ -43,6 +36,19 @@ struct Index {
 const Index& index() {
     static const auto* instance = new Index;
     return *instance;
+}
+
+const google::protobuf::Message* prototype_of(std::string_view full_name) {
+    const auto known = index().prototypes.find(full_name);
+    auto* kept = known == index().prototypes.end() ? nullptr : &known->second;
+    if (kept != nullptr && *kept != nullptr) return *kept;
+    const auto* pool = google::protobuf::DescriptorPool::generated_pool();
+    const auto* descriptor = pool->FindMessageTypeByName(std::string(full_name));
+    if (descriptor == nullptr) return nullptr;
+    const auto* found =
+        google::protobuf::MessageFactory::generated_factory()->GetPrototype(descriptor);
+    if (kept != nullptr) *kept = found;
+    return found;
 }
 
 }  // namespace
@@ -77,12 +83,8 @@ const Subresource* ResourceInfo::subresource(std::string_view name) const {
 }
 
 const google::protobuf::Message& ResourceInfo::prototype() const {
-    const auto known = index().prototypes.find(this);
-    auto* kept = known == index().prototypes.end() ? nullptr : &known->second;
-    if (kept != nullptr && *kept != nullptr) return **kept;
     const auto* message = prototype_of(message_name);
     CHECK(message != nullptr, "{} is no message", message_name);
-    if (kept != nullptr) *kept = message;
     return *message;
 }
 

@@ -2,6 +2,8 @@
 // Resources: what Kubernetes calls them, how they are addressed, where they are
 // stored, and which message they are. One constant table (api/resources.inc); any thread.
 
+#include <cstdint>
+#include <limits>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -48,6 +50,13 @@ struct ResourceInfo {
     // (schema/custom_resource.h).
     const CustomResource* custom = nullptr;
     std::string_view own_list_kind;  // "" unless a definition names it
+    // These three change with the definition, on the loop that its table belongs to.
+    std::int64_t generation = 0;
+    // Only a webhook can tell a version of it from another one.
+    bool converted_by_webhook = false;
+    // What was written at this revision or later is stored as JSON, has all defaults and nothing to
+    // prune.
+    std::int64_t complete_since = std::numeric_limits<std::int64_t>::max();
 
     // "apps/v1", "v1".
     std::string api_version() const;
@@ -55,6 +64,8 @@ struct ResourceInfo {
     std::string list_kind() const;
     // "deployments.apps", "pods": how errors name it.
     std::string qualified() const;
+    // A message of its own gives it a protobuf form, strategic merging and a schema.
+    bool has_own_message() const { return message_name != kCustomObject; }
     bool has_verb(std::string_view verb) const;
     // Null when there is none.
     const Subresource* subresource(std::string_view name) const;

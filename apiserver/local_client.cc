@@ -230,8 +230,8 @@ class LocalClient final : public api::Client {
     base::Task<T> run(const api::ResourceInfo& resource, Call call) {
         auto make = [this, asked = &resource, write = context(),
                      call = std::move(call)]() -> base::Task<T> {
-            const auto* known = asked;
-            if (asked->custom != nullptr)
+            const auto* known = api::find_resource(asked->group, asked->version, asked->plural);
+            if (known == nullptr)
                 known = server_.definitions().find(asked->group, asked->version, asked->plural);
             return known == nullptr ? refuse<T>(api::no_such_path()) : call(known, write);
         };

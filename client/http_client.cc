@@ -112,7 +112,7 @@ struct RawEvent {
 };
 base::Result<std::optional<RawEvent>> take_event(const ResourceInfo& r, std::string* buffer) {
     std::optional<RawEvent> out;
-    if (r.custom == nullptr) {
+    if (r.has_own_message()) {
         std::string_view rest = *buffer;
         ProtobufWatchEvent frame;
         TRY(const bool whole, take_watch_frame(&rest, &frame));
@@ -193,7 +193,7 @@ class HttpClient final : public Client {
         add_query(&target, "resourceVersionMatch", o.resource_version_match);
         if (o.limit > 0) add_query(&target, "limit", std::to_string(o.limit));
         CO_TRY(std::string body, co_await call(r, "GET", std::move(target), {}, ""));
-        if (r.custom != nullptr) {
+        if (!r.has_own_message()) {
             coxswain::api::CustomObjectList list;
             CO_TRY_VOID(from_json(body, &list));
             co_return read_list(list);

@@ -99,15 +99,15 @@ class CustomRules final : public KindRules {
 
     void check_new(const Resource& resource, const api::Message& object,
                    const Place& at) const override {
-        const auto now = json_of(resource, object);
+        const auto now = json_to_check(resource, object);
         check_scale(resource, now, false, at);
         resource.custom->schema().validate(now.as_object(), nullptr, at.errors());
     }
 
     void check_update(const Resource& resource, const api::Message& object, const api::Message& old,
                       std::string_view subresource, const Place& at) const override {
-        const auto now = json_of(resource, object);
-        const auto before = json_of(resource, old);
+        const auto now = json_to_check(resource, object);
+        const auto before = json_to_check(resource, old);
         const bool is_status = subresource == "status";
         check_scale(resource, now, is_status, at);
         const auto& schema = resource.custom->schema();
@@ -180,6 +180,13 @@ class CustomRules final : public KindRules {
   private:
     static boost::json::value json_of(const Resource& resource, const api::Message& object) {
         return api::to_value(object, {resource.api_version(), std::string(resource.kind)});
+    }
+
+    // No schema speaks of managedFields, which are often half of an object.
+    static boost::json::value json_to_check(const Resource& resource, const api::Message& object) {
+        const auto bare = api::clone(object);
+        api::mutable_meta(bare.get())->clear_managedfields();
+        return json_of(resource, *bare);
     }
 
     static void check_scale(const Resource& resource, const boost::json::value& object,

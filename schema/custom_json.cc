@@ -2,19 +2,11 @@
 
 #include <fmt/format.h>
 
-#include "api/util.h"
-#include "schema/custom_resource.h"
-
 namespace api {
-
-bool is_complete(const ResourceInfo& resource, std::int64_t revision) {
-    return resource.custom->versions().size() < 2 &&
-           revision >= version_of(resource.custom->definition());
-}
 
 std::optional<std::string> answer_as_stored(const ResourceInfo& resource, std::string_view stored,
                                             std::int64_t revision) {
-    if (resource.custom == nullptr || !is_complete(resource, revision)) return std::nullopt;
+    if (revision < resource.complete_since) return std::nullopt;
     const std::string head = fmt::format(R"({{"kind":"{}","apiVersion":"{}/{}","metadata":{{")",
                                          resource.kind, resource.group, resource.version);
     if (!stored.starts_with(head) || stored.find('\n') != std::string_view::npos)

@@ -10,12 +10,8 @@
 
 namespace api {
 
-// Whether an object of a custom resource that was written at `revision` has all defaults, and
-// nothing to prune: it is newer than the definition, which has one version.
-bool is_complete(const ResourceInfo& resource, std::int64_t revision);
-
 // The answer for what is `stored`, which is valid JSON: the same with its resourceVersion. Nullopt
-// where it has to be decoded: it is not complete, of no custom resource, or in another writer's
+// where it has to be decoded: it is older than `resource.complete_since`, or in another writer's
 // form.
 std::optional<std::string> answer_as_stored(const ResourceInfo& resource, std::string_view stored,
                                             std::int64_t revision);

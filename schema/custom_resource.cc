@@ -6,7 +6,7 @@
 
 #include "api/codec/json.h"
 #include "api/proto/custom.pb.h"
-#include "schema/custom_json.h"
+#include "api/util.h"
 
 namespace api {
 namespace {
@@ -88,6 +88,8 @@ void CustomResource::set(const Ptr<CustomResourceDefinition>& definition, int in
                       definition_->metadata().generation() == definition->metadata().generation();
     definition_ = definition;
     index_ = index;
+    info_.generation = definition->metadata().generation();
+    info_.converted_by_webhook = definition->spec().conversion().strategy() == "Webhook";
     if (same) return;
     schema_.reset();
     columns_.reset();
@@ -151,8 +153,12 @@ void CustomResources::set(const Ptr<CustomResourceDefinition>& definition) {
         if (version.served()) found.served.push_back(known.get());
         if (version.storage()) found.stored = known.get();
     }
-    for (auto* resource : all)
+    for (auto* resource : all) {
         resource->versions_.assign(all.begin(), all.end());
+        // With several versions, an object may have been written by the schema of another one.
+        resource->info_.complete_since =
+            all.size() == 1 ? version_of(*definition) : std::numeric_limits<std::int64_t>::max();
+    }
     std::sort(found.served.begin(), found.served.end(), [](const auto* a, const auto* b) {
         return is_preferred_version(a->info().version, b->info().version);
     });
@@ -198,13 +204,13 @@ const ResourceInfo* CustomResources::stored(std::string_view name) const {
 }
 
 ObjectPtr complete_custom(const ResourceInfo& resource, ObjectPtr object, std::int64_t revision) {
-    if (is_complete(resource, revision)) return object;
+    if (revision >= resource.complete_since) return object;
     auto fields = custom_fields(*object);
     const auto before = fields;
     // It gets the defaults of the version that it is stored in, and none of the one that shows it.
     // Where a webhook lies between, `object` is still in the first.
     const CustomResource& stored =
-        is_converted_by_webhook(resource) ? *resource.custom : resource.custom->stored();
+        resource.converted_by_webhook ? *resource.custom : resource.custom->stored();
     stored.schema().prune(&fields);
     stored.schema().set_defaults(&fields);
     if (&stored != resource.custom) resource.custom->schema().prune(&fields);
@@ -262,11 +268,6 @@ void set_custom_fields(Message* object, const boost::json::object& fields) {
         custom->clear_fields();
     else
         custom->set_fields(json_text(fields));
-}
-
-bool is_converted_by_webhook(const ResourceInfo& resource) {
-    return resource.custom != nullptr &&
-           resource.custom->definition().spec().conversion().strategy() == "Webhook";
 }
 
 base::Status read_custom(const ResourceInfo& resource, Message* object, JsonProblems* dropped) {

@@ -108,9 +108,6 @@ bool is_preferred_version(std::string_view a, std::string_view b);
 boost::json::object custom_fields(const Message& object);
 void set_custom_fields(Message* object, const boost::json::object& fields);
 
-// Whether only a webhook can tell a version of the resource from another one.
-bool is_converted_by_webhook(const ResourceInfo& resource);
-
 // `resource` is a custom one in these.
 // What a client sent as its schema takes it: what that does not know is dropped, and its name goes
 // to `dropped`. BadRequest for an embedded object whose metadata is none.

@@ -6,7 +6,7 @@ namespace apiserver {
 
 base::Task<AdmittedWrite> seen_as(AdmittedWrite write, const api::ResourceInfo* wanted,
                                   Converter& converter) {
-    if (wanted == nullptr || wanted == write.asked || !api::is_converted_by_webhook(*wanted))
+    if (wanted == nullptr || wanted == write.asked || !wanted->converted_by_webhook)
         co_return write;
     if (write.object) {
         CO_TRY(const auto object, co_await converter.convert(write.object, *write.asked, *wanted));

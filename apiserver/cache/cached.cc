@@ -16,10 +16,6 @@ api::TypeMeta type_meta(const api::ResourceInfo& r) {
     return {r.api_version(), std::string(r.kind)};
 }
 
-std::int64_t generation_of(const api::ResourceInfo& r) {
-    return r.custom == nullptr ? 0 : r.custom->definition().metadata().generation();
-}
-
 }  // namespace
 
 Cached::Cached(const api::ResourceInfo& resource, std::string key, std::int64_t revision,
@@ -28,23 +24,25 @@ Cached::Cached(const api::ResourceInfo& resource, std::string key, std::int64_t 
       key_(std::move(key)),
       revision_(revision),
       bytes_(std::move(bytes)),
-      generation_(generation_of(resource)) {}
+      generation_(resource.generation) {}
 
 bool Cached::is_in(const api::ResourceInfo& resource) const {
-    return &resource_ == &resource && generation_ == generation_of(resource);
+    return &resource_ == &resource && generation_ == resource.generation;
 }
 
 struct Cached::Forms {
     api::ObjectPtr object;
     net::SharedBytes json;
     net::SharedBytes protobuf;
+    net::SharedBytes event;
     CachedPtr view;
     Kept of_view;
 };
 
 Cached::Kept Cached::keep() const {
     if (auto kept = kept_.lock()) return kept;
-    auto kept = std::make_shared<Forms>(Forms{object_.lock(), json_.lock(), protobuf_.lock()});
+    auto kept = std::make_shared<Forms>(
+        Forms{object_.lock(), json_.lock(), protobuf_.lock(), event_.lock()});
     kept_ = kept;
     return kept;
 }
@@ -93,7 +91,7 @@ api::ObjectPtr Cached::decode() const {
 std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cached>& object,
                                                  const api::ResourceInfo& resource) {
     if (object == nullptr || &object->resource_ == &resource) return object;
-    if (api::is_converted_by_webhook(resource)) {
+    if (resource.converted_by_webhook) {
         if (auto converted = object->converted(resource)) return converted;
         if (&object->stored_in(resource) != &resource) return nullptr;
     }
@@ -110,7 +108,7 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
 }
 
 const api::ResourceInfo& Cached::stored_in(const api::ResourceInfo& resource) const {
-    if (!api::is_converted_by_webhook(resource)) return resource;
+    if (!resource.converted_by_webhook) return resource;
     const auto type = api::peek_type(bytes_);
     const auto* found =
         type ? kinds::rules_of(resource).in_version(resource, type->api_version) : nullptr;
@@ -148,6 +146,12 @@ net::SharedBytes Cached::json() const {
         return net::share(ready ? std::move(*ready)
                                 : api::to_json(*object(), type_meta(resource_)));
     });
+}
+
+net::SharedBytes Cached::json_event(const char* type) const {
+    if (std::exchange(event_type_, type) != type) event_.reset();
+    return once(&event_, &Forms::event,
+                [&] { return net::share(api::json_watch_frame(type, *json())); });
 }
 
 net::SharedBytes Cached::protobuf() const {

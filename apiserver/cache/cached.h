@@ -51,6 +51,8 @@ class Cached {
     // Its JSON and its protobuf envelope as answers carry them.
     net::SharedBytes json() const;
     net::SharedBytes protobuf() const;
+    // Its JSON as a line of a watch. `type` is a literal: "ADDED".
+    net::SharedBytes json_event(const char* type) const;
 
     // While somebody holds this, what was and will be made of the object stays, its last view in
     // another version too: watchers that read it at different times find what the first one made.
@@ -87,6 +89,9 @@ class Cached {
     mutable std::weak_ptr<const api::Message> object_;
     mutable std::weak_ptr<const std::string> json_;
     mutable std::weak_ptr<const std::string> protobuf_;
+    // The last one asked for: nearly all watchers see the same type.
+    mutable std::weak_ptr<const std::string> event_;
+    mutable const char* event_type_ = nullptr;
     mutable std::weak_ptr<Forms> kept_;
 };
 using CachedPtr = std::shared_ptr<const Cached>;

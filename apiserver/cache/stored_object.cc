@@ -165,7 +165,7 @@ std::unique_ptr<api::Message> from_unchecked(const api::ResourceInfo& resource,
 std::unique_ptr<api::Message> decode_stored(const api::ResourceInfo& resource,
                                             std::string_view bytes) {
     if (api::is_envelope(bytes)) return from_envelope(resource, bytes);
-    if (resource.message_name != api::kCustomObject) return from_text(resource, bytes);
+    if (resource.has_own_message()) return from_text(resource, bytes);
     auto out = new_of(resource);
     return api::from_json(bytes, out.get()) ? std::move(out) : from_unchecked(resource, bytes);
 }

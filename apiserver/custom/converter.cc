@@ -41,7 +41,7 @@ base::Task<std::vector<api::ObjectPtr>> Converter::ask(std::vector<Versioned> ob
 
 base::Task<api::ObjectPtr> Converter::convert(api::ObjectPtr object, const api::ResourceInfo& from,
                                               const api::ResourceInfo& to) {
-    if (&from == &to || !api::is_converted_by_webhook(to)) co_return object;
+    if (&from == &to || !to.converted_by_webhook) co_return object;
     std::vector<Versioned> one{{std::move(object), &from}};
     CO_TRY(auto converted, co_await ask(std::move(one), to));
     co_return std::move(converted.front());
@@ -49,7 +49,7 @@ base::Task<api::ObjectPtr> Converter::convert(api::ObjectPtr object, const api::
 
 base::Task<api::ObjectPtr> Converter::to_stored(api::ObjectPtr object,
                                                 const api::ResourceInfo& from) {
-    if (!api::is_converted_by_webhook(from)) co_return object;
+    if (!from.converted_by_webhook) co_return object;
     co_return co_await convert(std::move(object), from, from.custom->stored().info());
 }
 
@@ -89,7 +89,7 @@ base::Task<void> Converter::fetch(std::vector<CachedPtr> objects,
 base::Task<std::vector<CachedPtr>> Converter::show(std::vector<CachedPtr> objects,
                                                    const api::ResourceInfo& resource) {
     std::vector<CachedPtr> out(objects.size());
-    if (!api::is_converted_by_webhook(resource)) {
+    if (!resource.converted_by_webhook) {
         std::transform(objects.begin(), objects.end(), out.begin(), [&](const CachedPtr& object) {
             return Cached::in_version(object, resource);
         });
@@ -122,7 +122,7 @@ base::Task<std::vector<CachedPtr>> Converter::show(std::vector<CachedPtr> object
 }
 
 base::Task<CachedPtr> Converter::show(CachedPtr object, const api::ResourceInfo& resource) {
-    if (!api::is_converted_by_webhook(resource)) co_return Cached::in_version(object, resource);
+    if (!resource.converted_by_webhook) co_return Cached::in_version(object, resource);
     std::vector<CachedPtr> one{std::move(object)};
     CO_TRY(auto shown, co_await show(std::move(one), resource));
     co_return std::move(shown.front());

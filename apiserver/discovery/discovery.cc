@@ -39,7 +39,8 @@ void add_remote(const ApiServices& services, GroupVersions* all) {
         const GroupVersion entry{remote->group, remote->version, {}, remote};
         if (same == all->end())
             all->insert(last == all->rend() ? all->end() : last.base(), entry);
-        else if (same->resources.empty() || same->resources[0]->custom != nullptr)
+        else if (same->resources.empty() ||
+                 !api::find_resource(same->group, same->version, same->resources[0]->plural))
             *same = entry;
     }
 }

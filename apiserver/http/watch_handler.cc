@@ -40,23 +40,6 @@ const char* type_name(WatchItem::Type type) {
     return "";
 }
 
-// Of what lives as long as the program: a pointer without an owner is copied without counting.
-net::SharedBytes uncounted(const std::string& constant) {
-    return {net::SharedBytes(), &constant};
-}
-
-// What stands before an event's object.
-const std::string& head_of(WatchItem::Type type) {
-    using Type = WatchItem::Type;
-    static const auto kHeads = [] {
-        std::map<Type, std::string> out;
-        for (const Type one : {Type::kAdded, Type::kModified, Type::kDeleted, Type::kBookmark})
-            out[one] = std::string(R"({"type":")") + type_name(one) + R"(","object":)";
-        return out;
-    }();
-    return kHeads.at(type);
-}
-
 // A bookmark is an empty object of the kind that carries only its version.
 std::unique_ptr<api::Message> bookmark_object(const RequestContext& context,
                                               const WatchItem& item) {
@@ -74,18 +57,15 @@ struct Sink {
     std::shared_ptr<net::WebSocket> socket;  // null: the body
     bool is_text = true;
 
-    template <std::size_t N>
-    base::Status send(net::SharedBytes (&&pieces)[N]) const {
+    base::Status send(net::SharedBytes event) const {
+        if (!socket) return exchange->write(std::move(event));
         const auto kind = is_text ? net::WebSocketKind::kText : net::WebSocketKind::kBinary;
-        if (socket) return socket->write(kind, std::vector(pieces, pieces + N));
-        for (auto& piece : pieces)
-            TRY_VOID(exchange->write(std::move(piece)));
-        return {};
+        return socket->write(kind, std::vector{std::move(event)});
     }
     base::Status send_protobuf(std::string frame) const {
         constexpr std::size_t kLength = 4;  // a message has its own
         if (socket) frame.erase(0, kLength);
-        return send({net::share(std::move(frame))});
+        return send(net::share(std::move(frame)));
     }
     void finish() const { socket ? socket->close() : exchange->finish(); }
 };
@@ -102,35 +82,24 @@ base::Status send_item(const Sink& sink, RequestContext& context, const WatchIte
                      : item.object->protobuf();
         return sink.send_protobuf(api::protobuf_watch_frame(type_name(item.type), *object));
     }
-    static const std::string kTail = "}\n";
-    net::SharedBytes body;
+    if (!bookmark && context.accepted.as.empty())
+        return sink.send(item.object->json_event(type_name(item.type)));
+    const api::ObjectPtr object = bookmark ? bookmark_object(context, item) : item.object->object();
+    std::string body;
     if (context.accepted.as == "Table") {
-        std::vector<api::ObjectPtr> rows;
-        if (bookmark)
-            rows.push_back(bookmark_object(context, item));
-        else
-            rows.push_back(item.object->object());
         const std::string meta =
             "{\"resourceVersion\":\"" +
             std::to_string(bookmark ? item.revision : item.object->revision()) + "\"}";
         auto options = table_options(context);
         // Columns are told once; the client remembers them.
-        options.without_columns = !*first_table;
-        *first_table = false;
-        body = net::share(kinds::table_json(*context.resource, rows, meta, options));
+        options.without_columns = !std::exchange(*first_table, false);
+        body = kinds::table_json(*context.resource, {object}, meta, options);
     } else if (!context.accepted.as.empty()) {
-        api::ObjectPtr held;
-        if (bookmark)
-            held = bookmark_object(context, item);
-        else
-            held = item.object->object();
-        body = net::share(kinds::partial_metadata_json(*held));
-    } else if (bookmark) {
-        body = net::share(api::to_json(*bookmark_object(context, item), type));
+        body = kinds::partial_metadata_json(*object);
     } else {
-        body = item.object->json();
+        body = api::to_json(*object, type);
     }
-    return sink.send({uncounted(head_of(item.type)), std::move(body), uncounted(kTail)});
+    return sink.send(net::share(api::json_watch_frame(type_name(item.type), body)));
 }
 
 base::Status send_error(const Sink& sink, const RequestContext& context, const base::Error& error) {
@@ -138,8 +107,8 @@ base::Status send_error(const Sink& sink, const RequestContext& context, const b
     if (context.accepted.format == Format::kProtobuf)
         return sink.send_protobuf(
             api::protobuf_watch_frame("ERROR", api::encode_envelope({"v1", "Status"}, status)));
-    return sink.send({net::share(
-        "{\"type\":\"ERROR\",\"object\":" + api::to_json(status, {"v1", "Status"}) + "}\n")});
+    return sink.send(
+        net::share(api::json_watch_frame("ERROR", api::to_json(status, {"v1", "Status"}))));
 }
 
 base::Result<CacheWatch::Options> watch_options(const RequestContext& context,

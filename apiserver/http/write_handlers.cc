@@ -142,20 +142,6 @@ base::Status authorize_creation(const ApiServer& server, const RequestContext& c
     return server.authorizer().check(context.user, request);
 }
 
-namespace {
-
-// Who does not say which version he replaces would undo what others wrote meanwhile.
-base::Status check_version(const api::ResourceInfo& resource, const api::meta::ObjectMeta& m,
-                           std::string_view name) {
-    const bool said = !m.resourceversion().empty() && m.resourceversion() != "0";
-    if (said || kinds::rules_of(resource).facts().unconditional_update) return {};
-    return api::invalid(api::TypeMeta{resource.api_version(), std::string(resource.plural)}, name,
-                        {api::FieldError::invalid("metadata.resourceVersion", std::int64_t{0},
-                                                  "must be specified for an update")});
-}
-
-}  // namespace
-
 base::Task<void> handle_update(ApiServer& server, std::shared_ptr<RequestContext> context) {
     const auto& resource = *context->resource;
     const auto& info = context->info;
@@ -167,8 +153,7 @@ base::Task<void> handle_update(ApiServer& server, std::shared_ptr<RequestContext
     CO_TRY_VOID(match_namespace(resource, info.namespace_, m));
     Registry::Transform replace =
         [wanted, &resource](const api::Message&) -> base::Result<std::unique_ptr<api::Message>> {
-        const auto& sent = api::meta_of(*wanted);
-        TRY_VOID(check_version(resource, sent, sent.name()));
+        TRY_VOID(check_version_is_said(resource, api::meta_of(*wanted)));
         return api::clone(*wanted);
     };
     auto updated =

@@ -4,6 +4,7 @@
 
 #include "api/codec/duplicates.h"
 #include "api/codec/json.h"
+#include "api/codec/types.h"
 #include "api/patch/patch.h"
 #include "api/status.h"
 #include "apiserver/registry/identity.h"
@@ -14,15 +15,42 @@ namespace apiserver {
 
 namespace {
 
-// managedFields make much JSON. Where a patch does not speak of them they are left out: who sends
-// none keeps those that are there.
-boost::json::value value_to_patch(const api::Message& current, const api::TypeMeta& type,
-                                  std::string_view patch) {
-    if (api::meta_of(current).managedfields().empty() || patch.find("managedFields") != patch.npos)
-        return api::to_value(current, type);
-    const auto copy = api::clone(current);
-    api::mutable_meta(copy.get())->clear_managedfields();
-    return api::to_value(*copy, type);
+using Fields = std::vector<const api::codec::FieldDescriptor*>;
+
+// The fields of an object that a merging patch can change. Nullopt where that is not plain to see.
+std::optional<Fields> fields_named(const boost::json::value& patch, const api::Message& object) {
+    if (!patch.is_object()) return std::nullopt;
+    const auto& slots = api::codec::type_info(object.GetDescriptor()).slots;
+    Fields out;
+    for (const auto& member : patch.get_object()) {
+        const auto slot = slots.find(member.key());
+        if (slot == slots.end() || slot->second.field == nullptr || !slot->second.through.empty())
+            return std::nullopt;
+        out.push_back(slot->second.field->field);
+    }
+    return out;
+}
+
+base::Result<boost::json::value> patched_value(const api::Message& object,
+                                               const api::TypeMeta& type, api::PatchType patch_type,
+                                               const boost::json::value& patch) {
+    const auto before = api::to_value(object, type);
+    if (patch_type == api::PatchType::kJson) return api::json_patch(before, patch);
+    if (patch_type == api::PatchType::kMerge) return api::merge_patch(before, patch);
+    return api::strategic_merge_patch(before, patch, object.GetDescriptor());
+}
+
+// Only `fields` go through JSON. False, and nothing is changed, where the patch is wrong.
+bool patch_fields(api::Message* object, const Fields& fields, api::PatchType patch_type,
+                  const boost::json::value& patch, api::JsonProblems* problems) {
+    const auto* reflection = object->GetReflection();
+    const std::unique_ptr<api::Message> before(object->New());
+    const std::unique_ptr<api::Message> after(object->New());
+    reflection->SwapFields(object, before.get(), fields);
+    const auto patched = patched_value(*before, {}, patch_type, patch);
+    const bool right = patched && api::from_value(*patched, after.get(), nullptr, problems);
+    reflection->SwapFields(object, (right ? after : before).get(), fields);
+    return right;
 }
 
 base::Error no_object(const boost::json::value& patched, std::string_view why) {
@@ -33,12 +61,14 @@ base::Error no_object(const boost::json::value& patched, std::string_view why) {
 
 // What custom objects are, they say themselves.
 base::Status check_type(const api::TypeMeta& got, const api::TypeMeta& type,
-                        const boost::json::value& patched, const std::string& name) {
+                        const boost::json::value& patched, const api::meta::ObjectMeta& m,
+                        const std::string& name) {
     for (const auto& [value, field] :
          {std::pair(&got.kind, "Kind"), {&got.api_version, "apiVersion"}})
         if (value->empty())
             return no_object(patched, fmt::format("Object '{}' is missing in '{}'", field,
                                                   api::json_text(patched)));
+    TRY_VOID(match_name(name, m));
     std::vector<api::FieldError> errors;
     const auto compare = [&](const char* field, const std::string& is, const std::string& must) {
         if (is != must) errors.push_back(api::FieldError::invalid(field, is, "must be " + must));
@@ -66,18 +96,20 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(const api::Message& curr
     // RFC 7386 would have it replace the whole object.
     if (patch_type == api::PatchType::kMerge && !patch.is_object())
         return api::bad_request("error decoding patch: it is no object");
-    auto before = value_to_patch(current, type, body);
-    auto patched = patch_type == api::PatchType::kJson ? api::json_patch(before, patch)
-                   : patch_type == api::PatchType::kMerge
-                       ? base::Result<boost::json::value>(api::merge_patch(before, patch))
-                       : api::strategic_merge_patch(before, patch, current.GetDescriptor());
-    if (!patched) return patched.error();
-    std::unique_ptr<api::Message> out(current.New());
+    auto out = api::clone(current);
+    // managedFields make much JSON, and who sends none keeps those that are there.
+    if (body.find("managedFields") == body.npos)
+        api::mutable_meta(out.get())->clear_managedfields();
+    const auto fields =
+        patch_type == api::PatchType::kJson ? std::nullopt : fields_named(patch, current);
+    if (fields && patch_fields(out.get(), *fields, patch_type, patch, problems)) return out;
+    // Refusals show the whole object.
+    TRY(const auto patched, patched_value(*out, type, patch_type, patch));
     api::TypeMeta got;
-    auto decoded = api::from_value(*patched, out.get(), &got, problems);
-    if (!decoded) return no_object(*patched, decoded.error().message);
+    auto decoded = api::from_value(patched, out.get(), &got, problems);
+    if (!decoded) return no_object(patched, decoded.error().message);
     if (out->GetDescriptor()->full_name() == api::kCustomObject)
-        TRY_VOID(check_type(got, type, *patched, api::meta_of(*out).name()));
+        TRY_VOID(check_type(got, type, patched, api::meta_of(*out), api::meta_of(current).name()));
     return out;
 }
 
@@ -91,10 +123,11 @@ Registry::Transform patch_with(const api::ResourceInfo& resource, api::PatchType
         TRY(auto out, apply_patch(current, type, patch_type, body, &problems));
         TRY_VOID(kinds::rules_of(resource).read(resource, out.get(), &problems));
         if (judge) TRY_VOID(judge(problems));
-        // A patch that does not speak of the version is applied to whatever is there.
         auto* m = api::mutable_meta(out.get());
         TRY_VOID(match_namespace(resource, api::meta_of(current).namespace_(), m));
         TRY_VOID(match_name(api::meta_of(current).name(), *m));
+        TRY_VOID(check_version_is_said(resource, *m));
+        // A patch that does not speak of the version is applied to whatever is there.
         if (m->resourceversion() == api::meta_of(current).resourceversion())
             m->clear_resourceversion();
         return out;

@@ -36,8 +36,11 @@ base::Result<Selection> Selection::parse(const api::ResourceInfo& resource,
         term.field = it->second;
     }
     const auto is_own = [](const auto& term) { return !term.field.starts_with("metadata."); };
-    if (api::is_converted_by_webhook(resource) && std::ranges::any_of(out.fields_.terms(), is_own))
+    if (resource.converted_by_webhook && std::ranges::any_of(out.fields_.terms(), is_own))
         std::swap(out.fields_, out.shown_fields_);
+    // Kubelets watch each of their secrets and config maps so: no other has to be decoded for them.
+    if (const auto* one = out.fields_.required("metadata.name"); one && out.name_.empty())
+        out.name_ = "/" + *one;
     if (const auto* node = out.fields_.required("spec.nodeName"); node && resource.kind == "Pod")
         out.node_ = *node;
     return out;

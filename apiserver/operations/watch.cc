@@ -68,8 +68,8 @@ void CacheWatch::on_event(const CacheEventPtr& event) {
 bool CacheWatch::offer(const WatchItem& item) {
     if (!waiting_ || !reader_ || options_.selection.needs_shown()) return false;
     const auto* resource = options_.resource;
-    const WatchItem shown{item.type,
-                          resource ? Cached::in_version(item.object, *resource) : item.object};
+    if (resource == nullptr || resource == &item.object->resource()) return reader_(item);
+    const WatchItem shown{item.type, Cached::in_version(item.object, *resource)};
     return shown.object && reader_(shown);
 }
 
@@ -150,20 +150,19 @@ std::optional<WatchItem> CacheWatch::take() {
 
 std::optional<WatchItem> CacheWatch::pop() {
     if (queue_.empty()) return std::nullopt;
-    CachedPtr shown = queue_.front().item.object;
-    CachedPtr previous = queue_.front().item.previous;
-    for (CachedPtr* one : {&shown, &previous}) {
-        if (!*one || options_.resource == nullptr) continue;
-        *one = Cached::in_version(*one, *options_.resource);
-        if (!*one) return std::nullopt;
+    auto& [first, bytes] = queue_.front();
+    if (const auto* resource = options_.resource) {
+        CachedPtr shown = Cached::in_version(first.object, *resource);
+        CachedPtr previous = Cached::in_version(first.previous, *resource);
+        if ((first.object && !shown) || (first.previous && !previous)) return std::nullopt;
+        first.object = std::move(shown);
+        first.previous = std::move(previous);
     }
-    Queued first = std::move(queue_.front());
+    std::optional<WatchItem> out(std::move(first));
+    queued_bytes_ -= bytes;
     queue_.pop_front();
-    queued_bytes_ -= first.bytes;
     if (initial_ > 0) --initial_;
-    first.item.object = std::move(shown);
-    first.item.previous = std::move(previous);
-    return std::move(first.item);
+    return out;
 }
 
 }  // namespace apiserver

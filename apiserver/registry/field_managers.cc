@@ -1,6 +1,7 @@
 #include "apiserver/registry/field_managers.h"
 
 #include <boost/json/object.hpp>
+#include <cmath>
 #include <map>
 
 #include "api/codec/json.h"
@@ -14,6 +15,7 @@
 #include "schema/apply/message_types.h"
 #include "schema/conversion/conversion.h"
 #include "schema/custom_resource.h"
+#include "schema/structural/numbers.h"
 
 namespace apiserver {
 
@@ -185,6 +187,19 @@ base::Status check_configuration(const api::ResourceInfo& asked, const boost::js
     return {};
 }
 
+// 3.0 is stored as 3: who applies it changes nothing, and is in conflict with nobody.
+void make_whole_numbers_integers(boost::json::value* value) {
+    if (auto* object = value->if_object())
+        for (auto& member : *object)
+            make_whole_numbers_integers(&member.value());
+    if (auto* array = value->if_array())
+        for (auto& element : *array)
+            make_whole_numbers_integers(&element);
+    if (const auto* number = value->if_double();
+        number && std::trunc(*number) == *number && api::structural::is_whole(*number))
+        *value = static_cast<std::int64_t>(*number);
+}
+
 }  // namespace
 
 std::string manager_of_agent(std::string_view user_agent) {
@@ -257,6 +272,7 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
     TRY_VOID(check_configuration(asked, configuration.value));
     apply::Request request;
     request.config = configuration.value;
+    make_whole_numbers_integers(&request.config);
     request.left_out = not_written(asked, subresource, live == nullptr);
     if (auto* metadata = request.config.get_object().if_contains("metadata");
         metadata != nullptr && metadata->is_object() && is_status_alone(asked, subresource))

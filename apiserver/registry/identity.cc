@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/status.h"
+#include "kinds/kind_rules.h"
 
 namespace apiserver {
 
@@ -30,6 +31,16 @@ base::Error replaced(const api::ResourceInfo& resource, const api::meta::ObjectM
                     "object meta: {}",
                     resource.storage_key(m.namespace_(), m.name()).substr(kRoot.size()), uid,
                     m.uid()));
+}
+
+base::Status check_version_is_said(const api::ResourceInfo& resource,
+                                   const api::meta::ObjectMeta& m) {
+    const bool said = !m.resourceversion().empty() && m.resourceversion() != "0";
+    if (said || kinds::rules_of(resource).facts().unconditional_update) return {};
+    return api::invalid(api::TypeMeta{resource.api_version(), std::string(resource.plural)},
+                        m.name(),
+                        {api::FieldError::invalid("metadata.resourceVersion", std::int64_t{0},
+                                                  "must be specified for an update")});
 }
 
 base::Status match_name(std::string_view requested, const api::meta::ObjectMeta& m) {

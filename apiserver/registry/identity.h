@@ -16,6 +16,11 @@ base::Status check_preconditions(const api::ResourceInfo& resource, const api::m
 base::Error replaced(const api::ResourceInfo& resource, const api::meta::ObjectMeta& m,
                      std::string_view uid);
 
+// Who does not say which version he replaces would undo what others wrote meanwhile: Invalid,
+// unless the kind allows it.
+base::Status check_version_is_said(const api::ResourceInfo& resource,
+                                   const api::meta::ObjectMeta& m);
+
 // An object must have the name that was asked for: BadRequest.
 base::Status match_name(std::string_view requested, const api::meta::ObjectMeta& m);
 // The object is in the namespace that was asked for, and may leave it out; that of one without any

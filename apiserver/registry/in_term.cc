@@ -26,11 +26,11 @@ base::Error is_over(const api::LeaseTerm& term) {
 }  // namespace
 
 base::Task<pb::TxnResponse> commit_in_term(kvstore::Client& store, CacheSet& caches,
-                                           pb::TxnRequest txn, std::optional<api::LeaseTerm> term) {
+                                           pb::TxnRequest txn, api::LeaseTerm term) {
     const auto& leases = api::resource_of<Lease>();
-    const std::string key = term ? leases.storage_key(term->namespace_name, term->name) : "";
+    const std::string key = leases.storage_key(term.namespace_name, term.name);
     // The lease itself is written by its own rules.
-    if (!term || txn.compare(0).key() == key) co_return co_await store.txn(std::move(txn));
+    if (txn.compare(0).key() == key) co_return co_await store.txn(std::move(txn));
     // It is renewed all the time: what counts is that it is the one that was looked at.
     CachedPtr lease = caches.of(leases).find(key);
     auto* condition = txn.add_compare();
@@ -39,7 +39,7 @@ base::Task<pb::TxnResponse> commit_in_term(kvstore::Client& store, CacheSet& cac
     condition->set_result(pb::Compare::EQUAL);
     txn.add_failure()->mutable_request_range()->set_key(key);
     for (;;) {
-        if (lease && !goes_on(lease, *term)) lease.reset();
+        if (lease && !goes_on(lease, term)) lease.reset();
         const std::int64_t at = lease ? lease->revision() : -1;  // matches nothing
         txn.mutable_compare(txn.compare_size() - 1)->set_mod_revision(at);
         pb::TxnRequest attempt = txn;
@@ -50,7 +50,7 @@ base::Task<pb::TxnResponse> commit_in_term(kvstore::Client& store, CacheSet& cac
         if (now->kvs_size() > 0)
             current = Cached::make(caches.of(leases).resource(), key, now->kvs(0).mod_revision(),
                                    std::move(*now->mutable_kvs(0)->mutable_value()));
-        if (!goes_on(current, *term)) co_return is_over(*term);
+        if (!goes_on(current, term)) co_return is_over(term);
         if (current->revision() == at) {
             answer.mutable_responses()->RemoveLast();
             co_return answer;

@@ -189,7 +189,9 @@ base::Task<std::optional<std::int64_t>> Registry::commit(const api::ResourceInfo
     compare->set_result(pb::Compare::EQUAL);
     compare->set_mod_revision(at_revision);
     txn.add_failure()->mutable_request_range()->set_key(std::move(key));
-    CO_TRY(auto done, co_await commit_in_term(store_, caches_, std::move(txn), std::move(term)));
+    auto committing = term ? commit_in_term(store_, caches_, std::move(txn), std::move(*term))
+                           : store_.txn(std::move(txn));
+    CO_TRY(auto done, co_await std::move(committing));
     if (done.succeeded()) co_return std::optional<std::int64_t>(done.header().revision());
     *found = object_in(done.mutable_responses(0)->mutable_response_range(), caches_.of(resource));
     co_return std::optional<std::int64_t>();

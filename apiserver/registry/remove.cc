@@ -29,7 +29,7 @@ void warn_of_deletion(const api::ResourceInfo& resource, const api::DeleteOption
 }
 
 std::string encode_in(const api::ResourceInfo& form, const api::Message& object) {
-    return api::is_converted_by_webhook(form)
+    return form.converted_by_webhook
                ? api::to_json(object, {form.api_version(), std::string(form.kind)})
                : kinds::rules_of(form).encode(form, object);
 }
@@ -49,7 +49,7 @@ api::ObjectPtr with_metadata(const api::ObjectPtr& old, const api::ObjectPtr& se
 // too: of that it is the metadata.
 base::Awaitable<api::ObjectPtr> Registry::last_seen(CachedPtr current,
                                                     const api::ResourceInfo& asked) {
-    if (!api::is_converted_by_webhook(asked)) co_return current->object();
+    if (!asked.converted_by_webhook) co_return current->object();
     const auto shown = co_await converter_->show(current, asked);
     if (shown) co_return (*shown)->object();
     LOG_WARN("apiserver", "{} is deleted unconverted: {}", current->key(), shown.error().message);

@@ -34,7 +34,7 @@ TypeRef message_type(std::string_view api_version, std::string_view kind) {
 
 // The object of a resource, or its list.
 TypeRef type_of(const ResourceInfo& r, bool list) {
-    if (r.custom != nullptr) return {nullptr, &r, list};
+    if (!r.has_own_message()) return {nullptr, &r, list};
     if (list) return message_type(r.api_version(), r.list_kind());
     return {r.prototype().GetDescriptor(), nullptr, false};
 }
@@ -85,8 +85,7 @@ json::object Paths::content(const TypeRef& type, const ResourceInfo& r, bool pat
     if (patch)
         names = {"application/apply-patch+yaml", "application/json-patch+json",
                  "application/merge-patch+json"};
-    // What custom resources have not.
-    if (r.custom == nullptr)
+    if (r.has_own_message())
         names.push_back(patch ? "application/strategic-merge-patch+json"
                               : "application/vnd.kubernetes.protobuf");
     json::object types;
@@ -170,7 +169,7 @@ std::string subject_of(const ResourceInfo& r) {
 void Paths::subresource(const std::string& path, const ResourceInfo& r, const Subresource& s) {
     const std::string api_version =
         s.group_version.empty() ? r.api_version() : std::string(s.group_version);
-    const TypeRef type = r.custom != nullptr && s.kind == r.kind
+    const TypeRef type = s.kind == r.kind && api_version == r.api_version()
                              ? type_of(r, false)
                              : message_type(api_version, s.kind);
     if (!type) return;

@@ -178,9 +178,9 @@ json::object Schemas::reference(const Descriptor* d) {
 }
 
 json::object Schemas::reference(const TypeRef& type) {
-    if (type.custom == nullptr) return reference(type.message);
-    add_custom(*type.custom);
-    return reference_to(custom_name(*type.custom) + (type.list ? "List" : ""));
+    if (type.message != nullptr) return reference(type.message);
+    add_custom(*type.resource);
+    return reference_to(custom_name(*type.resource) + (type.list ? "List" : ""));
 }
 
 // The object's schema is its definition's; its list is made as every list is.

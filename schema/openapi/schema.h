@@ -23,10 +23,10 @@ boost::json::object gvk(std::string_view api_version, std::string_view kind);
 // What an operation takes or answers: a message, or a custom resource's object or list.
 struct TypeRef {
     const google::protobuf::Descriptor* message = nullptr;
-    const ResourceInfo* custom = nullptr;
+    const ResourceInfo* resource = nullptr;
     bool list = false;
 
-    explicit operator bool() const { return message != nullptr || custom != nullptr; }
+    explicit operator bool() const { return message != nullptr || resource != nullptr; }
 };
 
 // Schemas of the types that were asked for, and of all that they refer to.

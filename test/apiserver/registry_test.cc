@@ -185,6 +185,32 @@ TEST_F(RegistryTest, APatchThatIsNoObjectIsRefused) {
         }
 }
 
+// A patch that names the kind takes all of the object through JSON, others only their fields.
+TEST(Patch, OfSomeFieldsIsWhatItWouldBeOfAll) {
+    api::core::Pod pod;
+    ASSERT_TRUE(api::from_json(
+        R"({"metadata":{"name":"p","labels":{"a":"1"}},"status":{"phase":"Running"},)"
+        R"("spec":{"containers":[{"name":"c","image":"i"},{"name":"d","image":"i"}]}})",
+        &pod));
+    const auto patched = [&](api::PatchType type, const std::string& members) {
+        api::JsonProblems problems;
+        const auto out = apply_patch(pod, {"v1", "Pod"}, type, "{" + members + "}", &problems);
+        return (out ? api::to_json(**out) : out.error().message) +
+               api::strict_decoding_error(problems);
+    };
+    for (const auto type : {api::PatchType::kMerge, api::PatchType::kStrategic})
+        for (
+            const std::string members : {
+                R"("metadata":{"labels":{"a":null,"b":"2"}})",
+                R"("status":null)",
+                R"("spec":{"containers":[{"name":"d","image":"j","odd":1}]},"status":{"podIP":"10.0.0.1"})",
+                R"("spec":{"containers":[{"image":"j"}]})",
+                R"("spec":{"nodeName":3})",
+            })
+            EXPECT_EQ(patched(type, members), patched(type, members + R"(,"kind":"Pod")"))
+                << members;
+}
+
 TEST_F(RegistryTest, WhatIsSentBackAsItWasIsNoChange) {
     const auto made = create("PersistentVolume",
                              R"({"metadata":{"name":"v"},"spec":{"accessModes":["ReadWriteOnce"],)"

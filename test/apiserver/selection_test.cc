@@ -33,6 +33,10 @@ TEST(Selection, TakesPodsByNameNodeAndOtherFields) {
     };
     EXPECT_EQ(selected("", ""), "a b aa c ");
     EXPECT_EQ(selected("a", ""), "a ");
+    EXPECT_EQ(selected("", "metadata.name=a"), "a ");
+    EXPECT_EQ(selected("", "metadata.name!=a"), "b aa c ");
+    EXPECT_EQ(selected("", "metadata.name=n/a"), "");
+    EXPECT_EQ(selected("b", "metadata.name=a"), "");
     EXPECT_EQ(selected("", "spec.nodeName=n1"), "a b ");
     EXPECT_EQ(selected("", "spec.nodeName=n1,status.phase!=Failed"), "a ");
     EXPECT_EQ(selected("", "spec.nodeName="), "c ");

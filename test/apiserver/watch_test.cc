@@ -116,6 +116,18 @@ TEST_F(WatchTest, AChangeIntoTheSelectionAddsAndOneOutOfItDeletes) {
     EXPECT_EQ(read(*watch, 5), "ADDED a@3, MODIFIED a@4, DELETED a@5, ADDED a@6, DELETED a@7");
 }
 
+TEST_F(WatchTest, WatchersShareALineWhereTheySeeTheSameType) {
+    put("a", "red");
+    const CachedPtr object = cache_.find(key("a"));
+    const Cached::Kept kept = object->keep();
+    const char* const modified = "MODIFIED";
+    const auto line = object->json_event(modified);
+    EXPECT_EQ(*line, R"({"type":"MODIFIED","object":)" + *object->json() + "}\n");
+    EXPECT_EQ(object->json_event(modified), line);
+    EXPECT_TRUE(object->json_event("ADDED")->starts_with(R"({"type":"ADDED")"));
+    EXPECT_EQ(*object->json_event(modified), *line);
+}
+
 TEST_F(WatchTest, BytesThatAreNoObjectDeleteWhatWasThere) {
     const auto watch = open(1).value();
     raw_put("a", "garbage");
