@@ -46,7 +46,7 @@ class Load {
         for (int i = 0; i < options_.watchers; ++i) {
             net::HttpClient* client = next_client();
             Stream stream = co_await watch(client, "");
-            tasks_.spawn("watcher", count_events(client, std::move(stream)));
+            tasks_.spawn("watcher", count_events(client, std::move(stream), i == 0));
         }
         began_ = std::chrono::steady_clock::now();
         for (int i = 0; i < options_.in_flight; ++i)
@@ -96,24 +96,36 @@ class Load {
         return open(client, std::move(request));
     }
 
-    static std::string last_version(const std::string& events) {
+    // Takes the whole events off the front of `text`.
+    void note_versions(std::string* text) {
         const std::string_view name = R"("resourceVersion":")";
-        const auto at = events.rfind(name);
-        if (at == std::string::npos) give_up("a watch was ended: " + events);
-        return std::to_string(std::stoll(events.substr(at + name.size())));
+        for (std::size_t end = 0; (end = text->find('\n')) != std::string::npos;
+             text->erase(0, end + 1)) {
+            const auto at = text->find(name);
+            if (at > end) give_up("a watch was ended: " + *text);
+            versions_.push_back(std::stoll(text->substr(at + name.size(), end - at)));
+        }
     }
 
-    // Upstream's server ends watches that lag; its clients then go on where they were.
-    base::Awaitable<void> count_events(net::HttpClient* client, Stream stream) {
-        for (std::string before, last;;) {
-            auto piece = co_await read(stream);
+    // Upstream's server ends watches that lag; its clients then go on where they were. All see the
+    // same events, so only one reads their versions.
+    base::Awaitable<void> count_events(net::HttpClient* client, Stream stream,
+                                       bool reads_versions) {
+        std::string unread;
+        for (std::size_t seen = 0;;) {
+            const auto piece = co_await read(stream);
             if (!piece) {
-                const std::string since = last_version(before + last);
+                if (seen == 0) give_up("a watch was ended before its first event");
+                while (versions_.size() < seen)
+                    (void)co_await base::sleep_for(base::Millis(1));
+                unread.clear();
+                const std::string since = std::to_string(versions_[seen - 1]);
                 stream = co_await watch(client, since);
                 continue;
             }
-            before = std::exchange(last, std::move(*piece));
-            for (auto at = last.find('\n'); at != std::string::npos; at = last.find('\n', at + 1))
+            if (reads_versions) note_versions(&unread.append(*piece));
+            for (auto at = piece->find('\n'); at != std::string::npos;
+                 at = piece->find('\n', at + 1), ++seen)
                 count();
         }
     }
@@ -129,6 +141,7 @@ class Load {
     base::Loop& loop_;
     base::TaskGroup tasks_;
     std::vector<std::unique_ptr<net::HttpClient>> clients_;
+    std::vector<std::int64_t> versions_;  // of the events, in their order
     base::SteadyTime began_;
     int streams_ = 0;
     std::int64_t sent_ = 0;

@@ -38,9 +38,9 @@ def until(process, port, path, tls=False):
 
 
 def memory(process):
-    """Resident, in MB; and what is not shared with others."""
-    fields = dict(line.split(":") for line in pathlib.Path(f"/proc/{process.pid}/status").read_text().splitlines())
-    return [int(fields[f].split()[0]) / 1024 for f in ("VmRSS", "RssAnon")]
+    """Resident, in MB; what is not shared with others; and that with its part of what is shared."""
+    fields = dict(line.split(":") for line in pathlib.Path(f"/proc/{process.pid}/smaps_rollup").read_text().splitlines()[1:])
+    return [int(fields[f].split()[0]) / 1024 for f in ("Rss", "Anonymous", "Pss")]
 
 
 class Pair:
@@ -92,7 +92,8 @@ def measure(count):
     ms = lambda what: f"{1000 * statistics.median(getattr(p, what) for p in pairs):6.0f} ms"
     size = lambda program, which: max(s[program][which] for s in sizes)
     print(f"{count:3} at once: etcd answers after{ms('store')}, kube-apiserver after{ms('api')}, with the namespace default after{ms('whole')} in all; both have ended after{ms('end')}; "
-          f"etcd takes {size(0, 0):.0f} MB, {size(0, 1):.0f} of them its own, kube-apiserver {size(1, 0):.0f} and {size(1, 1):.0f}", flush=True)
+          f"etcd takes {size(0, 0):.0f} MB, {size(0, 1):.0f} of them its own, kube-apiserver {size(1, 0):.0f} and {size(1, 1):.0f}; "
+          f"a pair, with what is shared counted once, {size(0, 2) + size(1, 2):.0f}", flush=True)
 
 
 for n in map(int, sys.argv[1:] or ["1", "1", "1", "20"]):

@@ -9,7 +9,6 @@ import argparse
 import collections
 import http.client
 import json
-import os
 import pathlib
 import ssl
 import subprocess
@@ -18,7 +17,6 @@ import time
 import urllib.parse
 
 SOURCE = pathlib.Path(__file__).resolve().parents[1]
-TICKS = os.sysconf("SC_CLK_TCK")
 
 
 class Api:
@@ -50,11 +48,10 @@ def cpu_of(pid):
     out = collections.Counter()
     for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
         try:
-            name, _, rest = (task / "stat").read_text().partition("(")[2].rpartition(")")
-        except FileNotFoundError:
+            name, nanoseconds = (task / "comm").read_text().strip(), (task / "schedstat").read_text().split()[0]
+        except (FileNotFoundError, ProcessLookupError):
             continue
-        fields = rest.split()
-        out[name] += (int(fields[11]) + int(fields[12])) / TICKS
+        out[name] += int(nanoseconds) / 1e9
     return out
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""What writes to the Kubernetes API cost, beside another build of it: one master each, the same requests in turns.
+"""What writes to the Kubernetes API cost, beside another build of it: two masters each, the same requests in turns.
 
-    bench/writes.py [--beside DIR] [--requests 2000] [--rounds 5] [-o json]
+    bench/writes.py [--beside DIR] [--requests 300] [--rounds 5] [-o json]
 
 DIR is a build directory, such as that of an earlier commit. Prints, for each kind of write, the median over the rounds of the
 master's CPU and of the time a request takes, in microseconds. Everything runs on this machine.
@@ -18,6 +18,8 @@ from pods import Api, cpu_of, deployment
 
 SOURCE = pathlib.Path(__file__).resolve().parents[1]
 TURN = 50
+# Of CPU in 30 ms: timers alone take less.
+IDLE_S = 0.002
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 PODS = "/api/v1/namespaces/default/pods"
@@ -44,8 +46,9 @@ class Master:
 
     def settle(self):
         """Until its controllers have done what the writes asked of them."""
-        before = None
-        while before != (before := self.cpu()):
+        before = 0
+        while (now := self.cpu()) - before > IDLE_S:
+            before = now
             time.sleep(0.03)
 
     def run(self, command, *args):
@@ -72,9 +75,12 @@ WRITES = {
     "replace it": lambda n: ("PUT", f"{CONFIG_MAPS}/{n}", config_map(n, "4")),
     "delete it": lambda n: ("DELETE", f"{CONFIG_MAPS}/{n}", None),
     "create a pod": lambda n: ("POST", PODS, pod(n)),
+    "patch its labels": lambda n: ("PATCH", f"{PODS}/{n}", {"metadata": {"labels": {"a": "2"}}}),
     "delete it at once": lambda n: ("DELETE", f"{PODS}/{n}?gracePeriodSeconds=0", None),
     "create a deployment without pods": lambda n: ("POST", DEPLOYMENTS, deployment(n, 0)),
     "create a custom object": lambda n: ("POST", WIDGETS, widget(n)),
+    "patch that": lambda n: ("PATCH", f"{WIDGETS}/{n}", {"spec": {"size": 2}}),
+    "apply to that": lambda n: ("APPLY", f"{WIDGETS}/{n}?fieldManager=bench&force=true", widget(n)),
 }
 
 
@@ -95,7 +101,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", default=str(SOURCE / "build"))
     parser.add_argument("--beside", help="another build directory")
-    parser.add_argument("--requests", type=int, default=2000)
+    parser.add_argument("--requests", type=int, default=300)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("-o", choices=["table", "json"], default="table")
     args = parser.parse_args()
@@ -104,11 +110,12 @@ def main():
     with tempfile.TemporaryDirectory(prefix="coxswain-bench-") as root:
         masters = []
         try:
-            for i, build in enumerate(builds):
+            # Of two equal masters the first one takes 3 % longer: each build has an early and a late place.
+            for i, build in enumerate(builds + builds[::-1]):
                 masters.append(Master(build, f"{root}/{i}"))
             for round_ in range(args.rounds):
                 for name, write in WRITES.items():
-                    for kept, figure in zip(figures[name], measure(masters, write, args.requests, round_)):
+                    for kept, figure in zip(figures[name] + figures[name][::-1], measure(masters, write, args.requests, round_)):
                         kept.append(figure)
         finally:
             for master in masters:
@@ -116,10 +123,10 @@ def main():
     rows = {name: [[statistics.median(column) for column in zip(*of_build)] for of_build in both] for name, both in figures.items()}
     if args.o == "json":
         return print(json.dumps(rows, indent=1))
-    print("| write | CPU us | time us |" + (" CPU us beside | time us beside | CPU, times |" if args.beside else ""))
-    print("|---|---|---|" + ("---|---|---|" if args.beside else ""))
+    print("| write | CPU us | time us |" + (" CPU us beside | time us beside | CPU, times | time, times |" if args.beside else ""))
+    print("|---|---|---|" + ("---|---|---|---|" if args.beside else ""))
     for name, (own, *other) in rows.items():
-        print(f"| {name} | {own[0]:.0f} | {own[1]:.0f} |" + "".join(f" {o[0]:.0f} | {o[1]:.0f} | {own[0] / o[0]:.2f} |" for o in other))
+        print(f"| {name} | {own[0]:.0f} | {own[1]:.0f} |" + "".join(f" {o[0]:.0f} | {o[1]:.0f} | {own[0] / o[0]:.2f} | {own[1] / o[1]:.2f} |" for o in other))
 
 
 if __name__ == "__main__":
