@@ -2,11 +2,11 @@
 // does after authentication and authorization; objects are shared, nothing is encoded but patches.
 
 #include <boost/asio/co_spawn.hpp>
-#include <deque>
 
 #include "api/codec/json.h"
 #include "api/status.h"
 #include "apiserver/custom/converter.h"
+#include "apiserver/local_watch.h"
 #include "apiserver/operations/bind.h"
 #include "apiserver/operations/evict.h"
 #include "apiserver/operations/patch.h"
@@ -14,7 +14,6 @@
 #include "apiserver/operations/reviews.h"
 #include "apiserver/operations/scale.h"
 #include "apiserver/operations/tokens.h"
-#include "apiserver/operations/watch.h"
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/server.h"
 #include "base/calls.h"
@@ -50,73 +49,6 @@ base::Task<T> on_api_loop(base::Loop* api_loop, Make make, base::Calls* calls) {
     };
     return calls->wait<T>(std::move(start));
 }
-
-// Hands a CacheWatch of the API loop to a coroutine on another.
-class LocalWatch final : public api::WatchStream, public std::enable_shared_from_this<LocalWatch> {
-  public:
-    LocalWatch(base::Loop& api_loop, std::shared_ptr<CacheWatch> watch)
-        : api_loop_(api_loop), watch_(std::move(watch)) {}
-    ~LocalWatch() override { release(); }
-
-    base::Task<std::optional<api::WatchEvent>> next() override {
-        if (cancelled_) co_return base::cancelled("the watch was cancelled");
-        if (taken_.empty()) {
-            auto make = [watch = watch_] { return take(watch); };
-            CO_TRY(taken_, co_await on_api_loop<Events>(&api_loop_, std::move(make), &calls_));
-            if (cancelled_) co_return base::cancelled("the watch was cancelled");
-            if (taken_.empty()) co_return std::optional<api::WatchEvent>();
-        }
-        std::optional<api::WatchEvent> event(std::move(taken_.front()));
-        taken_.pop_front();
-        co_return event;
-    }
-
-    void cancel() override {
-        cancelled_ = true;
-        api_loop_.post([watch = watch_] { watch->cancel(); });
-    }
-
-  private:
-    using Events = std::deque<api::WatchEvent>;
-    // What is fetched from the other loop at a time.
-    static constexpr std::size_t kMostAtOnce = 256;
-
-    // Waits for the first one, and takes with it what is there. None: the watch is over.
-    static base::Task<Events> take(std::shared_ptr<CacheWatch> watch) {
-        Events out;
-        auto item = co_await watch->next();
-        if (!item && !watch->ended()) co_return watch->ended().error();
-        for (; item; item = out.size() < kMostAtOnce ? watch->take() : std::nullopt)
-            out.push_back(to_event(*item));
-        co_return out;
-    }
-    static api::WatchEvent to_event(const WatchItem& item) {
-        api::WatchEvent event;
-        event.type = static_cast<api::EventType>(item.type);
-        event.initial_events_end = item.initial_events_end;
-        if (item.object) {
-            event.object = item.object->object();
-        } else {
-            auto mark = std::make_shared<api::meta::PartialObjectMetadata>();
-            mark->mutable_metadata()->set_resourceversion(std::to_string(item.revision));
-            event.object = std::move(mark);
-        }
-        return event;
-    }
-    // It is the API loop's: it ends there.
-    void release() {
-        api_loop_.post([watch = std::move(watch_)]() mutable {
-            watch->cancel();
-            watch.reset();
-        });
-    }
-
-    base::Loop& api_loop_;
-    std::shared_ptr<CacheWatch> watch_;
-    base::Calls calls_;  // its own: they end with the watch
-    Events taken_;
-    bool cancelled_ = false;
-};
 
 class LocalClient final : public api::Client {
   public:
@@ -307,8 +239,7 @@ class LocalClient final : public api::Client {
         CO_TRY(auto opened, CacheWatch::open(server_.loop(), server_.caches().of(*r),
                                              server_.caches().revision(), std::move(watch)));
         server_.track(opened);
-        co_return std::shared_ptr<api::WatchStream>(
-            std::make_shared<LocalWatch>(server_.loop(), std::move(opened)));
+        co_return make_local_watch(server_.loop(), std::move(opened));
     }
 
     base::Task<api::ObjectPtr> do_scale(const api::ResourceInfo* r,

@@ -5,6 +5,8 @@
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/use_future.hpp>
+#include <numeric>
 
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
@@ -12,6 +14,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/v1.h"
 #include "apiserver/cache/object_cache.h"
+#include "apiserver/local_watch.h"
 #include "base/coro.h"
 #include "kvstore/mvcc/event.h"
 #include "kvstore/mvcc/record.h"
@@ -208,6 +211,108 @@ TEST_F(WatchTest, AWatcherMayEndAnotherWhileBothAreTold) {
     put("a", "blue");
     EXPECT_EQ(read(*first, 2), "ADDED a@2, MODIFIED a@3");
     EXPECT_EQ(read(*last, 2), "ADDED a@2, MODIFIED a@3");
+}
+
+// The cache and its watch on one thread, the reader on another.
+class LocalWatchTest : public WatchTest {
+  protected:
+    struct Read {
+        std::vector<std::int64_t> versions;
+        base::Status end;
+    };
+
+    void SetUp() override {
+        WatchTest::SetUp();
+        loop_.start();
+        reader_.start();
+        loop_.run_and_wait([this] {
+            const auto watch = open(1).value();
+            watch_ = watch;
+            stream_ = make_local_watch(loop_, watch);
+        });
+    }
+    void TearDown() override { drop(); }
+
+    void drop() {
+        constexpr int kTurns = 1000;
+        reader_.run_and_wait([this] { stream_.reset(); });
+        for (int turn = 0; turn < kTurns && !watch_.expired(); ++turn)
+            loop_.run_and_wait([] {});
+        loop_.run_and_wait([] {});
+    }
+    void change(std::size_t times) {
+        loop_.run_and_wait([&] {
+            for (std::size_t i = 0; i < times; ++i)
+                put("a", "red");
+        });
+    }
+    // Until it has `most` events, or there are no more.
+    std::future<Read> begin_to_read(std::size_t most) {
+        return boost::asio::co_spawn(reader_.context(), read_up_to(most), boost::asio::use_future);
+    }
+
+    base::Loop reader_{"reader"};
+    std::weak_ptr<CacheWatch> watch_;
+    std::shared_ptr<api::WatchStream> stream_;
+
+  private:
+    base::Awaitable<Read> read_up_to(std::size_t most) {
+        Read out;
+        while (out.versions.size() < most) {
+            const auto event = co_await stream_->next();
+            if (!event) out.end = event.error();
+            if (!event || !*event) break;
+            out.versions.push_back(std::stoll(api::meta_of(*(*event)->object).resourceversion()));
+        }
+        co_return out;
+    }
+};
+
+TEST_F(LocalWatchTest, BringsEveryChangeInOrderToAReaderWhoIsEarlyOrLate) {
+    const std::size_t bursts[] = {1, kEventsAhead - 1, kEventsAhead, kEventsAhead + 1, 3000};
+    std::int64_t next = 2;
+    for (const bool is_early : {true, false})
+        for (const std::size_t burst : bursts) {
+            if (!is_early) change(burst);
+            auto reading = begin_to_read(burst);
+            if (is_early) change(burst);
+            std::vector<std::int64_t> all(burst);
+            std::iota(all.begin(), all.end(), next);
+            ASSERT_EQ(reading.get().versions, all);
+            next = all.back() + 1;
+        }
+}
+
+TEST_F(LocalWatchTest, CutsOffWhoDoesNotRead) {
+    change(2 * kEventsAhead + 10'000);
+    const Read read = begin_to_read(SIZE_MAX).get();
+    EXPECT_LE(read.versions.size(), kEventsAhead + 1);
+    ASSERT_FALSE(read.end);
+    EXPECT_EQ(read.end.error().message, "the watch is read too slowly");
+}
+
+TEST_F(LocalWatchTest, EndsInGoodOrderWhenTheServerEndsIt) {
+    auto reading = begin_to_read(SIZE_MAX);
+    loop_.run_and_wait([this] { watch_.lock()->cancel(); });
+    EXPECT_TRUE(reading.get().end);
+}
+
+TEST_F(LocalWatchTest, ItsReaderCancelsWithoutTheOtherLoop) {
+    auto reading = begin_to_read(SIZE_MAX);
+    loop_.run_and_wait([&] {
+        reader_.post([this] { stream_->cancel(); });
+        reading.wait();
+    });
+    const Read read = reading.get();
+    ASSERT_FALSE(read.end);
+    EXPECT_EQ(read.end.error().code, base::Code::kCancelled);
+}
+
+TEST_F(LocalWatchTest, GoesWithAReaderWhoLeftItFull) {
+    change(2 * kEventsAhead);
+    EXPECT_FALSE(watch_.expired());
+    drop();
+    EXPECT_TRUE(watch_.expired());
 }
 
 api::Ptr<api::apiextensions::CustomResourceDefinition> widgets(const char* strategy) {

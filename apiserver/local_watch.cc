@@ -1,0 +1,142 @@
+#include "apiserver/local_watch.h"
+
+#include <deque>
+#include <mutex>
+
+namespace apiserver {
+
+namespace {
+
+using Events = std::deque<api::WatchEvent>;
+
+api::WatchEvent to_event(const WatchItem& item) {
+    api::WatchEvent event;
+    event.type = static_cast<api::EventType>(item.type);
+    event.initial_events_end = item.initial_events_end;
+    if (item.object) {
+        event.object = item.object->object();
+    } else {
+        auto mark = std::make_shared<api::meta::PartialObjectMetadata>();
+        mark->mutable_metadata()->set_resourceversion(std::to_string(item.revision));
+        event.object = std::move(mark);
+    }
+    return event;
+}
+
+// What lies between the two loops. Any thread.
+class Mailbox {
+  public:
+    struct Content {
+        Events events;
+        std::optional<base::Status> end;  // behind them
+    };
+
+    bool is_full() {
+        const std::lock_guard lock(mutex_);
+        return content_.events.size() >= kEventsAhead;
+    }
+    void put(api::WatchEvent event) {
+        std::unique_lock lock(mutex_);
+        content_.events.push_back(std::move(event));
+        wake(std::move(lock));
+    }
+    // The first reason counts.
+    void close(base::Status why) {
+        std::unique_lock lock(mutex_);
+        if (!content_.end) content_.end = std::move(why);
+        wake(std::move(lock));
+    }
+    Content take() {
+        std::unique_lock lock(mutex_);
+        Content out{std::exchange(content_.events, {}), content_.end};
+        wake(std::move(lock));
+        return out;
+    }
+    // Until it is no longer `full`, or no longer empty; or is closed.
+    base::Awaitable<int> wait_while(bool full) {
+        return base::suspend<int>([this, full](base::UniqueFunction<void(int)> resolve) {
+            const std::lock_guard lock(mutex_);
+            const std::size_t size = content_.events.size();
+            if (content_.end || (full ? size < kEventsAhead : size > 0)) return resolve(0);
+            waiting_ = std::move(resolve);
+        });
+    }
+
+  private:
+    void wake(std::unique_lock<std::mutex> lock) {
+        auto waiting = std::exchange(waiting_, nullptr);
+        lock.unlock();
+        if (waiting) waiting(0);
+    }
+
+    std::mutex mutex_;
+    Content content_;
+    // The reader of an empty box, or the writer of a full one.
+    base::UniqueFunction<void(int)> waiting_;
+};
+
+base::Awaitable<void> fill(std::shared_ptr<Mailbox> box, std::shared_ptr<CacheWatch> watch) {
+    watch->offer_to([box](const WatchItem& item) {
+        if (box->is_full()) return false;
+        box->put(to_event(item));
+        return true;
+    });
+    for (;;) {
+        const auto item = co_await watch->next();
+        if (!item) break;
+        if (box->is_full()) co_await box->wait_while(true);
+        box->put(to_event(*item));
+    }
+    box->close(watch->ended());
+}
+
+class LocalWatch final : public api::WatchStream {
+  public:
+    LocalWatch(base::Loop& api_loop, std::shared_ptr<CacheWatch> watch)
+        : api_loop_(api_loop), watch_(watch) {
+        boost::asio::co_spawn(api_loop.context(), fill(box_, std::move(watch)),
+                              [box = box_](const std::exception_ptr& failure) {
+                                  if (failure) box->close(base::internal_error("the watch broke"));
+                              });
+    }
+    ~LocalWatch() override { cancel(); }
+
+    base::Task<std::optional<api::WatchEvent>> next() override {
+        while (!cancelled_ && taken_.events.empty() && !taken_.end) {
+            taken_ = box_->take();
+            if (taken_.events.empty() && !taken_.end) co_await box_->wait_while(false);
+        }
+        if (cancelled_) co_return base::cancelled("the watch was cancelled");
+        if (taken_.events.empty()) {
+            CO_TRY_VOID(*taken_.end);
+            co_return std::optional<api::WatchEvent>();
+        }
+        std::optional<api::WatchEvent> event(std::move(taken_.events.front()));
+        taken_.events.pop_front();
+        co_return event;
+    }
+
+    void cancel() override {
+        if (std::exchange(cancelled_, true)) return;
+        box_->close({});
+        api_loop_.post([weak = watch_] {
+            if (const auto watch = weak.lock()) watch->cancel();
+        });
+    }
+
+  private:
+    base::Loop& api_loop_;
+    std::weak_ptr<CacheWatch> watch_;  // fill() has it, and it ends on that loop
+    std::shared_ptr<Mailbox> box_ = std::make_shared<Mailbox>();
+    Mailbox::Content taken_;
+    bool cancelled_ = false;
+};
+
+}  // namespace
+
+std::shared_ptr<api::WatchStream> make_local_watch(base::Loop& api_loop,
+                                                   std::shared_ptr<CacheWatch> watch) {
+    return std::make_shared<LocalWatch>(api_loop, std::move(watch));
+}
+
+}  // namespace apiserver

@@ -1,0 +1,19 @@
+#pragma once
+// A watch of the API loop, read on another loop of the same process.
+
+#include <memory>
+
+#include "apiserver/operations/watch.h"
+#include "client/client.h"
+
+namespace apiserver {
+
+// Events that are brought to a reader before it asks for them, so that it need not wake the API
+// loop for each. Further ones wait in the CacheWatch, which cuts off who is too slow.
+inline constexpr std::size_t kEventsAhead = 256;
+
+// Called on `api_loop`, which has to outlive the stream.
+std::shared_ptr<api::WatchStream> make_local_watch(base::Loop& api_loop,
+                                                   std::shared_ptr<CacheWatch> watch);
+
+}  // namespace apiserver
