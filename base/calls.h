@@ -9,9 +9,6 @@
 
 namespace base {
 
-// The loop whose run() this thread is in; null for none.
-Loop* running_loop();
-
 class Calls {
   public:
     // As suspend<Result<T>>(), but that give_up() resumes it, too: with Cancelled. What was begun
@@ -45,16 +42,10 @@ class Calls {
     struct CallOf final : Call {
         // From either loop: the first answer counts.
         void answer(Result<T> result) {
-            if (answered.exchange(true)) return;
-            if (home == nullptr || home == running_loop()) return resolve(std::move(result));
-            // Its own queue wakes a loop more cheaply than Asio's, and once for all that is posted.
-            home->post([go_on = std::move(resolve), r = std::move(result)]() mutable {
-                go_on(std::move(r));
-            });
+            if (!answered.exchange(true)) resolve(std::move(result));
         }
         void give_up() override { answer(cancelled("the caller gave up")); }
 
-        Loop* const home = running_loop();
         UniqueFunction<void(Result<T>)> resolve;
         std::atomic<bool> answered{false};
     };

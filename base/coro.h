@@ -37,15 +37,17 @@ Awaitable<T> suspend(Start start) {
     auto executor = co_await boost::asio::this_coro::executor;
     co_return co_await boost::asio::async_initiate<const boost::asio::use_awaitable_t<>, void(T)>(
         [executor](auto handler, Start begin) {
-            auto shared = std::make_shared<decltype(handler)>(std::move(handler));
-            begin(UniqueFunction<void(T)>([shared, executor](T value) mutable {
-                boost::asio::post(executor,
-                                  [shared = std::move(shared), v = std::move(value)]() mutable {
-                                      auto h = std::move(*shared);
-                                      shared.reset();
-                                      std::move(h)(std::move(v));
-                                  });
-            }));
+            Loop* const home = running_loop();
+            begin(
+                UniqueFunction<void(T)>([h = std::move(handler), executor, home](T value) mutable {
+                    auto go_on = [resume = std::move(h), v = std::move(value)]() mutable {
+                        std::move(resume)(std::move(v));
+                    };
+                    // From another thread, a loop's own queue wakes it more cheaply than Asio's.
+                    if (home != nullptr && home != running_loop())
+                        return home->post(std::move(go_on));
+                    boost::asio::post(executor, std::move(go_on));
+                }));
         },
         boost::asio::use_awaitable, std::move(start));
 }

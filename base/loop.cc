@@ -15,9 +15,9 @@
 #include <future>
 #include <mutex>
 #include <thread>
+#include <utility>
 #include <vector>
 
-#include "base/calls.h"
 #include "base/later.h"
 #include "base/log.h"
 

@@ -52,6 +52,9 @@ class Loop {
     std::unique_ptr<Impl> impl_;
 };
 
+// The loop whose run() this thread is in; null for none.
+Loop* running_loop();
+
 // A one-shot or repeated timer on a loop. Used and destroyed on that loop; destroying or cancelling
 // it means that its callback does not run.
 class Timer {

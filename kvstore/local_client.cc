@@ -72,10 +72,9 @@ class LocalWatcher final : public Watcher, public std::enable_shared_from_this<L
                 self->wake_ = std::move(resolve);
             };
             co_await base::suspend<int>(std::move(start));
-            // A writer's answer arrives with its event. It is made in one turn of the loop and sent
-            // in the next, and need not wait for watchers.
-            for (int turn = 0; turn < 2; ++turn)
-                co_await boost::asio::post(home_.context(), boost::asio::use_awaitable);
+            // A writer's answer arrives with its event, and is sent in the loop's next turn: it
+            // need not wait for watchers.
+            co_await boost::asio::post(home_.context(), boost::asio::use_awaitable);
         }
         if (queue_.empty()) co_return base::cancelled("the watch was cancelled");
         WatchUpdate update = std::move(queue_.front());
