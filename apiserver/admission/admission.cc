@@ -30,7 +30,6 @@ constexpr std::string_view kMissing[] = {"AlwaysDeny",
                                          "ImagePolicyWebhook",
                                          "LimitPodHardAntiAffinityTopology",
                                          "NamespaceAutoProvision",
-
                                          "PodNodeSelector",
                                          "PodTolerationRestriction"};
 
@@ -46,6 +45,9 @@ Admission::Admission(Registry& registry)
       webhooks_(std::make_unique<Webhooks>(registry)),
       mutating_policies_(std::make_unique<MutatingPolicies>(registry)),
       policies_(std::make_unique<Policies>(registry)) {
+    for (const auto& resource : api::all_resources())
+        if (resource.group == "admissionregistration.k8s.io")
+            configurations_.insert(&registry.caches().of(resource));
     for (const Plugin& plugin : all_plugins())
         if (plugin.is_optional) disabled_.emplace(plugin.name);
 }
@@ -78,6 +80,7 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
                 fmt::format("--enable-admission-plugins: {} is missing here", name));
         disabled_.erase(name);
     }
+    plugins_by_type_.clear();
     return {};
 }
 
@@ -85,16 +88,30 @@ bool Admission::asks_others() const {
     return webhooks_->are_there();
 }
 
+bool Admission::is_configured() const {
+    return std::ranges::any_of(configurations_,
+                               [](const auto* cache) { return !cache->objects().empty(); });
+}
+
+const std::vector<const Plugin*>& Admission::plugins_for(const api::Message& object) {
+    const auto [entry, is_new] = plugins_by_type_.try_emplace(object.GetDescriptor());
+    if (is_new)
+        for (const Plugin& plugin : all_plugins())
+            if ((plugin.of == nullptr || plugin.of == entry->first) && enabled(plugin.name))
+                entry->second.push_back(&plugin);
+    return entry->second;
+}
+
 base::Task<void> Admission::ask_plugins(const api::ResourceInfo& resource,
                                         const AdmittedWrite& write, const WriteContext& context,
                                         bool at_end) {
     const Admitting admitting{registry_, resource, write, context};
-    for (const Plugin& plugin : all_plugins()) {
-        if (plugin.at_end != at_end || !plugin.looks_at(write) || !enabled(plugin.name)) continue;
-        if (plugin.admit != nullptr)
-            CO_TRY_VOID(plugin.admit(admitting));
+    for (const Plugin* plugin : plugins_for(admitting.subject())) {
+        if (plugin->at_end != at_end || !plugin->looks_at(write)) continue;
+        if (plugin->admit != nullptr)
+            CO_TRY_VOID(plugin->admit(admitting));
         else
-            CO_TRY_VOID(co_await plugin.admit_later(admitting));
+            CO_TRY_VOID(co_await plugin->admit_later(admitting));
     }
     co_return base::Status();
 }
@@ -105,6 +122,7 @@ base::Task<void> Admission::admit(const api::ResourceInfo& resource, AdmittedWri
     Webhooks::Round of_webhooks;
     for (bool again = true; again;) {
         CO_TRY_VOID(co_await ask_plugins(resource, write, context, false));
+        if (!is_configured()) break;
         again = false;
         if (enabled("MutatingAdmissionPolicy")) {
             CO_TRY(again, co_await mutating_policies_->mutate(write, &of_policies, context));
@@ -129,7 +147,7 @@ base::Task<Reserved> Admission::reserve(const AdmittedWrite& write, const WriteC
 
 base::Task<void> Admission::confirm(const api::ResourceInfo& resource, AdmittedWrite write,
                                     const WriteContext& context) {
-    CO_TRY_VOID(co_await ask_others(write, context));
+    if (is_configured()) CO_TRY_VOID(co_await ask_others(write, context));
     // Quotas are charged for what nobody refuses any more.
     co_return co_await ask_plugins(resource, write, context, true);
 }

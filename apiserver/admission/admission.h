@@ -5,6 +5,8 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <unordered_map>
+#include <vector>
 
 #include "apiserver/admission/service_range.h"
 #include "apiserver/admission/write.h"
@@ -13,6 +15,7 @@
 namespace apiserver {
 
 class MutatingPolicies;
+struct Plugin;
 class Policies;
 class Webhooks;
 
@@ -61,9 +64,16 @@ class Admission {
     // Policies and validating webhooks.
     base::Task<void> ask_others(AdmittedWrite write, const WriteContext& context);
     bool enabled(std::string_view plugin) const { return !disabled_.contains(plugin); }
+    // Whether the cluster has any webhook or policy.
+    bool is_configured() const;
+    // Those that are on and look at its type, in order.
+    const std::vector<const Plugin*>& plugins_for(const api::Message& object);
 
     Registry& registry_;
     std::set<std::string, std::less<>> disabled_;
+    std::unordered_map<const google::protobuf::Descriptor*, std::vector<const Plugin*>>
+        plugins_by_type_;
+    std::set<const ObjectCache*> configurations_;  // of webhooks and policies
     std::unique_ptr<Webhooks> webhooks_;
     std::unique_ptr<MutatingPolicies> mutating_policies_;
     std::unique_ptr<Policies> policies_;

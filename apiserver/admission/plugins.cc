@@ -250,9 +250,7 @@ const std::vector<Plugin>& all_plugins() {
 
 bool Plugin::looks_at(const AdmittedWrite& write) const {
     const unsigned now = !write.object ? kDelete : !write.old ? kCreate : kUpdate;
-    const auto& subject = write.object ? *write.object : *write.old;
-    return (on & now) != 0 && (of == nullptr || subject.GetDescriptor() == of) &&
-           (part == kAnyPart || part == write.subresource);
+    return (on & now) != 0 && (part == kAnyPart || part == write.subresource);
 }
 
 base::Error Admitting::refuse(std::string_view why) const {
