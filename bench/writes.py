@@ -110,7 +110,7 @@ def main():
     with tempfile.TemporaryDirectory(prefix="coxswain-bench-") as root:
         masters = []
         try:
-            # Of two equal masters the first one takes 3 % longer: each build has an early and a late place.
+            # Of two equal masters the first one takes a little longer: each build has an early and a late place.
             for i, build in enumerate(builds + builds[::-1]):
                 masters.append(Master(build, f"{root}/{i}"))
             for round_ in range(args.rounds):

@@ -79,8 +79,8 @@ class Jobs final : public api::Controller {
     OwnedPods owned_;
     Written written_;
     std::unordered_map<std::string, JobFailures> failures_;  // by the job's uid
-    // By the job's key; see JobView. Only its own reconcile() forgets any: the informer may be
-    // ahead of the pods that this is looking at, which would then be counted again.
+    // By the job's key: pods whose finalizer was taken away. Only reconcile() forgets one, when its
+    // own list of pods shows that. Forgotten on the informer's word, it could be counted twice.
     std::unordered_map<std::string, Uids> let_go_;
 };
 
@@ -107,9 +107,9 @@ base::Task<void> Jobs::reconcile(std::string key) {
     const bool may_act = owned_.settled(key);
     CO_TRY(auto selector, api::LabelSelector::from(job->spec().selector()));
     CO_TRY(Pods pods, co_await owned_.claim(job, std::move(selector)));
-    Uids& known_gone = let_go_[key];
-    known_gone = looking_held(known_gone, pods);
-    JobView view{job, std::move(pods), &known_gone, api::wall_now()};
+    Uids& released = let_go_[key];
+    released = looking_held(released, pods);
+    JobView view{job, std::move(pods), &released, api::wall_now()};
     JobTally tally = tally_of(view);
     const auto known = failures_.find(job->metadata().uid());
     const JobFailures failures =

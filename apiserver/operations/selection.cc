@@ -38,7 +38,7 @@ base::Result<Selection> Selection::parse(const api::ResourceInfo& resource,
     const auto is_own = [](const auto& term) { return !term.field.starts_with("metadata."); };
     if (resource.converted_by_webhook && std::ranges::any_of(out.fields_.terms(), is_own))
         std::swap(out.fields_, out.shown_fields_);
-    // Kubelets watch each of their secrets and config maps so: no other has to be decoded for them.
+    // A name is compared with the key, which needs no decoding. Kubelets select secrets by name.
     if (const auto* one = out.fields_.required("metadata.name"); one && out.name_.empty())
         out.name_ = "/" + *one;
     if (const auto* node = out.fields_.required("spec.nodeName"); node && resource.kind == "Pod")
