@@ -2,6 +2,7 @@
 // The bytes of one message body on their way from a connection to the coroutine that reads them.
 // One reader. Loop's thread only.
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,6 +14,8 @@ namespace net {
 class Inbox {
   public:
     void push(std::string_view bytes) {
+        // About as much will gather as the last time: growing to that would copy it.
+        if (data_.empty()) data_.reserve(expected_);
         data_.append(bytes);
         wake();
     }
@@ -42,6 +45,7 @@ class Inbox {
             co_await base::suspend<bool>(std::move(start));
         }
         if (!data_.empty()) {
+            expected_ = std::min(data_.size(), kMostExpected);
             std::optional<std::string> out(std::move(data_));
             data_.clear();
             co_return out;
@@ -58,7 +62,10 @@ class Inbox {
         waiter(true);
     }
 
+    static constexpr std::size_t kMostExpected = 128 << 10;
+
     std::string data_;
+    std::size_t expected_ = 0;
     std::optional<base::Error> error_;
     base::UniqueFunction<void(bool)> waiter_;
     bool ended_ = false;

@@ -147,7 +147,8 @@ TlsSession::~TlsSession() {
     SSL_free(ssl_);
 }
 
-base::Status TlsSession::feed(std::string_view bytes, std::string* plain, std::string* wire) {
+base::Status TlsSession::feed(std::string_view bytes, std::string_view* plain, std::string* wire) {
+    *plain = {};
     in_ = bytes;
     out_ = wire;
     forget_errors();
@@ -166,13 +167,15 @@ base::Status TlsSession::feed(std::string_view bytes, std::string* plain, std::s
             return error;
         }
     }
-    char buffer[16384];
-    for (;;) {
-        const int n = SSL_read(ssl_, buffer, sizeof buffer);
+    thread_local std::string room;
+    for (std::size_t used = 0;;) {
+        room.resize(std::max(room.size(), used + SSL3_RT_MAX_PLAIN_LENGTH));
+        const int n = SSL_read(ssl_, room.data() + used, SSL3_RT_MAX_PLAIN_LENGTH);
         if (n > 0) {
-            plain->append(buffer, static_cast<std::size_t>(n));
+            used += static_cast<std::size_t>(n);
             continue;
         }
+        *plain = std::string_view(room).substr(0, used);
         const int why = SSL_get_error(ssl_, n);
         out_ = nullptr;
         if (why == SSL_ERROR_WANT_READ || why == SSL_ERROR_WANT_WRITE) return {};

@@ -80,10 +80,10 @@ class TlsSession {
     TlsSession(const TlsSession&) = delete;
     TlsSession& operator=(const TlsSession&) = delete;
 
-    // Takes bytes from the peer (none at first, to begin a client's handshake): appends to `plain`
-    // what they carry and to `wire` what must be sent back. An error is fatal; send `wire` (an
-    // alert) first.
-    base::Status feed(std::string_view bytes, std::string* plain, std::string* wire);
+    // Takes bytes from the peer (none at first, to begin a client's handshake): sets `plain` to
+    // what they carry, until this thread feeds any session again, and appends to `wire` what must
+    // be sent back. An error is fatal; send `wire` (an alert) first.
+    base::Status feed(std::string_view bytes, std::string_view* plain, std::string* wire);
     // Encrypts. Only once open().
     base::Status write(std::string_view plain, std::string* wire);
     // Appends the close_notify alert.

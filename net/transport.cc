@@ -24,7 +24,6 @@ constexpr std::chrono::seconds kLinger{2};
 // What all connections of a thread read into and write from; never used across a loop turn.
 struct Scratch {
     std::unique_ptr<char[]> in = std::make_unique<char[]>(kReadSize);
-    std::string plain_in;
     std::string plain_out;
     std::string wire;
     bool out_busy = false;
@@ -134,17 +133,15 @@ bool Transport::deliver(std::string_view bytes) {
         dispatching_ = false;
         return owner_ != nullptr || lingering_;
     }
-    Scratch& s = scratch();
-    s.plain_in.clear();
-    const base::Status status = tls_->feed(bytes, &s.plain_in, &pending_);
+    std::string_view plain;
+    const base::Status status = tls_->feed(bytes, &plain, &pending_);
     if (tls_->open() && !open_) {
         open_ = true;
         keep->on_open();
         keep = owner_;  // it may have handed the connection on
     }
-    if (owner_ && !s.plain_in.empty() && !lingering_) keep->on_data(s.plain_in);
+    if (owner_ && !plain.empty() && !lingering_) keep->on_data(plain);
     dispatching_ = false;
-    if (s.plain_in.capacity() > (std::size_t{1} << 20)) s.plain_in.shrink_to_fit();
     if (!status) {
         send_pending();  // the alert, if the socket takes it
         end(status.error());
@@ -162,9 +159,10 @@ void Transport::want_flush() {
     });
 }
 
-bool Transport::send_some(std::string_view bytes) {
+bool Transport::send_some(std::string_view bytes, bool more_follows) {
+    const int flags = MSG_NOSIGNAL | (more_follows ? MSG_MORE : 0);
     while (!bytes.empty()) {
-        const ssize_t n = ::send(socket_.native_handle(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+        const ssize_t n = ::send(socket_.native_handle(), bytes.data(), bytes.size(), flags);
         if (n < 0) {
             if (errno == EINTR) continue;
             if (errno == EAGAIN || errno == EWOULDBLOCK) {
@@ -193,7 +191,7 @@ bool Transport::send_encrypted(std::string_view plain) {
         plain.remove_prefix(slice.size());
         wire.clear();
         encrypted = tls_->write(slice, sent ? &wire : &pending_);
-        sent = sent && encrypted && send_some(wire);
+        sent = sent && encrypted && send_some(wire, !plain.empty());
     }
     if (!encrypted) end(encrypted.error());
     return owner_ && pending_.empty();
@@ -259,7 +257,7 @@ void Transport::flush() {
             break;
         }
         wrote_ = true;
-        if (!(tls_ ? send_encrypted(s.plain_out) : send_some(s.plain_out))) break;
+        if (!(tls_ ? send_encrypted(s.plain_out) : send_some(s.plain_out, false))) break;
     }
     empty(&s.plain_out);
     flushing_ = false;

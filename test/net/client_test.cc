@@ -301,8 +301,10 @@ TEST(HttpClient, GetsWhatComesWithTheEndOfTheHandshake) {
         RawSocket server(listener);
         TlsSession tls(context, "");
         std::string got, wire;
+        std::string_view plain;
         while (!tls.open()) {
-            ASSERT_TRUE(tls.feed(server.read_some(), &got, &wire));
+            ASSERT_TRUE(tls.feed(server.read_some(), &plain, &wire));
+            got += plain;
             if (tls.open()) {
                 ASSERT_TRUE(tls.write(std::string("\0\0\0\x04\0\0\0\0\0", 9), &wire));
             }
@@ -312,7 +314,8 @@ TEST(HttpClient, GetsWhatComesWithTheEndOfTheHandshake) {
         for (std::string more = "-";
              !more.empty() && got.find(acknowledged) == std::string::npos;) {
             more = server.read_some();
-            ASSERT_TRUE(tls.feed(more, &got, &wire));
+            ASSERT_TRUE(tls.feed(more, &plain, &wire));
+            got += plain;
         }
         EXPECT_NE(got.find(acknowledged), std::string::npos);
     }
