@@ -24,7 +24,8 @@ bool believes(const std::string& roots, const net::KeyPair& pair) {
     client.server_name = "master";
     net::TlsSession a(net::TlsContext::for_server(server).value(), "");
     net::TlsSession b(net::TlsContext::for_client(client, {}).value(), "master");
-    std::string to_a, to_b, plain;
+    std::string to_a, to_b;
+    std::string_view plain;
     for (int round = 0; round < 10; ++round) {
         if (!b.feed(std::exchange(to_b, {}), &plain, &to_a)) return false;
         if (!a.feed(std::exchange(to_a, {}), &plain, &to_b)) return false;
