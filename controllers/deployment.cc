@@ -49,6 +49,13 @@ void annotate_new(const Deployment& d, std::int64_t revision, bool exists, Repli
     annotate_sizes(d, rs);
 }
 
+// Whether a pod is there, has not ended, and belongs to whom it did.
+bool still_runs(const api::Message& before, const api::ObjectPtr& now) {
+    if (now == nullptr || is_finished(api::as<api::core::Pod>(*now))) return false;
+    const auto* owner = api::controller_of(before);
+    return owner == nullptr || api::is_controlled_by(*now, owner->uid());
+}
+
 class Deployments final : public api::Controller {
   public:
     Deployments(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
@@ -82,7 +89,7 @@ class Deployments final : public api::Controller {
                 queue().add(key);
         });
         pods_.on_change([this](const auto& before, const auto& now) {
-            if (now == nullptr) on_pod_gone(*before);
+            if (before != nullptr && !still_runs(*before, now)) on_pod_gone(*before);
         });
     }
 

@@ -167,6 +167,42 @@ TEST_F(DeploymentTest, RecreateEndsAllOldPodsFirst) {
     });
 }
 
+TEST_F(DeploymentTest, RecreateGoesOnWhenTheLastOldPodEndsOrIsReleased) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        // No ReplicaSet's status changes: only the pod can tell.
+        std::vector<std::unique_ptr<api::Controller>> alone;
+        alone.push_back(controllers::make_deployment(loop_, client_, *informers_, *events_));
+        co_await start(std::move(alone));
+        auto d = deployment("web", 1);
+        d->mutable_spec()->mutable_strategy()->set_type("Recreate");
+        (void)co_await client_->create<Deployment>(d);
+        std::size_t sets = 1;
+        auto has_sets = [&] { return server_->all<ReplicaSet>().size() == sets; };
+        EXPECT_TRUE(co_await test::eventually(has_sets));
+        const auto first = server_->all<ReplicaSet>().at(0);
+        for (const std::string how : {"ends", "released"}) {
+            auto pod = std::make_shared<api::core::Pod>();
+            pod->mutable_metadata()->set_namespace_("default");
+            pod->mutable_metadata()->set_name(how);
+            *pod->mutable_metadata()->add_ownerreferences() = api::controller_ref(*first);
+            server_->put(pod);
+            (void)co_await base::sleep_for(base::Millis(50));
+            co_await set_image(how);
+            (void)co_await base::sleep_for(base::Millis(200));
+            EXPECT_TRUE(has_sets()) << how;
+            auto next = api::copy(*server_->find<api::core::Pod>("default/" + how));
+            if (how == "ends")
+                next->mutable_status()->set_phase("Failed");
+            else
+                next->mutable_metadata()->clear_ownerreferences();
+            server_->put(next);
+            ++sets;
+            EXPECT_TRUE(co_await test::eventually(has_sets)) << how;
+        }
+        co_await stop();
+    });
+}
+
 TEST_F(DeploymentTest, RecreateGoesOnWhenItIsScaledWithTwoReplicaSets) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         co_await begin();
