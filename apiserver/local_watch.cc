@@ -52,7 +52,7 @@ class Mailbox {
         wake(std::move(lock));
         return out;
     }
-    // Until it is no longer `full`, or no longer empty; or is closed.
+    // Waits while the box is full (true) or empty (false), unless it is closed.
     base::Awaitable<int> wait_while(bool full) {
         return base::suspend<int>([this, full](base::UniqueFunction<void(int)> resolve) {
             const std::lock_guard lock(mutex_);

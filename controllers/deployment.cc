@@ -49,7 +49,7 @@ void annotate_new(const Deployment& d, std::int64_t revision, bool exists, Repli
     annotate_sizes(d, rs);
 }
 
-// Whether a pod is there, has not ended, and belongs to whom it did.
+// Whether a pod is still there, has not ended, and has kept its controller.
 bool still_runs(const api::Message& before, const api::ObjectPtr& now) {
     if (now == nullptr || is_finished(api::as<api::core::Pod>(*now))) return false;
     const auto* owner = api::controller_of(before);

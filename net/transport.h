@@ -77,7 +77,7 @@ class Transport : public std::enable_shared_from_this<Transport> {
     void flush();
     // False when the socket is full or broken.
     bool send_pending();
-    // `more_follows`: at once, so that their tail need not be a packet of its own.
+    // With `more_follows`, the kernel keeps a part-filled packet for the next call.
     bool send_some(std::string_view bytes, bool more_follows);
     bool send_encrypted(std::string_view plain);
     void arm_write();

@@ -53,7 +53,7 @@ struct Plugin {
     // Off unless --enable-admission-plugins names it.
     bool is_optional = false;
 
-    // Of a write of its type.
+    // By operation and subresource; the caller has matched `of`.
     bool looks_at(const AdmittedWrite& write) const;
 };
 
