@@ -17,10 +17,6 @@ namespace {
 
 using List = google::protobuf::RepeatedPtrField<std::string>;
 
-std::string shown(const List& list) {
-    return fmt::format("[\"{}\"]", fmt::join(list, "\",\""));
-}
-
 bool has(const List& list, std::string_view text) {
     return std::ranges::find(list, text) != list.end();
 }

@@ -57,7 +57,7 @@ void check_api_service(const APIService& object, const Place& root) {
     check_service(object, at);
 }
 
-void check_status(const APIService& object, const APIService& /*old*/, const Place& at) {
+void check_service_status(const APIService& object, const APIService& /*old*/, const Place& at) {
     const auto& all = object.status().conditions();
     for (int i = 0; i < all.size(); ++i)
         ((at / "status" / "conditions")[i] / "status")
@@ -87,7 +87,7 @@ Rows apiregistration_kinds() {
                     .plain_finalizers = true,
                     .bad_name = api::bad_path_segment},
           .check = typed<check_api_service>,
-          .check_status = typed<check_status>,
+          .check_status = typed<check_service_status>,
           .defaults =
               {.constants = {{"k8s.io.kube_aggregator.pkg.apis.apiregistration.v1.ServiceReference",
                               "port", "443"}}},

@@ -256,14 +256,13 @@ void stands(const std::string& now, const std::string& old, const Place& at) {
     if (now != old) at.invalid(now, "field is immutable");
 }
 
-// Nothing where it is not set.
-std::string shown(bool is_set, std::int64_t value) {
+std::string number_or_null(bool is_set, std::int64_t value) {
     return is_set ? std::to_string(value) : "null";
 }
 
 void check_completions_update(const JobSpec& now, const JobSpec& was, const Place& at) {
-    const std::string value = shown(now.has_completions(), now.completions());
-    if (value == shown(was.has_completions(), was.completions())) return;
+    const std::string value = number_or_null(now.has_completions(), now.completions());
+    if (value == number_or_null(was.has_completions(), was.completions())) return;
     if (!is_indexed(now))
         at.invalid_json(value, "field is immutable");
     else if (now.completions() != now.parallelism())
@@ -343,8 +342,8 @@ void check_job_update(const Job& job, const Job& old, const Place& root) {
     part_stands("podFailurePolicy", &JobSpec::has_podfailurepolicy, &JobSpec::podfailurepolicy);
     part_stands("successPolicy", &JobSpec::has_successpolicy, &JobSpec::successpolicy);
     stands(now.completionmode(), was.completionmode(), at / "completionMode");
-    const auto limit = shown(now.has_backofflimitperindex(), now.backofflimitperindex());
-    if (limit != shown(was.has_backofflimitperindex(), was.backofflimitperindex()))
+    const auto limit = number_or_null(now.has_backofflimitperindex(), now.backofflimitperindex());
+    if (limit != number_or_null(was.has_backofflimitperindex(), was.backofflimitperindex()))
         (at / "backoffLimitPerIndex").invalid_json(limit, "field is immutable");
     if (now.has_managedby() != was.has_managedby() || now.managedby() != was.managedby())
         (at / "managedBy").invalid(now.managedby(), "field is immutable");

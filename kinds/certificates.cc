@@ -146,7 +146,7 @@ std::string bad_chain(const std::string& text) {
     return blocks.empty() ? "must contain at least one CERTIFICATE PEM block" : std::string();
 }
 
-void check_status(const Request& now, const Request& old, const Place& root) {
+void check_request_status(const Request& now, const Request& old, const Place& root) {
     const Place at = root / "status";
     const std::string& certificate = now.status().certificate();
     const bool is_changed = certificate != old.status().certificate();
@@ -282,7 +282,7 @@ Rows certificates_kinds() {
              {.facts = {.bad_name = api::bad_path_segment},
               .prepare_update = typed<prepare_request_update>,
               .check = typed<check_request>,
-              .check_status = typed<check_status>,
+              .check_status = typed<check_request_status>,
               .check_part = typed<check_approval>,
               .cells = typed<signing_request_cells>}}};
 }

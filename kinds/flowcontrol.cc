@@ -12,6 +12,7 @@
 #include "kinds/cells.h"
 #include "kinds/go_json.h"
 #include "kinds/groups.h"
+#include "kinds/shared.h"
 
 namespace kinds {
 
@@ -20,10 +21,6 @@ namespace flow = api::flowcontrol;
 namespace {
 
 using List = google::protobuf::RepeatedPtrField<std::string>;
-
-std::string shown(const List& list) {
-    return fmt::format("[\"{}\"]", fmt::join(list, "\",\""));
-}
 
 // --- flow schemas
 

@@ -114,6 +114,10 @@ bool is_none(const api::IntOrString& value) {
     return api::scaled_value(value, 100, true).value_or(0) == 0;
 }
 
+std::string shown(const google::protobuf::RepeatedPtrField<std::string>& list) {
+    return fmt::format("[\"{}\"]", fmt::join(list, "\",\""));
+}
+
 std::string shown(const api::IntOrString& value) {
     const std::string text = api::to_string(value);
     return value.type() == 1 ? '"' + text + '"' : text;

@@ -38,6 +38,8 @@ bool check_part(const api::intstr::IntOrString& value, const Place& at);
 // Of a share or a part: none of anything (also what is neither), and the value as JSON has it.
 bool is_none(const api::intstr::IntOrString& value);
 std::string shown(const api::intstr::IntOrString& value);
+// As JSON has it, if it is not empty.
+std::string shown(const google::protobuf::RepeatedPtrField<std::string>& list);
 // A port's number, or its name.
 void check_port(const api::intstr::IntOrString& port, const Place& at);
 // Of several fields only one may be set: the first one is taken, and each further one refused.

@@ -39,7 +39,7 @@ struct Use {
     std::string at;  // the field that says so; "" by default
 };
 
-base::Status check(const file::PluginSet& set, const std::string& at) {
+base::Status check_plugin_set(const file::PluginSet& set, const std::string& at) {
     for (int i = 0; i < set.enabled_size(); ++i) {
         const auto& one = set.enabled(i);
         const auto field = fmt::format("{}.enabled[{}]", at, i);
@@ -154,7 +154,7 @@ base::Result<Profile> make_profile(const file::KubeSchedulerProfile& from, const
                                     {&sets.bind(), "bind"},
                                     {&sets.postbind(), "postBind"},
                                     {&sets.multipoint(), "multiPoint"}})
-        TRY_VOID(check(*set, in + name));
+        TRY_VOID(check_plugin_set(*set, in + name));
     std::vector<Use> all;
     for (const auto& plugin : built_in_plugins())
         all.push_back({std::string(plugin.name), 0, ""});

@@ -14,7 +14,7 @@ namespace {
 namespace json = boost::json;
 
 // Null when there is none.
-const json::value* find(const json::value& in, std::string_view name) {
+const json::value* member_of(const json::value& in, std::string_view name) {
     const auto* object = in.if_object();
     if (object == nullptr) return nullptr;
     if (const auto* exact = object->if_contains(name)) return exact;
@@ -51,7 +51,7 @@ std::map<std::string, std::string> reasons_of(const json::value* value) {
 
 base::Result<json::value> read(std::string_view text) {
     TRY(auto out, api::parse_json(text));
-    if (const auto error = text_of(find(out, "Error")); !error.empty())
+    if (const auto error = text_of(member_of(out, "Error")); !error.empty())
         return base::internal_error(error);
     return out;
 }
@@ -116,14 +116,14 @@ std::string ask_to_preempt(const api::core::Pod& pod, const std::vector<Victims>
 base::Result<FilterAnswer> read_filter_answer(std::string_view text) {
     TRY(const auto answer, read(text));
     FilterAnswer out;
-    for (const auto& name : list_of(find(answer, "NodeNames")))
+    for (const auto& name : list_of(member_of(answer, "NodeNames")))
         out.nodes.push_back(text_of(&name));
-    if (const auto* nodes = find(answer, "Nodes"); nodes != nullptr && out.nodes.empty())
-        for (const auto& node : list_of(find(*nodes, "items")))
-            if (const auto* metadata = find(node, "metadata"))
-                out.nodes.push_back(text_of(find(*metadata, "name")));
-    out.refused = reasons_of(find(answer, "FailedNodes"));
-    out.hopeless = reasons_of(find(answer, "FailedAndUnresolvableNodes"));
+    if (const auto* nodes = member_of(answer, "Nodes"); nodes != nullptr && out.nodes.empty())
+        for (const auto& node : list_of(member_of(*nodes, "items")))
+            if (const auto* metadata = member_of(node, "metadata"))
+                out.nodes.push_back(text_of(member_of(*metadata, "name")));
+    out.refused = reasons_of(member_of(answer, "FailedNodes"));
+    out.hopeless = reasons_of(member_of(answer, "FailedAndUnresolvableNodes"));
     return out;
 }
 
@@ -131,7 +131,7 @@ base::Result<std::map<std::string, std::int64_t>> read_scores(std::string_view t
     TRY(const auto answer, read(text));
     std::map<std::string, std::int64_t> out;
     for (const auto& one : list_of(&answer))
-        out[text_of(find(one, "Host"))] += number_of(find(one, "Score"));
+        out[text_of(member_of(one, "Host"))] += number_of(member_of(one, "Score"));
     return out;
 }
 
@@ -144,16 +144,16 @@ base::Status read_bind_answer(std::string_view text) {
 base::Result<std::vector<Victims>> read_victims(std::string_view text, const Cluster& cluster) {
     TRY(const auto answer, read(text));
     std::vector<Victims> out;
-    const auto* all = find(answer, "NodeNameToMetaVictims");
+    const auto* all = member_of(answer, "NodeNameToMetaVictims");
     if (all == nullptr || !all->is_object()) return out;
     for (const auto& [name, victims] : all->get_object()) {
         const auto* node = cluster.node(name);
         if (node == nullptr)
             return base::internal_error(fmt::format("there is no node {}", std::string(name)));
         Victims one{
-            node->name(), {}, static_cast<int>(number_of(find(victims, "NumPDBViolations")))};
-        for (const auto& pod : list_of(find(victims, "Pods"))) {
-            TRY(auto found, find_pod(*node, text_of(find(pod, "UID"))));
+            node->name(), {}, static_cast<int>(number_of(member_of(victims, "NumPDBViolations")))};
+        for (const auto& pod : list_of(member_of(victims, "Pods"))) {
+            TRY(auto found, find_pod(*node, text_of(member_of(pod, "UID"))));
             one.pods.push_back(std::move(found));
         }
         if (one.pods.empty())

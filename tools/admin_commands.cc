@@ -61,7 +61,7 @@ base::Status each_member(const std::function<base::Result<json::object>(const Ta
     return {};
 }
 
-base::Status status() {
+base::Status print_status() {
     return each_member([](const Target& one) -> base::Result<json::object> {
         TRY(auto s, call_at<pb::StatusResponse>(one, "/etcdserverpb.Maintenance/Status",
                                                 pb::StatusRequest()));
@@ -265,7 +265,7 @@ void add_admin_commands(CLI::App& app, int* exit_code) {
     compact_command->add_option("revision", revision, "the oldest that stays readable")->required();
     compact_command->add_flag("--physical", physical, "wait until the space is freed");
 
-    store_command(app, exit_code, "status", "what each member says of itself", status);
+    store_command(app, exit_code, "status", "what each member says of itself", print_status);
     store_command(app, exit_code, "hash",
                   "each member's hash of the content; they must agree at a revision",
                   [] { return hash(revision); })

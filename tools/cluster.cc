@@ -43,7 +43,7 @@ std::string quoted(const std::string& text) {
     return boost::json::serialize(boost::json::value(text));
 }
 
-base::Result<net::Response> get(const std::string& url, std::optional<net::ClientTls> tls) {
+base::Result<net::Response> http_get(const std::string& url, std::optional<net::ClientTls> tls) {
     return http_call(url, std::move(tls), kCallTimeout);
 }
 
@@ -281,16 +281,16 @@ MemberStatus Cluster::status(const ClusterMember& m) const {
     out.leader = response.leader() == out.id;
     out.revision = response.header().revision();
     out.applied_index = response.raftappliedindex();
-    const auto ready = get(member_url(m, "api") + "/readyz", admin_tls());
+    const auto ready = http_get(member_url(m, "api") + "/readyz", admin_tls());
     out.healthy = ready && ready->status == 200 && response.leader() != 0;
     return out;
 }
 
 std::string Cluster::lease_holder(const ClusterMember& m, const std::string& lease) const {
     const auto response =
-        get(member_url(m, "api") + "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" +
-                lease,
-            admin_tls());
+        http_get(member_url(m, "api") +
+                     "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" + lease,
+                 admin_tls());
     if (!response || response->status != 200) return {};
     boost::system::error_code ec;
     const auto json = boost::json::parse(response->text(), ec);
@@ -319,7 +319,7 @@ base::Status Cluster::wait_ready(base::Millis timeout) const {
                 return base::unavailable(
                     fmt::format("member {} has ended; the end of its log, {}, says why", m.name,
                                 daemon(m.name).log()));
-            const auto ready = get(member_url(m, "api") + "/readyz", admin_tls());
+            const auto ready = http_get(member_url(m, "api") + "/readyz", admin_tls());
             if (ready && ready->status == 200) break;
             if (std::chrono::steady_clock::now() > until)
                 return base::unavailable(fmt::format("member {} is not ready: {}; see {}", m.name,
@@ -334,7 +334,7 @@ base::Status Cluster::wait_ready(base::Millis timeout) const {
 base::Status Cluster::wait_api(base::Millis timeout) const {
     const auto until = std::chrono::steady_clock::now() + timeout;
     for (;;) {
-        const auto ready = get(api_url() + "/readyz", admin_tls());
+        const auto ready = http_get(api_url() + "/readyz", admin_tls());
         if (ready && ready->status == 200) return {};
         if (options_.haproxy && daemon("haproxy").pid() == 0)
             return base::unavailable("haproxy has ended; " + daemon("haproxy").log() + " says why");

@@ -102,7 +102,7 @@ boost::json::object status_json(const Cluster& cluster) {
     return out;
 }
 
-base::Status status(const std::string& directory, const std::string& format) {
+base::Status print_cluster(const std::string& directory, const std::string& format) {
     TRY(const Cluster cluster, Cluster::open(directory));
     const auto json = status_json(cluster);
     if (format == "json") {
@@ -185,7 +185,7 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
         ->check(CLI::IsMember({"table", "json"}))
         ->capture_default_str();
     status_command->callback(
-        [exit_code] { *exit_code = report(status(options.directory, format)); });
+        [exit_code] { *exit_code = report(print_cluster(options.directory, format)); });
 
     auto member_command = [&](const char* name, const char* help, auto run) {
         auto* sub = command(name, help);

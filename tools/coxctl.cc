@@ -16,13 +16,13 @@
 #include "tools/version.h"
 
 namespace {
-constexpr const char* kVersion = "coxctl " COXSWAIN_VERSION;
+constexpr const char* kVersionLine = "coxctl " COXSWAIN_VERSION;
 }
 
 int main(int argc, char** argv) {
     CLI::App app{"coxctl: the admin tool of Coxswain"};
     app.require_subcommand(1);
-    app.set_version_flag("--version", kVersion);
+    app.set_version_flag("--version", kVersionLine);
     base::set_log_level(base::LogLevel::kError);
     int exit_code = 0;
     tools::add_host_commands(app, &exit_code);
@@ -45,7 +45,7 @@ int main(int argc, char** argv) {
     }
     if (tools::asks_for_description(argc, argv)) {
         app.name("coxctl")->description("the admin tool of Coxswain");
-        return tools::describe(app, 1, kVersion, argc, argv);
+        return tools::describe(app, 1, kVersionLine, argc, argv);
     }
     CLI11_PARSE(app, argc, argv);
     return exit_code;

@@ -53,7 +53,7 @@ base::Result<scheduler::Framework> framework_of(const Pod& pod,
         fmt::format("the pod is for \"{}\", which is none of the scheduler's profiles", name));
 }
 
-base::Task<Answer> ask(std::shared_ptr<api::Client> client, Flags flags) {
+base::Task<Answer> ask_for_explanation(std::shared_ptr<api::Client> client, Flags flags) {
     CO_TRY(const auto found, co_await client->get<Pod>(flags.namespace_name, flags.pod));
     CO_TRY(auto configuration, configuration_of(flags.configuration));
     Answer out;
@@ -117,7 +117,7 @@ boost::json::value to_json(const Answer& answer) {
         {"nodes", std::move(nodes)}};
 }
 
-void print(const Answer& answer) {
+void print_explanation(const Answer& answer) {
     if (as_json()) return print_json(to_json(answer));
     const auto& nodes = answer.explanation.nodes;
     const auto feasible = std::count_if(nodes.begin(), nodes.end(),
@@ -136,9 +136,10 @@ void print(const Answer& answer) {
 base::Status explain(const Flags& flags) {
     TRY(const auto options, read_kubeconfig(flags.kubeconfig));
     TRY(const Answer answer, run_blocking<Answer>([&](base::Loop& loop) {
-            return ask(api::make_http_client(loop, options, base::Millis(60'000)), flags);
+            return ask_for_explanation(api::make_http_client(loop, options, base::Millis(60'000)),
+                                       flags);
         }));
-    print(answer);
+    print_explanation(answer);
     return {};
 }
 

@@ -37,7 +37,7 @@ bool has_systemd() {
     return fs::is_directory("/run/systemd/system", ignored);
 }
 
-base::Status run(const std::string& command) {
+base::Status run_in_shell(const std::string& command) {
     const int code = std::system(command.c_str());
     if (code == 0) return {};
     return base::unavailable("\"" + command + "\" failed");
@@ -317,14 +317,14 @@ base::Status MasterHost::write_unit(const std::string& program) const {
     const auto text = base::read_file(unit_file());
     if (!text || text->find("ExecStart=" + program + " ") != std::string::npos) return {};
     // What starts it with the host leads to that file.
-    TRY_VOID(run("systemctl disable --quiet " + unit()));
+    TRY_VOID(run_in_shell("systemctl disable --quiet " + unit()));
     std::error_code ec;
     fs::remove(unit_file(), ec);
     return ec ? base::unavailable("remove " + unit_file() + ": " + ec.message()) : base::Status();
 }
 
 bool MasterHost::runs() const {
-    if (has_systemd()) return bool(run("systemctl is-active --quiet " + unit()));
+    if (has_systemd()) return bool(run_in_shell("systemctl is-active --quiet " + unit()));
     return daemon().pid() != 0;
 }
 
@@ -335,8 +335,8 @@ base::Status MasterHost::restart() const {
     }
     // Whether it starts with the host stays as it is.
     TRY_VOID(write_unit((program_directory() / "coxswain").string()));
-    TRY_VOID(run("systemctl daemon-reload"));
-    return run("systemctl restart " + unit());
+    TRY_VOID(run_in_shell("systemctl daemon-reload"));
+    return run_in_shell("systemctl restart " + unit());
 }
 
 base::Status MasterHost::start() const {
@@ -344,12 +344,12 @@ base::Status MasterHost::start() const {
     if (!has_systemd() && daemon().pid() != 0) return {};
     if (!has_systemd()) return daemon().start({program, "server", "--config", config_file()});
     TRY_VOID(write_unit(program));
-    TRY_VOID(run("systemctl daemon-reload"));
-    return run("systemctl enable --quiet --now " + unit());
+    TRY_VOID(run_in_shell("systemctl daemon-reload"));
+    return run_in_shell("systemctl enable --quiet --now " + unit());
 }
 
 base::Status MasterHost::stop() const {
-    if (has_systemd()) return run("systemctl disable --quiet --now " + unit());
+    if (has_systemd()) return run_in_shell("systemctl disable --quiet --now " + unit());
     TRY(const bool ran, daemon().stop(SIGTERM));
     (void)ran;
     return {};

@@ -14,7 +14,7 @@
 
 namespace apiserver {
 
-using Request = api::certificates::CertificateSigningRequest;
+using SigningRequest = api::certificates::CertificateSigningRequest;
 
 namespace {
 
@@ -32,13 +32,13 @@ bool may(const Admitting& write, const char* verb, const std::string& signer) {
 }
 
 base::Status check(const Admitting& write, const char* verb) {
-    const std::string& signer = write.old_as<Request>()->spec().signername();
+    const std::string& signer = write.old_as<SigningRequest>()->spec().signername();
     if (may(write, verb, signer)) return {};
     return write.refuse(
         fmt::format("user not permitted to {} requests with signerName \"{}\"", verb, signer));
 }
 
-bool has_failed(const Request& request) {
+bool has_failed(const SigningRequest& request) {
     return std::ranges::any_of(request.status().conditions(),
                                [](const auto& c) { return c.type() == "Failed"; });
 }
@@ -47,7 +47,7 @@ bool has_failed(const Request& request) {
 
 // Who signs goes by who asked.
 base::Status sign_request(const Admitting& write) {
-    auto* spec = write.object_as<Request>()->mutable_spec();
+    auto* spec = write.object_as<SigningRequest>()->mutable_spec();
     const User& user = write.context.user;
     spec->set_username(user.name);
     spec->set_uid(user.uid);
@@ -76,7 +76,7 @@ base::Status check_attester(const Admitting& write) {
 // Administrators are not made by signing.
 base::Status check_request_subject(const Admitting& write) {
     constexpr std::string_view kClients = "kubernetes.io/kube-apiserver-client";
-    const auto& spec = write.object_as<Request>()->spec();
+    const auto& spec = write.object_as<SigningRequest>()->spec();
     if (spec.signername() != kClients) return {};
     const auto asked = kinds::read_signing_request(spec.request());
     if (asked &&
@@ -91,8 +91,8 @@ base::Status check_approval(const Admitting& write) {
 }
 
 base::Status check_signature(const Admitting& write) {
-    const auto& now = *write.object_as<Request>();
-    const auto& old = *write.old_as<Request>();
+    const auto& now = *write.object_as<SigningRequest>();
+    const auto& old = *write.old_as<SigningRequest>();
     if (now.status().certificate() == old.status().certificate() &&
         has_failed(now) == has_failed(old))
         return {};

@@ -105,12 +105,10 @@ bool is_reserved_label(const std::string& label) {
     return (below("kubernetes.io") || below("k8s.io")) && !is_kubelet_label(label);
 }
 
-using Labels = google::protobuf::Map<std::string, std::string>;
-
 // Those that differ, and that a node may not set.
-std::set<std::string> reserved_changes(const Labels& now, const Labels& before) {
+std::set<std::string> reserved_changes(const api::Labels& now, const api::Labels& before) {
     std::set<std::string> out;
-    const auto note = [&](const Labels& in, const Labels& other) {
+    const auto note = [&](const api::Labels& in, const api::Labels& other) {
         for (const auto& [key, value] : in)
             if (const auto it = other.find(key); it == other.end() || it->second != value)
                 if (is_reserved_label(key)) out.insert(key);
@@ -124,8 +122,8 @@ std::string against_node(const std::string& node, const core::Node& now, const c
     if (now.metadata().name() != node)
         return fmt::format("node \"{}\" is not allowed to modify node \"{}\"", node,
                            now.metadata().name());
-    const auto labels =
-        reserved_changes(now.metadata().labels(), before ? before->metadata().labels() : Labels());
+    const auto labels = reserved_changes(now.metadata().labels(),
+                                         before ? before->metadata().labels() : api::Labels());
     if (before == nullptr) {
         if (now.spec().has_configsource())
             return fmt::format(

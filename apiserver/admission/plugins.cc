@@ -18,7 +18,7 @@ namespace apiserver {
 
 namespace core = api::core;
 namespace dra = ::k8s::io::api::resource::v1;
-using Request = api::certificates::CertificateSigningRequest;
+using SigningRequest = api::certificates::CertificateSigningRequest;
 
 namespace {
 
@@ -67,7 +67,7 @@ std::vector<Plugin> make() {
          .of = of<core::Namespace>(),
          .on = kDelete,
          .admit = check_immortal},
-        {.name = "", .of = of<Request>(), .admit = sign_request},
+        {.name = "", .of = of<SigningRequest>(), .admit = sign_request},
         {.name = "", .of = of<dra::ResourceClaim>(), .admit = check_admin_access},
         {.name = "",
          .of = of<dra::ResourceClaim>(),
@@ -76,7 +76,7 @@ std::vector<Plugin> make() {
          .admit = check_admin_access},
         {.name = "", .of = of<dra::ResourceClaimTemplate>(), .admit = check_admin_access},
         {.name = "",
-         .of = of<Request>(),
+         .of = of<SigningRequest>(),
          .on = kUpdate,
          .part = kAnyPart,
          .admit = date_conditions},
@@ -145,19 +145,19 @@ std::vector<Plugin> make() {
          .admit_later = check_overhead,
          .at_end = true},
         {.name = "CertificateApproval",
-         .of = of<Request>(),
+         .of = of<SigningRequest>(),
          .on = kUpdate,
          .part = "approval",
          .admit = check_approval,
          .at_end = true},
         {.name = "CertificateSigning",
-         .of = of<Request>(),
+         .of = of<SigningRequest>(),
          .on = kUpdate,
          .part = "status",
          .admit = check_signature,
          .at_end = true},
         {.name = "CertificateSubjectRestriction",
-         .of = of<Request>(),
+         .of = of<SigningRequest>(),
          .admit = check_request_subject,
          .at_end = true},
         {.name = "PodTopologyLabels", .of = of<core::Pod>(), .admit = add_topology_labels},

@@ -22,7 +22,7 @@ namespace {
 
 constexpr std::string_view kLocalhost = "localhost/";
 
-const std::string* find(const api::Labels& annotations, const std::string& key) {
+const std::string* annotation_of(const api::Labels& annotations, const std::string& key) {
     const auto found = annotations.find(key);
     return found == annotations.end() ? nullptr : &found->second;
 }
@@ -95,15 +95,16 @@ void check_pod_annotations(const api::Labels& annotations, const core::PodSpec& 
                            const Place& at) {
     if (annotations.empty()) return;
     constexpr const char* kCost = "controller.kubernetes.io/pod-deletion-cost";
-    const std::string* mirror = find(annotations, kMirrorPod);
+    const std::string* mirror = annotation_of(annotations, kMirrorPod);
     if (mirror != nullptr && pod.nodename().empty())
         at.key(kMirrorPod)
             .invalid(*mirror, "must set spec.nodeName if mirror pod annotation is set");
-    const std::string* old = find(annotations, "scheduler.alpha.kubernetes.io/tolerations");
+    const std::string* old =
+        annotation_of(annotations, "scheduler.alpha.kubernetes.io/tolerations");
     if (old != nullptr && !old->empty()) check_old_tolerations(*old, at);
-    if (const std::string* cost = find(annotations, kCost))
+    if (const std::string* cost = annotation_of(annotations, kCost))
         check_deletion_cost(*cost, at.key(kCost));
-    if (const std::string* profile = find(annotations, kSeccomp))
+    if (const std::string* profile = annotation_of(annotations, kSeccomp))
         check_seccomp(*profile, at / kSeccomp);
     std::set<std::string_view> containers;
     for_containers(pod, at, [&](const auto& c, const Place&) { containers.insert(c.name()); });
@@ -121,22 +122,22 @@ void check_profiles_agree(const api::Labels& annotations, const core::PodSpec& p
                           const Place& spec) {
     if (annotations.empty()) return;
     if (pod.securitycontext().has_seccompprofile())
-        check_agrees(find(annotations, kSeccomp), pod.securitycontext().seccompprofile(), "seccomp",
-                     spec / "securityContext" / "seccompProfile");
+        check_agrees(annotation_of(annotations, kSeccomp), pod.securitycontext().seccompprofile(),
+                     "seccomp", spec / "securityContext" / "seccompProfile");
     const auto key_of = [](std::string_view prefix, const std::string& name) {
         return std::string(prefix) + name;
     };
     for_containers(pod, spec, [&](const auto& c, const Place& at) {
         const Place context = at / "securityContext";
         if (c.securitycontext().has_seccompprofile())
-            check_agrees(find(annotations, key_of(kSeccompOf, c.name())),
+            check_agrees(annotation_of(annotations, key_of(kSeccompOf, c.name())),
                          c.securitycontext().seccompprofile(), "seccomp",
                          context / "seccompProfile");
     });
     if (pod.os().name() == "windows") return;
     for_containers(pod, spec, [&](const auto& c, const Place& at) {
         if (c.securitycontext().has_apparmorprofile())
-            check_agrees(find(annotations, key_of(kAppArmorOf, c.name())),
+            check_agrees(annotation_of(annotations, key_of(kAppArmorOf, c.name())),
                          c.securitycontext().apparmorprofile(), "apparmor",
                          at / "securityContext" / "appArmorProfile");
     });
@@ -153,8 +154,8 @@ void check_pod_annotations_update(const api::Labels& now, const api::Labels& old
         for (const auto& [key, value] : *side)
             if (const char* name = name_of(key)) fixed.emplace(key, name);
     for (const auto& [key, name] : fixed) {
-        const std::string* before = find(old, std::string(key));
-        const std::string* after = find(now, std::string(key));
+        const std::string* before = annotation_of(old, std::string(key));
+        const std::string* after = annotation_of(now, std::string(key));
         if (before == nullptr)
             at.key(key).forbidden(fmt::format("may not add {}", name));
         else if (after == nullptr || *before != *after)

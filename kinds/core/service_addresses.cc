@@ -17,8 +17,8 @@ namespace {
 using Spec = api::core::ServiceSpec;
 using List = google::protobuf::RepeatedPtrField<std::string>;
 
-std::string shown(const List& list) {
-    return list.empty() ? "null" : fmt::format("[\"{}\"]", fmt::join(list, "\",\""));
+std::string shown_or_null(const List& list) {
+    return list.empty() ? "null" : shown(list);
 }
 
 void keep_first(List* list) {
@@ -35,9 +35,9 @@ void check_lone_fields(const Spec& spec, const Place& at) {
     if (!first.empty() && spec.clusterips().empty())
         ips.required();
     else if (!first.empty() && spec.clusterips(0) != first)
-        ips.invalid_json(shown(spec.clusterips()), "first value must match `clusterIP`");
+        ips.invalid_json(shown_or_null(spec.clusterips()), "first value must match `clusterIP`");
     else if (first.empty() && !spec.clusterips().empty())
-        ips.invalid_json(shown(spec.clusterips()),
+        ips.invalid_json(shown_or_null(spec.clusterips()),
                          "must be empty when `clusterIP` is not specified");
     std::set<std::string_view> seen;
     for (int i = 0; i < spec.ipfamilies_size(); ++i) {
@@ -71,7 +71,7 @@ bool are_addresses(const List& ips, const Place& at) {
         if (i == 0 && ips[0] == "None") {
             if (ips.size() == 1) continue;
             right = false;
-            at.invalid_json(shown(ips), "'None' must be the first and only value");
+            at.invalid_json(shown_or_null(ips), "'None' must be the first and only value");
         } else {
             right = at[i].obeys(ips[i], bad_ip) && right;
         }
@@ -144,11 +144,13 @@ void check_service_addresses(const Spec& spec, const Place& at) {
     const List& ips = spec.clusterips();
     const Place place = at / "clusterIPs";
     const bool right = are_addresses(ips, place);
-    if (ips.size() > kMost) return place.invalid_json(shown(ips), "may only hold up to 2 values");
+    if (ips.size() > kMost)
+        return place.invalid_json(shown_or_null(ips), "may only hold up to 2 values");
     if (!right) return;
     const auto of_v6 = std::ranges::count_if(ips, is_ipv6);
     if (of_v6 > 1 || ips.size() - of_v6 > 1)
-        place.invalid_json(shown(ips), "may specify no more than one IP for each IP family");
+        place.invalid_json(shown_or_null(ips),
+                           "may specify no more than one IP for each IP family");
     for (int i = 0; i < std::min(ips.size(), spec.ipfamilies_size()) && !is_headless(spec); ++i) {
         const std::string& family = spec.ipfamilies(i);
         if ((family == "IPv4" && is_ipv6(ips[i])) || (family == "IPv6" && !is_ipv6(ips[i])))
@@ -165,7 +167,7 @@ void settle_families(Spec* spec, const Place& at) {
     List* families = spec->mutable_ipfamilies();
     for (int i = families->size(); i < ips.size() && !is_headless(*spec); ++i) {
         if (is_ipv6(ips[i]))
-            (at / "clusterIPs")[i].invalid_json(shown(ips),
+            (at / "clusterIPs")[i].invalid_json(shown_or_null(ips),
                                                 "IPv6 is not configured on this cluster");
         *families->Add() = "IPv4";
     }
@@ -195,10 +197,12 @@ void check_address_changes(const Spec& now, const Spec& before, const Place& at)
         const Place place = at / field;
         const bool same_size = has.size() == had.size();
         if (has.empty() && !had.empty())
-            place[0].invalid_json(shown(has), fmt::format("primary {} can not be unset", what));
+            place[0].invalid_json(shown_or_null(has),
+                                  fmt::format("primary {} can not be unset", what));
         // A second one may come and go.
         for (int i = 0; i < std::min(has.size(), had.size()) && (i == 0 || same_size); ++i)
-            if (has[i] != had[i]) place[i].invalid_json(shown(has), "may not change once set");
+            if (has[i] != had[i])
+                place[i].invalid_json(shown_or_null(has), "may not change once set");
         if (has.size() == 1 && had.size() > 1 && now.ipfamilypolicy() != "SingleStack")
             (at / "ipFamilyPolicy")
                 .invalid_json(now.has_ipfamilypolicy() ? '"' + now.ipfamilypolicy() + '"' : "null",

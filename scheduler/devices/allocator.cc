@@ -19,14 +19,14 @@ constexpr std::size_t kMostResults = 32;
 // Of one node. Claims for which so many combinations are not enough count as not satisfiable there.
 constexpr int kMostSteps = 20'000;
 
-bool tolerates(const Wish& wish, const devices::DeviceTaint& taint) {
+bool wish_tolerates(const Wish& wish, const devices::DeviceTaint& taint) {
     return std::ranges::any_of(wish.tolerations,
                                [&](const auto& t) { return api::tolerates(t, taint); });
 }
 
 bool keeps_away(const devices::DeviceTaint& taint, const Wish& wish) {
     return (taint.effect() == "NoSchedule" || taint.effect() == "NoExecute") &&
-           !tolerates(wish, taint);
+           !wish_tolerates(wish, taint);
 }
 
 // What only newer schedulers can allocate; "" for all else.
@@ -38,7 +38,7 @@ std::string_view beyond_us(const devices::Device& device) {
     return "";
 }
 
-const DeviceAttribute* find(const Offer& offer, const std::string& name) {
+const DeviceAttribute* attribute_of(const Offer& offer, const std::string& name) {
     const auto& attributes = offer.device->attributes();
     if (const auto it = attributes.find(name); it != attributes.end()) return &it->second;
     // The driver's own may go without its name.
@@ -144,11 +144,11 @@ bool Combining::keeps_constraints(std::size_t claim, const Wish& wish, const Off
         const bool same = constraint.has_matchattribute();
         const std::string& name =
             same ? constraint.matchattribute() : constraint.distinctattribute();
-        const auto* own = find(offer, name);
+        const auto* own = attribute_of(offer, name);
         if (own == nullptr) return false;
         for (const auto& other : chosen_[claim])
             if (concerns(constraint.requests(), *other.wish) &&
-                api::same(*find(*other.offer, name), *own) != same)
+                api::same(*attribute_of(*other.offer, name), *own) != same)
                 return false;
     }
     return true;

@@ -13,7 +13,7 @@ namespace scheduler {
 
 namespace {
 
-api::Ptr<Claim> find(const PodInfo& pod, const std::string& name, const Objects& objects) {
+api::Ptr<Claim> claim_named(const PodInfo& pod, const std::string& name, const Objects& objects) {
     return objects.get<Claim>(api::key_of(pod.namespace_name(), name));
 }
 
@@ -27,7 +27,7 @@ bool waits_for_pods(const Claim& claim, const Objects& objects) {
 std::string missing_claim(const PodInfo& pod, const Objects& objects) {
     for (const auto& volume : pod.pod->spec().volumes()) {
         const std::string name = claim_name(*pod.pod, volume);
-        if (name.empty() || find(pod, name, objects) != nullptr) continue;
+        if (name.empty() || claim_named(pod, name, objects) != nullptr) continue;
         return fmt::format(fmt::runtime(volume.volumesource().has_ephemeral()
                                             ? "waiting for ephemeral volume controller to create "
                                               "the persistentvolumeclaim \"{}\""
@@ -40,7 +40,7 @@ std::string missing_claim(const PodInfo& pod, const Objects& objects) {
 std::vector<api::Ptr<Claim>> claims_of(const PodInfo& pod, const Objects& objects) {
     std::vector<api::Ptr<Claim>> out;
     for (const auto& name : pod.claims)
-        if (auto claim = find(pod, name, objects)) out.push_back(std::move(claim));
+        if (auto claim = claim_named(pod, name, objects)) out.push_back(std::move(claim));
     return out;
 }
 

@@ -38,7 +38,7 @@ struct Options {
     }
 };
 
-Verdict check(const Options& options, const Resources& wanted, const NodeInfo& node) {
+Verdict check_room(const Options& options, const Resources& wanted, const NodeInfo& node) {
     Verdict out;
     const auto refuse = [&out](std::string reason, Code code) {
         out.reasons.push_back(std::move(reason));
@@ -115,12 +115,13 @@ class NodeResourcesFit final : public FilterPlugin, public ScorePlugin {
                Change::kPodChanged;
     }
     bool may_help(const Change& change, const PodInfo& pod, const Cluster&) const override {
-        return change.node != nullptr && check(options_, pod.requests, *change.node).fits();
+        return change.node != nullptr && check_room(options_, pod.requests, *change.node).fits();
     }
 
     FilterSetup set_up(const PodInfo& pod, const Cluster&) const override {
-        return filter_by(
-            [this, &pod](const NodeInfo& node) { return check(options_, pod.requests, node); });
+        return filter_by([this, &pod](const NodeInfo& node) {
+            return check_room(options_, pod.requests, node);
+        });
     }
     std::unique_ptr<NodeScorer> scorer(const PodInfo& pod, const Cluster&,
                                        const Nodes&) const override {

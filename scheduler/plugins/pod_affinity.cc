@@ -11,20 +11,20 @@ namespace {
 
 using Terms = std::vector<AffinityTerm>;
 
-bool matches(const AffinityTerm& term, const PodInfo& pod, const Cluster& cluster) {
+bool term_matches(const AffinityTerm& term, const PodInfo& pod, const Cluster& cluster) {
     return term.matches(*pod.pod, cluster.namespace_labels(pod.namespace_name()));
 }
 bool matches_all(const Terms& terms, const PodInfo& pod, const Cluster& cluster) {
     return std::all_of(terms.begin(), terms.end(),
-                       [&](const auto& term) { return matches(term, pod, cluster); });
+                       [&](const auto& term) { return term_matches(term, pod, cluster); });
 }
 bool matches_any(const Terms& terms, const PodInfo& pod, const Cluster& cluster) {
     return std::any_of(terms.begin(), terms.end(),
-                       [&](const auto& term) { return matches(term, pod, cluster); });
+                       [&](const auto& term) { return term_matches(term, pod, cluster); });
 }
 
 // How many pods on each node match all of the terms.
-std::shared_ptr<const CountBySlot> count(const Terms& terms, const Cluster& cluster) {
+std::shared_ptr<const CountBySlot> count_matching(const Terms& terms, const Cluster& cluster) {
     PodQuery query;
     query.id = "near";
     for (const auto& term : terms)
@@ -95,11 +95,12 @@ class AffinityFilter final : public NodeFilter {
     AffinityFilter(const PodInfo& pod, const Cluster& cluster)
         : pod_(pod), cluster_(cluster), repelling_(cluster) {
         for (const auto& term : pod.affinity)
-            near_.emplace_back(term.topology_key, cluster).add(*count(pod.affinity, cluster), 1);
+            near_.emplace_back(term.topology_key, cluster)
+                .add(*count_matching(pod.affinity, cluster), 1);
         for (const auto& term : pod.anti_affinity)
-            away_.emplace_back(term.topology_key, cluster).add(*count({term}, cluster), 1);
+            away_.emplace_back(term.topology_key, cluster).add(*count_matching({term}, cluster), 1);
         for (const auto& [key, group] : cluster.terms().anti_affinity())
-            if (matches(group.term, pod, cluster))
+            if (term_matches(group.term, pod, cluster))
                 repelling_.of(group.term.topology_key).add(group, 1);
         first_ = matches_all(pod.affinity, pod, cluster);
     }
@@ -121,9 +122,9 @@ class AffinityFilter final : public NodeFilter {
             for (auto& sums : near_)
                 sums.add(node.slot(), sign);
         for (std::size_t i = 0; i < away_.size(); ++i)
-            if (matches(pod_.anti_affinity[i], pod, cluster_)) away_[i].add(node.slot(), sign);
+            if (term_matches(pod_.anti_affinity[i], pod, cluster_)) away_[i].add(node.slot(), sign);
         for (const auto& term : pod.anti_affinity)
-            if (matches(term, pod_, cluster_))
+            if (term_matches(term, pod_, cluster_))
                 repelling_.of(term.topology_key).add(node.slot(), sign);
     }
 
@@ -201,11 +202,11 @@ class PodAffinity final : public FilterPlugin, public ScorePlugin {
         if (ignores_others_ && pod.preferred.empty()) return nullptr;
         SumsByLabel sums(cluster);
         for (const auto& term : pod.preferred)
-            sums.of(term.topology_key).add(*count({term}, cluster), term.weight);
+            sums.of(term.topology_key).add(*count_matching({term}, cluster), term.weight);
         // Others' wishes to be near this pod, or away from it.
         const auto add = [&](const PodTerms::Groups& groups, int weight) {
             for (const auto& [key, group] : groups)
-                if (matches(group.term, pod, cluster))
+                if (term_matches(group.term, pod, cluster))
                     sums.of(group.term.topology_key)
                         .add(group, weight == 0 ? group.term.weight : weight);
         };

@@ -11,7 +11,7 @@ namespace {
 using codec::Reader;
 
 // Null when the set has nothing at or below that element.
-const FieldSet::Node* find(const FieldSet& set, std::string_view name) {
+const FieldSet::Node* member_named(const FieldSet& set, std::string_view name) {
     constexpr std::string_view kLetters = "fkvi";
     const std::size_t letter = name.size() < 2 ? kLetters.npos : kLetters.find(name[0]);
     if (letter == kLetters.npos) return nullptr;
@@ -45,7 +45,7 @@ std::size_t count(Reader* in, const FieldSet& set, bool* self) {
     while (in->next_key(&name, &first)) {
         empty = false;
         if (name == ".") *self = true;
-        const FieldSet::Node* node = find(set, name);
+        const FieldSet::Node* node = member_named(set, name);
         if (node == nullptr) {
             if (!in->skip()) return out;
             continue;

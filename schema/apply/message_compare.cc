@@ -40,7 +40,7 @@ class Comparison {
     std::string after_ = "{";
 };
 
-boost::json::value parse(const std::string& open_object) {
+boost::json::value closed_and_parsed(const std::string& open_object) {
     auto value = parse_json(open_object + "}", 2 * kMaxJsonDepth);
     CHECK(value.has_value(), "an object's own JSON is none: {}", value.error().message);
     return std::move(*value);
@@ -52,7 +52,8 @@ Difference Comparison::run(const Message& before, const Message& after, const Me
     Difference out{FieldSet::of(std::move(added_)), FieldSet::of(std::move(modified_)),
                    FieldSet::of(std::move(removed_))};
     if (before_ == after_) return out;
-    const Difference rest = compare(parse(before_), parse(after_), type.type);
+    const Difference rest =
+        compare(closed_and_parsed(before_), closed_and_parsed(after_), type.type);
     out.added = out.added.union_with(rest.added);
     out.modified = out.modified.union_with(rest.modified);
     out.removed = out.removed.union_with(rest.removed);

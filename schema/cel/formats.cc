@@ -269,7 +269,7 @@ constexpr Format kFormats[] = {
     {"k8slongname", is_long_name},
 };
 
-const Format* find(std::string_view name) {
+const Format* format_named(std::string_view name) {
     const std::string plain = without(name, [](char c) { return c == '-'; });
     for (const auto& f : kFormats)
         if (f.name == plain) return &f;
@@ -280,14 +280,14 @@ const Format* find(std::string_view name) {
 
 bool is_checked_format(std::string_view type, std::string_view format) {
     if (format.empty()) return false;
-    if (type.empty() || type == "string") return find(format) != nullptr;
+    if (type.empty() || type == "string") return format_named(format) != nullptr;
     if (type == "integer") return format == "int32" || format == "int64";
     if (type == "number") return format == "float" || format == "double";
     return false;
 }
 
 bool has_format(std::string_view format, std::string_view text) {
-    const Format* found = find(format);
+    const Format* found = format_named(format);
     return found == nullptr || found->matches(text);
 }
 

@@ -19,7 +19,7 @@ struct Version {
 constexpr char kSemver[] = "kubernetes.Semver";
 using Semver = Of<Version, kSemver>;
 
-bool is_number(std::string_view s) {
+bool is_digits(std::string_view s) {
     return !s.empty() && s.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
@@ -34,7 +34,7 @@ std::optional<std::vector<std::string>> identifiers(std::string_view text, bool 
                 "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-") ==
             std::string_view::npos;
         if (part.empty() || !letters) return std::nullopt;
-        if (numbers_strict && is_number(part) && part.size() > 1 && part[0] == '0')
+        if (numbers_strict && is_digits(part) && part.size() > 1 && part[0] == '0')
             return std::nullopt;
         out.emplace_back(part);
         if (dot == std::string_view::npos) return out;
@@ -60,7 +60,7 @@ std::optional<Version> parse(std::string_view text, bool lenient) {
         const auto dot = text.find('.');
         const std::string_view part = text.substr(0, dot);
         const auto read = std::from_chars(part.data(), part.data() + part.size(), out.numbers[i]);
-        if (!is_number(part) || read.ec != std::errc()) return std::nullopt;
+        if (!is_digits(part) || read.ec != std::errc()) return std::nullopt;
         if (!lenient && part.size() > 1 && part[0] == '0') return std::nullopt;
         if (dot == std::string_view::npos)
             return i == 2 || lenient ? std::optional(std::move(out)) : std::nullopt;
@@ -70,7 +70,7 @@ std::optional<Version> parse(std::string_view text, bool lenient) {
 }
 
 int order(std::string_view a, std::string_view b) {
-    const bool a_number = is_number(a), b_number = is_number(b);
+    const bool a_number = is_digits(a), b_number = is_digits(b);
     if (a_number != b_number) return a_number ? -1 : 1;
     if (a_number && a.size() != b.size()) return a.size() < b.size() ? -1 : 1;
     return a < b ? -1 : a > b ? 1 : 0;

@@ -40,7 +40,7 @@ std::int64_t whole(const json::value& v) {
 }
 
 // -1, 0, 1: numbers by value, all else by its text.
-int compare(const json::value& a, const json::value& b) {
+int compare_values(const json::value& a, const json::value& b) {
     if (a.is_number() && b.is_number()) {
         const double x = number(a);
         const double y = number(b);
@@ -50,7 +50,7 @@ int compare(const json::value& a, const json::value& b) {
     return order < 0 ? -1 : order > 0 ? 1 : 0;
 }
 bool equal(const json::value& a, const json::value& b) {
-    if (a.is_number() && b.is_number()) return compare(a, b) == 0;
+    if (a.is_number() && b.is_number()) return compare_values(a, b) == 0;
     return a == b;
 }
 
@@ -267,10 +267,10 @@ constexpr Function kFunctions[] = {
          return std::any_of(a.begin() + 1, a.end(), [&](const auto& v) { return equal(a[0], v); });
      }},
     {"ne", 2, 2, [](A a, S) -> Answer { return !equal(a[0], a[1]); }},
-    {"lt", 2, 2, [](A a, S) -> Answer { return compare(a[0], a[1]) < 0; }},
-    {"le", 2, 2, [](A a, S) -> Answer { return compare(a[0], a[1]) <= 0; }},
-    {"gt", 2, 2, [](A a, S) -> Answer { return compare(a[0], a[1]) > 0; }},
-    {"ge", 2, 2, [](A a, S) -> Answer { return compare(a[0], a[1]) >= 0; }},
+    {"lt", 2, 2, [](A a, S) -> Answer { return compare_values(a[0], a[1]) < 0; }},
+    {"le", 2, 2, [](A a, S) -> Answer { return compare_values(a[0], a[1]) <= 0; }},
+    {"gt", 2, 2, [](A a, S) -> Answer { return compare_values(a[0], a[1]) > 0; }},
+    {"ge", 2, 2, [](A a, S) -> Answer { return compare_values(a[0], a[1]) >= 0; }},
     {"index", 1, kMany, index},
     {"len", 1, 1, length},
     {"printf", 1, kMany, format},
