@@ -115,7 +115,9 @@ inc_root = include_directories('.')
 
 # Joined, a small library is one unit, which a precompiled header only slows.
 joined = get_option('joined')
-join = [find_program('tools/join_sources.py'), meson.project_build_root()]
+# Larger units leave cores idle, and take long to compile after a small change; but without precompiled headers each one reads them anew.
+unit_lines = get_option('b_pch') ? '5000' : '14000'
+join = [find_program('tools/join_sources.py'), meson.project_build_root(), unit_lines]
 if joined
   # Both would take a file's neighbours in its unit for a part of it.
   add_project_arguments(cpp.get_supported_arguments(['-Wno-shadow', '-Wno-subobject-linkage']), language: 'cpp')

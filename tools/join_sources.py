@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Joins a library's source files into a few units, so that their headers and templates are compiled a few times only. Meson runs it (-Djoined=true).
 
-    join_sources.py BUILD-DIR FILE…      prints the units, one a line
+    join_sources.py BUILD-DIR LINES FILE…      prints the units, one a line; one that has LINES takes no more files
 
 Files have private helpers of the same names. In Meson's own unity builds these clash, or one file calls another's overload. Here a file follows another
 only if it uses no name that the other keeps to itself; where it is safe, a macro gives such a name a number. Declarations are found by their format: they
@@ -13,8 +13,6 @@ import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-# Larger units leave cores idle, and take long to compile after a small change.
-MOST_LINES = 5000
 NO_CODE = re.compile(r'''//[^\n]*|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\])\'''', re.S)
 DECLARED = re.compile(r"^(?:(?:enum class|enum|class|struct|#define) (\w+)\b(?!::)|(?!namespace|using|template)(?=[\w\[}])[^(={;\n]*?(?<![:\w])(\w+)(?:[(\[{;]| =))", re.M)
 ALIAS = re.compile(r"^(?:using|namespace) (?:(\w+) =\s+([^;]+)|([\w:]+::(\w+)));", re.M)
@@ -91,10 +89,10 @@ def lines_of(unit):
         yield from (f"#undef {name}" for name in renamed)
 
 
-def units_of(files):
+def units_of(files, most_lines):
     units = []
     for file in files:
-        places = ((unit, at) for unit in units if sum(f.lines for f in unit) < MOST_LINES for at in range(len(unit), -1, -1)
+        places = ((unit, at) for unit in units if sum(f.lines for f in unit) < most_lines for at in range(len(unit), -1, -1)
                   if all(may_follow(f, file) for f in unit[:at]) and all(may_follow(file, f) for f in unit[at:]))
         unit, at = next(places, (None, 0))
         if unit:
@@ -104,8 +102,9 @@ def units_of(files):
     return units
 
 
-def main(build, *paths):
-    for unit in units_of((Generated if path.endswith(".proto") else read)(pathlib.Path(path).resolve()) for path in paths):
+def main(build, most_lines, *paths):
+    files = [(Generated if path.endswith(".proto") else read)(pathlib.Path(path).resolve()) for path in paths]
+    for unit in units_of(files, int(most_lines)):
         text = "\n".join(lines_of(unit)) + "\n"
         # Not after a helper of tests: several programs have those.
         name = next((f.name for f in unit if f.name.stem.endswith("_test")), unit[0].name)
