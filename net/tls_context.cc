@@ -18,16 +18,6 @@
 namespace net {
 namespace {
 
-template <auto F>
-struct Free {
-    template <class T>
-    void operator()(T* p) const {
-        F(p);
-    }
-};
-using CertPtr = std::unique_ptr<X509, Free<X509_free>>;
-using KeyPtr = std::unique_ptr<EVP_PKEY, Free<EVP_PKEY_free>>;
-using BioPtr = std::unique_ptr<BIO, Free<BIO_free>>;
 using ContextPtr = std::unique_ptr<SSL_CTX, Free<SSL_CTX_free>>;
 
 std::string source_name(const PemSource& source) {
@@ -246,8 +236,7 @@ base::Status TlsContext::load_client(SSL_CTX* ctx) {
 base::Status TlsContext::load_revoked() {
     if (server_tls_.revoked.empty()) return {};
     TRY(const std::string bytes, load_pem(server_tls_.revoked));
-    std::unique_ptr<X509_CRL, FreeCrl> list(
-        PEM_read_bio_X509_CRL(reader(bytes).get(), nullptr, nullptr, nullptr));
+    CrlPtr list(PEM_read_bio_X509_CRL(reader(bytes).get(), nullptr, nullptr, nullptr));
     if (!list) list.reset(d2i_X509_CRL_bio(reader(bytes).get(), nullptr));
     ERR_clear_error();
     if (!list)

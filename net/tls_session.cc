@@ -10,14 +10,6 @@
 namespace net {
 namespace {
 
-template <auto F>
-struct Free {
-    template <class T>
-    void operator()(T* p) const {
-        F(p);
-    }
-};
-
 std::vector<std::string> name_entries(X509_NAME* name, int nid) {
     std::vector<std::string> out;
     for (int at = -1; (at = X509_NAME_get_index_by_NID(name, nid, at)) >= 0;) {

@@ -14,6 +14,18 @@
 
 namespace net {
 
+// Owners of OpenSSL's objects.
+template <auto F>
+struct Free {
+    template <class T>
+    void operator()(T* p) const {
+        F(p);
+    }
+};
+using CertPtr = std::unique_ptr<X509, Free<X509_free>>;
+using KeyPtr = std::unique_ptr<EVP_PKEY, Free<EVP_PKEY_free>>;
+using BioPtr = std::unique_ptr<BIO, Free<BIO_free>>;
+
 // "`what`: <OpenSSL's oldest queued reason>"; empties OpenSSL's queue.
 base::Error tls_error(std::string_view what);
 // Subject and alternative names. `verified` stays false.
@@ -43,9 +55,7 @@ class TlsContext {
     const ClientTls& client_options() const { return client_tls_; }
 
   private:
-    struct FreeCrl {
-        void operator()(X509_CRL* crl) const { X509_CRL_free(crl); }
-    };
+    using CrlPtr = std::unique_ptr<X509_CRL, Free<X509_CRL_free>>;
 
     TlsContext() = default;
     base::Status load();
@@ -65,7 +75,7 @@ class TlsContext {
     ClientTls client_tls_;
     std::string alpn_wire_;
     std::string stamp_;
-    std::unique_ptr<X509_CRL, FreeCrl> revoked_;
+    CrlPtr revoked_;
     // Seconds since 1970; 0: no certificate.
     std::int64_t end_ = 0;
     std::int64_t next_end_ = 0;  // of what is being loaded

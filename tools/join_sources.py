@@ -53,7 +53,7 @@ class File:
 
     def clashes(self, later):
         """Names that would mean something else if `later` followed this file."""
-        alike = {name for name, _ in self.aliases.items() & later.aliases.items()}
+        alike = {name for name, meant in self.aliases.items() & later.aliases.items() if self.unnamed.isdisjoint(USED.findall(meant))}
         return (self.private & (later.used | later.brings(self)) | later.private & self.brings(later)) - alike
 
     def brings(self, other):
