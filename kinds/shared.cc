@@ -1,5 +1,6 @@
 #include "kinds/shared.h"
-#include "kinds/addresses.h"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 
@@ -8,6 +9,7 @@
 #include "api/proto/intstr.pb.h"
 #include "api/proto/meta_v1.pb.h"
 #include "api/quantity.h"
+#include "kinds/addresses.h"
 
 namespace kinds {
 
