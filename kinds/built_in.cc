@@ -65,7 +65,8 @@ class BuiltInRules final : public KindRules {
 
     // Who decodes it tells what a message does not know.
     base::Status read(const Resource& /*resource*/, api::Message* /*object*/,
-                      api::JsonProblems* /*dropped*/) const override {
+                      api::JsonProblems* /*dropped*/,
+                      api::structural::Nulls /*nulls*/) const override {
         return {};
     }
 

@@ -40,9 +40,9 @@ class CustomRules final : public KindRules {
                             {std::string(resource.storage_version), std::string(resource.kind)});
     }
 
-    base::Status read(const Resource& resource, api::Message* object,
-                      api::JsonProblems* dropped) const override {
-        return api::read_custom(resource, object, dropped);
+    base::Status read(const Resource& resource, api::Message* object, api::JsonProblems* dropped,
+                      api::structural::Nulls nulls) const override {
+        return api::read_custom(resource, object, dropped, nulls);
     }
 
     api::ObjectPtr shown(const Resource& resource, api::ObjectPtr stored,

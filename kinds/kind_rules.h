@@ -18,6 +18,7 @@
 #include "kinds/place.h"
 #include "schema/apply/merge.h"
 #include "schema/cel/type.h"
+#include "schema/structural/schema.h"
 
 namespace kinds {
 
@@ -63,7 +64,7 @@ class KindRules {
     // Of what a client sent, or a patch made: drops what the kind does not know, and tells
     // `dropped` (may be null).
     virtual base::Status read(const Resource& resource, api::Message* object,
-                              api::JsonProblems* dropped) const = 0;
+                              api::JsonProblems* dropped, api::structural::Nulls nulls) const = 0;
     // An object that is stored in another version, at `revision`, as this resource shows it.
     virtual api::ObjectPtr shown(const Resource& resource, api::ObjectPtr stored,
                                  std::int64_t revision) const = 0;

@@ -270,9 +270,10 @@ void set_custom_fields(Message* object, const boost::json::object& fields) {
         custom->set_fields(json_text(fields));
 }
 
-base::Status read_custom(const ResourceInfo& resource, Message* object, JsonProblems* dropped) {
+base::Status read_custom(const ResourceInfo& resource, Message* object, JsonProblems* dropped,
+                         structural::Nulls nulls) {
     auto fields = custom_fields(*object);
-    resource.custom->schema().prune(&fields, dropped);
+    resource.custom->schema().prune(&fields, dropped, nulls);
     TRY_VOID(resource.custom->schema().read_embedded(&fields, dropped));
     set_custom_fields(object, fields);
     return {};

@@ -111,7 +111,8 @@ void set_custom_fields(Message* object, const boost::json::object& fields);
 // `resource` is a custom one in these.
 // What a client sent as its schema takes it: what that does not know is dropped, and its name goes
 // to `dropped`. BadRequest for an embedded object whose metadata is none.
-base::Status read_custom(const ResourceInfo& resource, Message* object, JsonProblems* dropped);
+base::Status read_custom(const ResourceInfo& resource, Message* object, JsonProblems* dropped,
+                         structural::Nulls nulls = structural::Nulls::kDrop);
 // Fills in what its schema says.
 void set_custom_defaults(const ResourceInfo& resource, Message* object);
 // An object as it was stored at `revision`, with what the definition has come to say since.

@@ -18,7 +18,7 @@ base::Status take_object(const boost::json::value& now, const api::ResourceInfo&
     const auto& stored = api::stored_as(shown);
     if (read->GetDescriptor() != write.object->GetDescriptor()) read = api::convert(*read, stored);
     const auto& rules = kinds::rules_of(stored);
-    TRY_VOID(rules.read(stored, read.get(), nullptr));
+    TRY_VOID(rules.read(stored, read.get(), nullptr, api::structural::Nulls::kKeep));
     rules.set_defaults(stored, read.get());
     write.object->CopyFrom(*read);
     return {};

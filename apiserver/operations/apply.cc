@@ -22,7 +22,8 @@ base::Result<std::unique_ptr<api::Message>> applied(const ApplyRequest& request,
     TRY(auto out, apply_configuration(*request.resource, request.subresource, current,
                                       request.configuration));
     // Merging lets more pass than a schema keeps: all below a field that preserves unknown ones.
-    TRY_VOID(kinds::rules_of(*request.resource).read(*request.resource, out.get(), nullptr));
+    const auto& rules = kinds::rules_of(*request.resource);
+    TRY_VOID(rules.read(*request.resource, out.get(), nullptr, api::structural::Nulls::kKeep));
     auto* m = api::mutable_meta(out.get());
     TRY_VOID(match_namespace(*request.resource, request.namespace_name, m));
     TRY_VOID(match_name(request.name, *m));

@@ -121,7 +121,8 @@ Registry::Transform patch_with(const api::ResourceInfo& resource, api::PatchType
         api::JsonProblems problems;
         const api::TypeMeta type{resource.api_version(), std::string(resource.kind)};
         TRY(auto out, apply_patch(current, type, patch_type, body, &problems));
-        TRY_VOID(kinds::rules_of(resource).read(resource, out.get(), &problems));
+        TRY_VOID(kinds::rules_of(resource).read(resource, out.get(), &problems,
+                                                api::structural::Nulls::kDrop));
         if (judge) TRY_VOID(judge(problems));
         auto* m = api::mutable_meta(out.get());
         TRY_VOID(match_namespace(resource, api::meta_of(current).namespace_(), m));

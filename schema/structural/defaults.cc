@@ -20,12 +20,17 @@ void replace_null(json::value* v, const Node* node) {
     if (is_unwanted_null(*v, node) && node->default_value) *v = *node->default_value;
 }
 
-void drop_nulls(json::value* v, const Node* node) {
+bool is_dropped_null(const json::value& v, const Node* node, Nulls nulls) {
+    if (!is_unwanted_null(v, node) || node->default_value) return false;
+    return nulls == Nulls::kDrop || (node->type == Node::Type::kAny && !node->int_or_string);
+}
+
+void drop_nulls(json::value* v, const Node* node, Nulls nulls) {
     if (node == nullptr) return;
-    if (auto* object = v->if_object()) return drop_nulls(object, node);
+    if (auto* object = v->if_object()) return drop_nulls(object, node, nulls);
     if (auto* array = v->if_array())
         for (auto& item : *array)
-            drop_nulls(&item, node->items.get());
+            drop_nulls(&item, node->items.get(), nulls);
 }
 
 void fill(json::value* v, const Node* node);
@@ -51,11 +56,11 @@ void fill(json::value* v, const Node* node) {
 
 }  // namespace
 
-void drop_nulls(json::object* object, const Node* node) {
+void drop_nulls(json::object* object, const Node* node, Nulls nulls) {
     erase_if(object, [&](std::string_view name, json::value* v) {
         const Node* field = node == nullptr ? nullptr : node->field(name);
-        if (is_unwanted_null(*v, field) && !field->default_value) return true;
-        drop_nulls(v, field);
+        if (is_dropped_null(*v, field, nulls)) return true;
+        drop_nulls(v, field, nulls);
         return false;
     });
 }

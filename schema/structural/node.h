@@ -91,7 +91,7 @@ bool is_number(const boost::json::value& v);
 double as_double(const boost::json::value& v);
 
 // Removes nulls where the schema allows none and has no default for them.
-void drop_nulls(boost::json::object* object, const Node* node);
+void drop_nulls(boost::json::object* object, const Node* node, Nulls nulls);
 
 // Drops what ObjectMeta does not know from the metadata of embedded resources, where it is any.
 void read_embedded(boost::json::value* value, const Node& node);

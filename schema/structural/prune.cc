@@ -53,11 +53,11 @@ class Pruner {
 
 }  // namespace
 
-void Schema::prune(json::object* object, std::vector<std::string>* dropped) const {
+void Schema::prune(json::object* object, std::vector<std::string>* dropped, Nulls nulls) const {
     if (props_ == nullptr) return;
     const std::size_t before = dropped == nullptr ? 0 : dropped->size();
     Pruner(dropped).fields(object, root_.get(), true, root_->preserve_unknown, Path());
-    drop_nulls(object, root_.get());
+    drop_nulls(object, root_.get(), nulls);
     if (dropped != nullptr)
         std::sort(dropped->begin() + static_cast<std::ptrdiff_t>(before), dropped->end());
 }

@@ -24,6 +24,10 @@ using FieldErrors = std::vector<FieldError>;
 
 struct Node;
 
+// What pruning does with a null where the schema has a type, and neither allows one nor has a
+// default. One that an apply or admission put there stays, for validate() to refuse.
+enum class Nulls { kDrop, kKeep };
+
 class Schema {
   public:
     // Null `props`: nothing is dropped, filled in or checked. Null when the schema is not
@@ -36,7 +40,8 @@ class Schema {
 
     // Drops unknown fields, and nulls that cannot stay; apiVersion, kind and metadata do, also in
     // embedded resources. `dropped`, where given, gets `unknown field "spec.foo"` for each, sorted.
-    void prune(boost::json::object* object, std::vector<std::string>* dropped = nullptr) const;
+    void prune(boost::json::object* object, std::vector<std::string>* dropped = nullptr,
+               Nulls nulls = Nulls::kDrop) const;
     // Reads the metadata of embedded resources as ObjectMeta, which drops what that does not know
     // (`dropped` as above). BadRequest when it is none. Before validate().
     base::Status read_embedded(boost::json::object* object,

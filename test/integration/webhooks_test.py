@@ -11,6 +11,10 @@ c = Cluster("--members", "1")
 seen = []  # requests, as they came
 
 
+def patching(patch):
+    return {"patchType": "JSONPatch", "patch": base64.b64encode(json.dumps(patch).encode()).decode()}
+
+
 class Server(Json):
     """What it answers stands in the path."""
 
@@ -25,10 +29,13 @@ class Server(Json):
             stamps = notes.get("stamps", "") + word
             patch = [] if notes else [{"op": "add", "path": "/metadata/annotations", "value": {}}]
             patch.append({"op": "add", "path": "/metadata/annotations/stamps", "value": stamps})
-            answer |= {"patchType": "JSONPatch", "patch": base64.b64encode(json.dumps(patch).encode()).decode()}
+            answer |= patching(patch)
         elif what == "limit":
             patch = [{"op": "add", "path": "/spec/containers/0/resources", "value": {"limits": {"cpu": "1", "memory": "1Gi"}}}, {"op": "add", "path": "/status", "value": {"phase": "Failed"}}]
-            answer |= {"patchType": "JSONPatch", "patch": base64.b64encode(json.dumps(patch).encode()).decode()}
+            answer |= patching(patch)
+        elif what == "null":
+            patch = [{"op": "add", "path": "/" + word, "value": None}]
+            answer |= patching(patch)
         elif what == "deny":
             answer |= {"allowed": False, "status": {"message": word, "code": 403}}
         elif what == "warn":
@@ -97,6 +104,17 @@ def what_the_server_derives_comes_after_them():
     pod = c.kubectl_json("patch", "pod", pod["metadata"]["name"], "--type=json", "-p", '[{"op": "remove", "path": "/spec/containers/0/resources"}]')
     equal((pod["metadata"]["generation"], pod["status"]["phase"]), (1, "Pending"))
     equal(seen[-1]["object"]["metadata"]["resourceVersion"], seen[-1]["oldObject"]["metadata"]["resourceVersion"])
+    clear()
+
+
+def a_null_of_theirs_is_judged_by_the_schema():
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object", "properties": {"text": {"type": "string"}}}}}
+    spec = {"group": "example.com", "scope": "Cluster", "names": {"plural": "notes", "kind": "Note"}, "versions": [version]}
+    c.kubectl("create", "-f", "-", stdin=json.dumps({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "notes.example.com"}, "spec": spec}))
+    c.kubectl("wait", "--for=condition=Established", "crd/notes.example.com")
+    configure("Mutating", "a", hook("/null/text", rules=[{"operations": ["CREATE"], "apiGroups": ["example.com"], "apiVersions": ["v1"], "resources": ["notes"]}]))
+    _, out = c.kubectl("create", "-f", "-", stdin=json.dumps({"apiVersion": "example.com/v1", "kind": "Note", "metadata": {"name": "n"}, "text": "t"}), check=False)
+    contains(out, 'text in body must be of type string: "null"')
     clear()
 
 
@@ -246,6 +264,7 @@ main([
     mutating_ones_change_objects_in_their_order,
     who_asks_for_it_is_called_again_when_others_changed_the_object,
     what_the_server_derives_comes_after_them,
+    a_null_of_theirs_is_judged_by_the_schema,
     validating_ones_refuse_and_warn,
     only_what_is_selected_is_shown,
     one_that_fails_holds_up_only_whom_it_should,
