@@ -8,6 +8,7 @@
 #include "api/codec/json.h"
 #include "api/proto/coordination_v1.pb.h"
 #include "api/proto/core_v1_config.pb.h"
+#include "api/proto/core_v1_pod.pb.h"
 #include "api/status.h"
 #include "apiserver/operations/patch.h"
 #include "apiserver/registry/field_managers.h"
