@@ -284,7 +284,7 @@ Result<std::string> JwsKey::sign(std::string_view text) const {
     const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> ctx(EVP_MD_CTX_new(), EVP_MD_CTX_free);
     EVP_PKEY_CTX* key = nullptr;
     const auto* bytes = reinterpret_cast<const unsigned char*>(text.data());
-    const Error failed = internal_error("the token cannot be signed");
+    Error failed = internal_error("the token cannot be signed");
     std::size_t size = 0;
     if (EVP_DigestSignInit(ctx.get(), &key, impl_->method.digest, nullptr,
                            impl_->private_key.get()) != 1 ||

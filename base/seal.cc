@@ -49,7 +49,7 @@ Result<std::string> seal(std::string_view key, std::string_view plain) {
 
 Result<std::string> unseal(std::string_view key, std::string_view sealed) {
     TRY_VOID(check_key(key));
-    const Error wrong = invalid_argument("it was sealed with another key, or is damaged");
+    Error wrong = invalid_argument("it was sealed with another key, or is damaged");
     if (sealed.size() < kNonceBytes + kTagBytes) return wrong;
     const std::string_view nonce = sealed.substr(0, kNonceBytes);
     std::string tag(sealed.substr(sealed.size() - kTagBytes));
