@@ -115,7 +115,7 @@ inc_root = include_directories('.')
 
 # Joined, a small library is one unit, which a precompiled header only slows.
 joined = get_option('joined')
-# Larger units leave cores idle, and take long to compile after a small change; but without precompiled headers each one reads them anew.
+# Small units keep all cores busy, and are quick to compile again. Without precompiled headers each unit parses all headers, so few large ones cost less.
 unit_lines = get_option('b_pch') ? '5000' : '14000'
 join = [find_program('tools/join_sources.py'), meson.project_build_root(), unit_lines]
 if joined

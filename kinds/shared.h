@@ -38,7 +38,7 @@ bool check_part(const api::intstr::IntOrString& value, const Place& at);
 // Of a share or a part: none of anything (also what is neither), and the value as JSON has it.
 bool is_none(const api::intstr::IntOrString& value);
 std::string shown(const api::intstr::IntOrString& value);
-// As JSON has it, if it is not empty.
+// `["a","b"]`, for messages. The list must not be empty.
 std::string shown(const google::protobuf::RepeatedPtrField<std::string>& list);
 // A port's number, or its name.
 void check_port(const api::intstr::IntOrString& port, const Place& at);

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Joins a library's source files into a few units, so that their headers and templates are compiled a few times only. Meson runs it (-Djoined=true).
 
-    join_sources.py BUILD-DIR LINES FILE…      prints the units, one a line; one that has LINES takes no more files
+    join_sources.py BUILD-DIR LINES FILE…      prints the units, one a line; a unit is full at LINES lines
 
 Files have private helpers of the same names. In Meson's own unity builds these clash, or one file calls another's overload. Here a file follows another
 only if it uses no name that the other keeps to itself; where it is safe, a macro gives such a name a number. Declarations are found by their format: they
