@@ -9,8 +9,8 @@
 #include "api/util.h"
 #include "client/controller.h"
 #include "client/events.h"
+#include "controllers/auth/root_ca.h"
 #include "controllers/manager.h"
-#include "controllers/root_ca.h"
 
 namespace controllers {
 

@@ -10,9 +10,9 @@
 
 #include "base/jws.h"
 #include "client/leader_election.h"
-#include "controllers/address_blocks.h"
-#include "controllers/autoscaler.h"
-#include "controllers/certificates.h"
+#include "controllers/auth/certificates.h"
+#include "controllers/network/address_blocks.h"
+#include "controllers/workloads/autoscaler.h"
 
 namespace controllers {
 

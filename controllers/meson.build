@@ -1,16 +1,25 @@
-# controllers: one file each, and what they share.
+# controllers: one folder per subject. The manager and shared helpers are at the top.
 sources = files(
-  'aggregated_apis.cc', 'dynamic_informers.cc', 'endpoint_slices.cc', 'owner_graph.cc', 'patches.cc', 'service_controller.cc', 'taint_eviction.cc',
-  'topology_hints.cc',
-  'address_blocks.cc', 'all.cc', 'attach_detach.cc', 'attachment_view.cc', 'attachments.cc', 'autoscaler.cc', 'autoscaler_limits.cc', 'autoscaler_metrics.cc', 'autoscaler_usage.cc',
-  'bootstrap_tokens.cc', 'certificates.cc', 'cluster_role_aggregation.cc', 'controller_accounts.cc', 'cron_plan.cc', 'cronjob.cc', 'custom_resources.cc', 'daemon_plan.cc',
-  'daemonset.cc', 'deployment.cc', 'deployment_status.cc', 'device_eviction.cc', 'disruption.cc', 'endpoint_mirroring.cc', 'endpoint_sets.cc', 'endpoints.cc',
-  'ephemeral_volumes.cc', 'expectations.cc', 'garbage_collector.cc', 'job.cc', 'job_orphans.cc', 'job_plan.cc', 'job_pods.cc', 'job_status.cc',
-  'legacy_tokens.cc', 'manager.cc', 'metrics_api.cc', 'namespace.cc', 'node_lifecycle.cc', 'node_ranges.cc', 'own_writes.cc', 'owned_pods.cc', 'owner_scale.cc',
-  'pod_gc.cc', 'pod_util.cc', 'pods_to_delete.cc', 'policy_status.cc', 'replicas.cc', 'replicaset.cc', 'resource_claims.cc', 'resource_quota.cc',
-  'revisions.cc', 'rollout.cc', 'root_ca.cc', 'scale_targets.cc', 'selector_index.cc', 'service_account.cc', 'service_ranges.cc', 'stateful_plan.cc',
-  'statefulset.cc', 'storage_migration.cc', 'token_secrets.cc', 'trust_bundles.cc', 'ttl_after_finished.cc', 'volume_binder.cc', 'volume_expansion.cc',
-  'volume_indexes.cc', 'volume_protection.cc', 'volume_reclaim.cc')
+  'all.cc', 'controller_accounts.cc', 'custom_resources.cc', 'manager.cc', 'own_writes.cc', 'patches.cc', 'pod_util.cc',
+  'selector_index.cc',
+  'auth/bootstrap_tokens.cc', 'auth/certificates.cc', 'auth/cluster_role_aggregation.cc', 'auth/legacy_tokens.cc', 'auth/root_ca.cc',
+  'auth/service_account.cc', 'auth/token_secrets.cc', 'auth/trust_bundles.cc',
+  'housekeeping/aggregated_apis.cc', 'housekeeping/dynamic_informers.cc', 'housekeeping/garbage_collector.cc', 'housekeeping/namespace.cc',
+  'housekeeping/owner_graph.cc', 'housekeeping/policy_status.cc', 'housekeeping/resource_quota.cc', 'housekeeping/storage_migration.cc',
+  'network/address_blocks.cc', 'network/endpoint_mirroring.cc', 'network/endpoint_sets.cc', 'network/endpoint_slices.cc',
+  'network/endpoints.cc', 'network/node_ranges.cc', 'network/service_controller.cc', 'network/service_ranges.cc',
+  'network/topology_hints.cc',
+  'nodes/device_eviction.cc', 'nodes/node_lifecycle.cc', 'nodes/pod_gc.cc', 'nodes/resource_claims.cc', 'nodes/taint_eviction.cc',
+  'storage/attach_detach.cc', 'storage/attachment_view.cc', 'storage/attachments.cc', 'storage/ephemeral_volumes.cc',
+  'storage/volume_binder.cc', 'storage/volume_expansion.cc', 'storage/volume_indexes.cc', 'storage/volume_protection.cc',
+  'storage/volume_reclaim.cc',
+  'workloads/autoscaler.cc', 'workloads/autoscaler_limits.cc', 'workloads/autoscaler_metrics.cc', 'workloads/autoscaler_usage.cc',
+  'workloads/cron_plan.cc', 'workloads/cronjob.cc', 'workloads/daemon_plan.cc', 'workloads/daemonset.cc', 'workloads/deployment.cc',
+  'workloads/deployment_status.cc', 'workloads/disruption.cc', 'workloads/expectations.cc', 'workloads/job.cc', 'workloads/job_orphans.cc',
+  'workloads/job_plan.cc', 'workloads/job_pods.cc', 'workloads/job_status.cc', 'workloads/metrics_api.cc', 'workloads/owned_pods.cc',
+  'workloads/owner_scale.cc', 'workloads/pods_to_delete.cc', 'workloads/replicas.cc', 'workloads/replicaset.cc', 'workloads/revisions.cc',
+  'workloads/rollout.cc', 'workloads/scale_targets.cc', 'workloads/stateful_plan.cc', 'workloads/statefulset.cc',
+  'workloads/ttl_after_finished.cc')
 controllers_lib = static_library('controllers', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: '../client/pch/client_pch.h',
   dependencies: [client_dep, kinds_dep])

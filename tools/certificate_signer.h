@@ -1,7 +1,7 @@
 #pragma once
 // Who signs certificates for the API's users, where a process has the authority's key.
 
-#include "controllers/certificates.h"
+#include "controllers/auth/certificates.h"
 #include "tools/config.h"
 
 namespace tools {

@@ -1,10 +1,10 @@
 // What an autoscaler makes of what was measured: numbers in, numbers out.
 
 #include "api/quantity.h"
-#include "controllers/autoscaler.h"
-#include "controllers/autoscaler_limits.h"
-#include "controllers/autoscaler_usage.h"
-#include "controllers/metrics_api.h"
+#include "controllers/workloads/autoscaler.h"
+#include "controllers/workloads/autoscaler_limits.h"
+#include "controllers/workloads/autoscaler_usage.h"
+#include "controllers/workloads/metrics_api.h"
 #include "test/controllers/plans.h"
 
 namespace {

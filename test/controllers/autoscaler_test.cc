@@ -1,11 +1,11 @@
 // Autoscalers on the real API; the metrics are the test's.
 
-#include "controllers/autoscaler.h"
+#include "controllers/workloads/autoscaler.h"
 
 #include "api/codec/yaml.h"
 #include "api/status.h"
-#include "controllers/deployment.h"
-#include "controllers/replicaset.h"
+#include "controllers/workloads/deployment.h"
+#include "controllers/workloads/replicaset.h"
 #include "test/controllers/live_cluster.h"
 #include "test/support/forwarding_client.h"
 

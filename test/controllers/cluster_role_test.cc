@@ -1,6 +1,6 @@
 // Aggregated cluster roles.
 
-#include "controllers/cluster_role_aggregation.h"
+#include "controllers/auth/cluster_role_aggregation.h"
 #include "test/controllers/fixture.h"
 
 namespace {

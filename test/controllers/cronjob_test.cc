@@ -1,11 +1,11 @@
 // CronJobs: what is decided, by tables, and their controller against the real API.
 
-#include "controllers/cronjob.h"
+#include "controllers/workloads/cronjob.h"
 
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
-#include "controllers/cron_plan.h"
-#include "controllers/job.h"
+#include "controllers/workloads/cron_plan.h"
+#include "controllers/workloads/job.h"
 #include "test/controllers/live_cluster.h"
 
 namespace {

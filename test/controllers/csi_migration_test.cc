@@ -2,7 +2,7 @@
 
 #include "api/csi_migration.h"
 
-#include "controllers/attachments.h"
+#include "controllers/storage/attachments.h"
 #include "test/controllers/plans.h"
 
 namespace {

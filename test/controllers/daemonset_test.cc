@@ -1,11 +1,11 @@
 // DaemonSets: what is decided, by tables, and their controller against the real API.
 
-#include "controllers/daemonset.h"
+#include "controllers/workloads/daemonset.h"
 
 #include <sstream>
 
-#include "controllers/daemon_plan.h"
-#include "controllers/revisions.h"
+#include "controllers/workloads/daemon_plan.h"
+#include "controllers/workloads/revisions.h"
 #include "test/controllers/fixture.h"
 #include "test/controllers/live_cluster.h"
 #include "test/controllers/plans.h"

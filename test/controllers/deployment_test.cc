@@ -1,9 +1,9 @@
-#include "controllers/deployment.h"
+#include "controllers/workloads/deployment.h"
 
 #include "api/quantity.h"
 #include "api/status.h"
-#include "controllers/deployment_status.h"
-#include "controllers/replicaset.h"
+#include "controllers/workloads/deployment_status.h"
+#include "controllers/workloads/replicaset.h"
 #include "test/controllers/fixture.h"
 
 namespace {

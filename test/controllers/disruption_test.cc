@@ -1,10 +1,10 @@
 // The status of disruption budgets, and the index that finds their pods.
 
-#include "controllers/disruption.h"
+#include "controllers/workloads/disruption.h"
 
 #include "api/quantity.h"
-#include "controllers/replicaset.h"
 #include "controllers/selector_index.h"
+#include "controllers/workloads/replicaset.h"
 #include "test/controllers/fixture.h"
 
 namespace {

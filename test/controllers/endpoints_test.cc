@@ -1,13 +1,13 @@
 // Endpoints and their slices: of pods that services select, and of those that users wrote.
 
-#include "controllers/endpoints.h"
+#include "controllers/network/endpoints.h"
 
 #include "api/proto/core_v1_service.pb.h"
 #include "api/proto/discovery_v1.pb.h"
 #include "api/quantity.h"
 #include "api/status.h"
-#include "controllers/endpoint_mirroring.h"
-#include "controllers/topology_hints.h"
+#include "controllers/network/endpoint_mirroring.h"
+#include "controllers/network/topology_hints.h"
 #include "test/controllers/fixture.h"
 
 namespace {

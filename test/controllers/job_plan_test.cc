@@ -1,7 +1,7 @@
 // What a Job does next, and what its status says, from a table: the spec's fields as YAML, the pods
 // in short, the step in words.
 
-#include "controllers/job_plan.h"
+#include "controllers/workloads/job_plan.h"
 
 #include <gtest/gtest.h>
 
@@ -9,7 +9,7 @@
 
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
-#include "controllers/job_status.h"
+#include "controllers/workloads/job_status.h"
 #include "kinds/defaults.h"
 
 namespace controllers {

@@ -1,8 +1,8 @@
 // The controllers of Jobs against the real API.
 
-#include "controllers/job.h"
+#include "controllers/workloads/job.h"
 
-#include "controllers/job_pods.h"
+#include "controllers/workloads/job_pods.h"
 #include "test/controllers/fixture.h"
 #include "test/controllers/live_cluster.h"
 

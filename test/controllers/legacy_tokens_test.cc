@@ -1,4 +1,4 @@
-#include "controllers/legacy_tokens.h"
+#include "controllers/auth/legacy_tokens.h"
 
 #include <fmt/format.h>
 

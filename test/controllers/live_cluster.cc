@@ -5,7 +5,7 @@
 #include "api/conditions.h"
 #include "api/status.h"
 #include "apiserver/server.h"
-#include "controllers/daemon_plan.h"
+#include "controllers/workloads/daemon_plan.h"
 #include "test/apiserver/live_store.h"
 
 namespace test {

@@ -1,10 +1,10 @@
 // Nodes that fall silent, and what becomes of their pods.
 
-#include "controllers/node_lifecycle.h"
+#include "controllers/nodes/node_lifecycle.h"
 
 #include "api/proto/coordination_v1.pb.h"
 #include "api/status.h"
-#include "controllers/pod_gc.h"
+#include "controllers/nodes/pod_gc.h"
 #include "test/controllers/fixture.h"
 
 namespace {

@@ -1,10 +1,10 @@
 // Ranges of addresses for nodes, how long kubelets may cache, and the tokens by which nodes join.
 
 #include "api/proto/core_v1_service.pb.h"
-#include "controllers/address_blocks.h"
-#include "controllers/bootstrap_tokens.h"
-#include "controllers/node_ranges.h"
-#include "controllers/service_ranges.h"
+#include "controllers/auth/bootstrap_tokens.h"
+#include "controllers/network/address_blocks.h"
+#include "controllers/network/node_ranges.h"
+#include "controllers/network/service_ranges.h"
 #include "test/controllers/live_cluster.h"
 #include "test/controllers/plans.h"
 

@@ -9,7 +9,7 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "controllers/pod_util.h"
-#include "controllers/revisions.h"
+#include "controllers/workloads/revisions.h"
 #include "kinds/defaults.h"
 
 namespace controllers_test {

@@ -1,7 +1,7 @@
-#include "controllers/replicaset.h"
+#include "controllers/workloads/replicaset.h"
 
 #include "api/proto/core_v1_replicationcontroller.pb.h"
-#include "controllers/pods_to_delete.h"
+#include "controllers/workloads/pods_to_delete.h"
 #include "test/controllers/fixture.h"
 
 namespace {

@@ -1,6 +1,6 @@
 // Claims of devices: from templates, reserved, freed.
 
-#include "controllers/resource_claims.h"
+#include "controllers/nodes/resource_claims.h"
 
 #include "test/controllers/live_cluster.h"
 #include "test/controllers/plans.h"

@@ -1,8 +1,8 @@
 // What controllers do for service accounts: the authority for their pods, and tokens in secrets.
 
 #include "api/service_account.h"
-#include "controllers/root_ca.h"
-#include "controllers/token_secrets.h"
+#include "controllers/auth/root_ca.h"
+#include "controllers/auth/token_secrets.h"
 #include "net/pki.h"
 #include "test/controllers/fixture.h"
 

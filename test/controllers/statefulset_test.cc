@@ -1,11 +1,11 @@
 // StatefulSets: what is decided, by tables, and their controller against the real API.
 
-#include "controllers/statefulset.h"
+#include "controllers/workloads/statefulset.h"
 
 #include <sstream>
 
-#include "controllers/revisions.h"
-#include "controllers/stateful_plan.h"
+#include "controllers/workloads/revisions.h"
+#include "controllers/workloads/stateful_plan.h"
 #include "test/controllers/fixture.h"
 #include "test/controllers/live_cluster.h"
 #include "test/controllers/plans.h"

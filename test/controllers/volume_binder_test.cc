@@ -4,8 +4,8 @@
 #include <fmt/format.h>
 
 #include "api/volume_binding.h"
-#include "controllers/volume_reclaim.h"
-#include "controllers/volumes.h"
+#include "controllers/storage/volume_reclaim.h"
+#include "controllers/storage/volumes.h"
 #include "test/controllers/live_cluster.h"
 #include "test/controllers/plans.h"
 

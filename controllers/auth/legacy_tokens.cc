@@ -1,0 +1,109 @@
+#include "controllers/auth/legacy_tokens.h"
+
+#include "api/codec/scalars.h"
+#include "api/proto/core_v1_config.pb.h"
+#include "api/references.h"
+#include "api/service_account.h"
+#include "api/status.h"
+#include "controllers/patches.h"
+
+namespace controllers {
+namespace {
+
+using api::core::Secret;
+using api::core::ServiceAccount;
+
+constexpr const char* kTracking = "kube-apiserver-legacy-service-account-token-tracking";
+constexpr std::chrono::days kPeriod{365};
+
+// "2001-02-03": such texts are in the order of their days.
+std::string day_of(WallTime time) {
+    std::string out;
+    api::codec::append_rfc3339(&out, {api::to_time(time).seconds()}, false);
+    return out.substr(0, out.find('T'));
+}
+
+class LegacyTokens final : public api::Controller {
+  public:
+    LegacyTokens(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
+                 std::function<WallTime()> clock)
+        : Controller("legacy-token-cleaner", loop, 1),
+          client_(std::move(client)),
+          accounts_(informers.of<ServiceAccount>()),
+          secrets_(informers.of<Secret>()),
+          pods_(informers.of<api::core::Pod>()),
+          clock_(std::move(clock)) {
+        queue().add("all");
+    }
+
+  private:
+    base::Task<void> reconcile(std::string key) override {
+        const auto tracking = co_await client_->get<api::core::ConfigMap>("kube-system", kTracking);
+        if (!tracking && !api::is_not_found(tracking.error())) co_return tracking.error();
+        if (tracking && (*tracking)->data().contains("since") &&
+            is_long_ago((*tracking)->data().at("since"))) {
+            for (const auto& secret : api::Informer::all_as<Secret>(secrets_.list()))
+                if (secret->type() == api::kTokenSecretType && is_forgotten(*secret))
+                    CO_TRY_VOID(co_await retire(secret));
+        }
+        queue().add_after(key, std::chrono::days(1));
+        co_return base::Status();
+    }
+
+    // False for what is no day.
+    bool is_long_ago(std::string_view day) const {
+        return api::codec::parse_rfc3339(std::string(day) + "T00:00:00Z", false) &&
+               day < day_of(clock_() - kPeriod);
+    }
+
+    bool is_forgotten(const Secret& secret) const {
+        const auto& m = secret.metadata();
+        const std::string made = day_of(api::from_time(m.creationtimestamp()));
+        const auto account = accounts_.get_as<ServiceAccount>(
+            api::key_of(m.namespace_(), api::annotation(secret, api::kAccountNameAnnotation)));
+        const auto mounts_it = [&](const api::ObjectPtr& pod) {
+            return api::references_of(api::as<api::core::Pod>(*pod).spec())
+                .secrets.contains({"", m.name()});
+        };
+        // What people have made is not listed in its account.
+        return is_long_ago(made) && is_long_ago(api::label(secret, api::kLastUsedLabel, made)) &&
+               account != nullptr &&
+               std::ranges::any_of(account->secrets(),
+                                   [&](const auto& one) { return one.name() == m.name(); }) &&
+               std::ranges::none_of(pods_.in_namespace(m.namespace_()), mounts_it);
+    }
+
+    base::Task<void> retire(api::Ptr<Secret> secret) {
+        const auto& m = secret->metadata();
+        if (!m.labels().contains(api::kInvalidSinceLabel)) {
+            boost::json::object patch;
+            patch["metadata"].emplace_object()["labels"].emplace_object()[api::kInvalidSinceLabel] =
+                day_of(clock_());
+            CO_TRY_VOID(co_await patch_if_unchanged(client_, secrets_.resource(), *secret,
+                                                    std::move(patch), std::string()));
+        } else if (is_long_ago(api::label(*secret, api::kInvalidSinceLabel))) {
+            api::DeleteOptions options;
+            options.resource_version = m.resourceversion();
+            CO_TRY_VOID(
+                co_await client_->remove<Secret>(m.namespace_(), m.name(), std::move(options)));
+        }
+        co_return base::Status();
+    }
+
+    std::shared_ptr<api::Client> client_;
+    api::Informer& accounts_;
+    api::Informer& secrets_;
+    api::Informer& pods_;
+    std::function<WallTime()> clock_;
+};
+
+}  // namespace
+
+std::unique_ptr<api::Controller> make_legacy_tokens(base::Loop& loop,
+                                                    std::shared_ptr<api::Client> client,
+                                                    api::Informers& informers,
+                                                    std::function<WallTime()> clock) {
+    return std::make_unique<LegacyTokens>(loop, std::move(client), informers, std::move(clock));
+}
+
+}  // namespace controllers

@@ -1,0 +1,198 @@
+#include "controllers/housekeeping/resource_quota.h"
+
+#include <algorithm>
+#include <set>
+
+#include "api/proto/core_v1_config.pb.h"
+#include "api/status.h"
+#include "api/util.h"
+#include "controllers/custom_resources.h"
+#include "controllers/housekeeping/dynamic_informers.h"
+#include "controllers/selector_index.h"
+#include "kinds/core/quota_usage.h"
+
+namespace controllers {
+namespace {
+
+using api::core::ResourceQuota;
+
+constexpr int kWorkers = 5;
+// A queue key that names no quota.
+constexpr const char* kCustomResourcesKey = "custom resources";
+constexpr base::Millis kCountAgain{5 * 60 * 1000};
+// Covers deletions that happen while the informer of a custom resource has not synced.
+constexpr base::Millis kCountCustomAgain{30 * 1000};
+
+class Quotas final : public api::Controller {
+  public:
+    Quotas(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers)
+        : Controller("resourcequota-controller", loop, kWorkers),
+          client_(std::move(client)),
+          quotas_(informers.of<ResourceQuota>()),
+          custom_informers_(
+              loop, client_, [this](api::Informer& informer) { watch_usage(informer); }, nullptr) {
+        quotas_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
+            // At first sight, too: what went while nobody led is still in its status.
+            if (now != nullptr && (before == nullptr || !is_counted(api::as<ResourceQuota>(*now))))
+                queue().add(api::key_of(*now));
+            if (before == nullptr || now == nullptr ||
+                !api::same(api::as<ResourceQuota>(*before).spec(),
+                           api::as<ResourceQuota>(*now).spec()))
+                queue().add(kCustomResourcesKey);
+        });
+        for (const auto* resource : built_in_kinds())
+            if (resource->namespaced) follow(informers.of(*resource));
+        auto& definitions = informers.of<api::apiextensions::CustomResourceDefinition>();
+        controllers::follow(definitions, &custom_);
+        definitions.on_change(
+            [this](const auto&, const auto&) { queue().add(kCustomResourcesKey); });
+    }
+
+    base::Awaitable<void> stop() override {
+        co_await Controller::stop();
+        co_await custom_informers_.stop();
+    }
+
+  private:
+    static bool is_counted(const ResourceQuota& quota) {
+        const auto& hard = quota.spec().hard();
+        const auto& known = quota.status().hard();
+        if (hard.size() != known.size()) return false;
+        return std::all_of(hard.begin(), hard.end(), [&](const auto& entry) {
+            const auto it = known.find(entry.first);
+            return it != known.end() &&
+                   api::Quantity::from(it->second) == api::Quantity::from(entry.second) &&
+                   quota.status().used().contains(entry.first);
+        });
+    }
+
+    void follow(api::Informer& informer) {
+        counted_.push_back(&informer);
+        watch_usage(informer);
+    }
+
+    // Only custom resources that some quota counts are watched.
+    void watch_counted_custom_resources() {
+        std::set<std::string> names;
+        quotas_.for_each([&](const api::ObjectPtr& quota) {
+            for (const auto& entry : api::as<ResourceQuota>(*quota).spec().hard())
+                if (entry.first.starts_with("count/")) names.insert(entry.first);
+        });
+        auto resources = custom_.preferred();
+        std::erase_if(resources, [&](const auto* resource) {
+            return !resource->namespaced || !names.contains("count/" + resource->qualified());
+        });
+        custom_informers_.set(resources);
+    }
+
+    void watch_usage(api::Informer& informer) {
+        informer.on_change(
+            [this, &informer](const api::ObjectPtr& before, const api::ObjectPtr& now) {
+                if (before != nullptr && quotas_.size() > 0) recount(informer, *before, now.get());
+            });
+    }
+
+    // Quotas of which the object takes less than it did. `now`: null when it is gone.
+    void recount(const api::Informer& informer, const api::Message& before,
+                 const api::Message* now) {
+        const auto& resource = informer.resource();
+        const auto at = std::chrono::system_clock::now();
+        const auto& ns = api::meta_of(before).namespace_();
+        for (const auto& quota : quotas_.in_namespace(ns)) {
+            const auto& q = api::as<ResourceQuota>(*quota);
+            const auto had = kinds::quota_usage(q, resource, before, at);
+            const auto has =
+                now == nullptr ? kinds::QuotaAmounts() : kinds::quota_usage(q, resource, *now, at);
+            if (had != has)
+                queue().add_after(api::key_of(*quota), time_to_collect(informer.size(), 20));
+        }
+    }
+
+    base::Task<void> reconcile(std::string key) override {
+        if (key == kCustomResourcesKey) {
+            watch_counted_custom_resources();
+            co_return base::Status();
+        }
+        const auto quota = quotas_.get_as<ResourceQuota>(key);
+        if (quota == nullptr || api::is_deleting(*quota)) co_return base::Status();
+        kinds::QuotaAmounts used;
+        for (const auto& [name, limit] : quota->spec().hard())
+            used[name] = api::Quantity::of(0, api::Quantity::from(limit).format());
+        for (const auto* informer : counted_)
+            if (counts(*quota, informer->resource()))
+                count(*quota, informer->resource(),
+                      informer->in_namespace(quota->metadata().namespace_()), &used);
+        const auto has_custom = co_await count_custom(quota, &used);
+        queue().add_after(key, !has_custom || *has_custom ? kCountCustomAgain : kCountAgain);
+        CO_TRY_VOID(co_await write(quota, std::move(used)));
+        CO_TRY_VOID(has_custom);
+        co_return base::Status();
+    }
+
+    static bool counts(const ResourceQuota& quota, const api::ResourceInfo& resource) {
+        return std::any_of(quota.spec().hard().begin(), quota.spec().hard().end(),
+                           [&](const auto& entry) { return kinds::counts(entry.first, resource); });
+    }
+
+    static void count(const ResourceQuota& quota, const api::ResourceInfo& resource,
+                      const std::vector<api::ObjectPtr>& objects, kinds::QuotaAmounts* used) {
+        const auto now = std::chrono::system_clock::now();
+        for (const auto& object : objects)
+            for (const auto& [name, amount] : kinds::quota_usage(quota, resource, *object, now))
+                (*used)[name] += amount;
+    }
+
+    // Returns whether the quota counts any custom resource. One that cannot be listed keeps its
+    // last usage, so that the others are still updated, and its error is returned.
+    base::Task<bool> count_custom(api::Ptr<ResourceQuota> quota, kinds::QuotaAmounts* used) {
+        base::Result<bool> out = false;
+        for (const auto* resource : custom_.preferred()) {
+            if (!resource->namespaced || !counts(*quota, *resource)) continue;
+            api::ListOptions all;
+            const auto found =
+                co_await client_->list(*resource, quota->metadata().namespace_(), all);
+            if (found) {
+                count(*quota, *resource, found->items, used);
+                if (out) out = true;
+                continue;
+            }
+            out = found.error();
+            const std::string name = "count/" + resource->qualified();
+            if (const auto last = quota->status().used().find(name);
+                last != quota->status().used().end())
+                (*used)[name] = api::Quantity::from(last->second);
+            else
+                used->erase(name);
+        }
+        co_return out;
+    }
+
+    base::Task<void> write(api::Ptr<ResourceQuota> quota, kinds::QuotaAmounts used) {
+        auto next = api::copy(*quota);
+        auto* status = next->mutable_status();
+        *status->mutable_hard() = quota->spec().hard();
+        status->clear_used();
+        for (const auto& [name, amount] : used)
+            (*status->mutable_used())[name] = amount.to_message();
+        if (api::same(next->status(), quota->status())) co_return base::Status();
+        // Admission may have added something meanwhile: then it is a conflict, and counted again.
+        CO_TRY_VOID(co_await client_->update_status<ResourceQuota>(std::move(next)));
+        co_return base::Status();
+    }
+
+    std::shared_ptr<api::Client> client_;
+    api::Informer& quotas_;
+    std::vector<const api::Informer*> counted_;
+    api::CustomResources custom_;
+    DynamicInformers custom_informers_;
+};
+
+}  // namespace
+
+std::unique_ptr<api::Controller> make_resource_quota(base::Loop& loop,
+                                                     std::shared_ptr<api::Client> client,
+                                                     api::Informers& informers) {
+    return std::make_unique<Quotas>(loop, std::move(client), informers);
+}
+
+}  // namespace controllers

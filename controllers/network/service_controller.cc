@@ -1,0 +1,98 @@
+#include "controllers/network/service_controller.h"
+
+#include "api/codec/scalars.h"
+#include "api/selector.h"
+
+namespace controllers {
+namespace {
+
+using api::core::Pod;
+using api::core::Service;
+
+constexpr int kWorkers = 5;
+constexpr const char* kHeadless = "service.kubernetes.io/headless";
+constexpr const char* kTriggerTime = "endpoints.kubernetes.io/last-change-trigger-time";
+
+// When the pod's Ready condition last changed, in seconds since the epoch; 0 if unknown.
+std::int64_t readiness_changed_at(const api::ObjectPtr& pod) {
+    const auto* ready = pod == nullptr ? nullptr : pod_condition(api::as<Pod>(*pod), "Ready");
+    return ready == nullptr ? 0 : ready->lasttransitiontime().seconds();
+}
+
+}  // namespace
+
+ServiceController::ServiceController(std::string name, base::Loop& loop,
+                                     std::shared_ptr<api::Client> client, api::Informers& informers)
+    : Controller(std::move(name), loop, kWorkers),
+      client_(std::move(client)),
+      services_(informers.of<Service>()),
+      members_(informers.of<Pod>()) {
+    services_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
+        const std::string key = api::key_of(now != nullptr ? *now : *before);
+        if (now != nullptr && is_ours(api::as<Service>(*now)))
+            members_.set(key,
+                         api::LabelSelector::from_set(api::as<Service>(*now).spec().selector()));
+        else
+            members_.erase(key);
+        if (before == nullptr) note_trigger(key, api::meta_of(*now).creationtimestamp().seconds());
+        queue().add(key);
+    });
+    informers.of<Pod>().on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
+        for (const auto& key : members_.on_change(before, now)) {
+            if (const auto at = readiness_changed_at(now); at > readiness_changed_at(before))
+                note_trigger(key, at);
+            add_soon(key);
+        }
+    });
+}
+
+base::Task<void> ServiceController::reconcile(std::string key) {
+    if (auto pending = pending_triggers_.extract(key)) active_triggers_.insert(std::move(pending));
+    auto synced = co_await sync(key);
+    if (!synced && is_ending_namespace(synced.error())) synced = base::Status();
+    if (auto active = active_triggers_.extract(key); active && !synced)
+        note_trigger(key, active.mapped());
+    co_return synced;
+}
+
+void ServiceController::note_trigger(const std::string& key, std::int64_t seconds) {
+    auto& earliest = pending_triggers_.try_emplace(key, seconds).first->second;
+    earliest = std::min(earliest, seconds);
+}
+
+void ServiceController::stamp_trigger_time(const std::string& key,
+                                           api::meta::ObjectMeta* meta) const {
+    meta->mutable_annotations()->erase(kTriggerTime);
+    if (const auto it = active_triggers_.find(key); it != active_triggers_.end())
+        api::codec::append_rfc3339(&(*meta->mutable_annotations())[kTriggerTime], {it->second, 0},
+                                   false);
+}
+
+PodList ServiceController::selected(const std::string& key) const {
+    PodList out;
+    for (const auto& [name, pod] : members_.of(key))
+        out.push_back(api::as<Pod>(pod));
+    return out;
+}
+
+void ServiceController::add_soon(const std::string& key) {
+    queue().add_after(key, time_to_collect(members_.of(key).size()));
+}
+
+void ServiceController::add_services_of(const api::Message& pod) {
+    for (const auto& key : members_.owners(api::key_of(pod)))
+        add_soon(key);
+}
+
+bool ServiceController::is_ours(const Service& service) {
+    return !service.spec().selector().empty() && service.spec().type() != "ExternalName";
+}
+
+void ServiceController::copy_labels(const Service& service, api::meta::ObjectMeta* meta) {
+    auto& labels = *meta->mutable_labels();
+    labels = service.metadata().labels();
+    labels.erase(kHeadless);
+    if (service.spec().clusterip() == "None") labels[kHeadless] = "";
+}
+
+}  // namespace controllers

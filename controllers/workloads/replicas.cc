@@ -1,0 +1,138 @@
+#include "controllers/workloads/replicas.h"
+
+#include <algorithm>
+#include <map>
+
+#include "api/util.h"
+#include "controllers/workloads/pods_to_delete.h"
+
+namespace controllers {
+namespace {
+
+using api::core::Pod;
+constexpr int kWorkers = 5;
+
+bool has_labels(const Pod& pod, const api::Labels& wanted) {
+    const auto& labels = pod.metadata().labels();
+    return std::all_of(wanted.begin(), wanted.end(), [&](const auto& entry) {
+        const auto it = labels.find(entry.first);
+        return it != labels.end() && it->second == entry.second;
+    });
+}
+
+OwnedPodsOptions rules() {
+    OwnedPodsOptions out;
+    out.may_adopt = [](const api::Message&, const Pod& pod) { return is_active(pod); };
+    return out;
+}
+
+}  // namespace
+
+ReplicaController::ReplicaController(std::string name, const api::ResourceInfo& resource,
+                                     base::Loop& loop, std::shared_ptr<api::Client> client,
+                                     api::Informers& informers, api::EventRecorder& events)
+    : Controller(std::move(name), loop, kWorkers),
+      owners_(informers.of(resource)),
+      resource_(resource),
+      client_(client),
+      pods_(informers.of<Pod>()),
+      owned_(resource, std::move(client), informers, events, queue(), rules()) {
+    owners_.index_by_controller();
+    owners_.on_change([this](const auto& before, const auto& now) {
+        base::Result<api::LabelSelector> selector = base::cancelled("gone");
+        if (now != nullptr)
+            if (const auto wish = wish_of(*now)) selector = wish->selector;
+        owned_.on_owner(before, now, selector);
+    });
+}
+
+std::vector<api::ObjectPtr> ReplicaController::siblings(const api::ObjectPtr& owner) const {
+    return {owner};
+}
+
+base::Task<void> ReplicaController::reconcile(std::string key) {
+    const auto owner = owners_.get(key);
+    if (owner == nullptr) {
+        owned_.forget(key);
+        co_return base::Status();
+    }
+    CO_TRY(ReplicaWish wish, wish_of(*owner));
+    const bool may_act = owned_.settled(key) && !api::is_deleting(*owner);
+    CO_TRY(Claimed mine, co_await claim(owner, wish.selector));
+    base::Status managed;
+    if (may_act) managed = co_await manage(key, owner, wish, mine.pods);
+    Failure failure;
+    if (!managed && managed.error().code != base::Code::kCancelled) {
+        failure.reason =
+            static_cast<int>(mine.pods.size()) < wish.replicas ? "FailedCreate" : "FailedDelete";
+        failure.message = managed.error().message;
+    }
+    CO_TRY_VOID(co_await report(key, owner, wish, std::move(mine), std::move(failure)));
+    co_return managed;
+}
+
+base::Task<ReplicaController::Claimed> ReplicaController::claim(api::ObjectPtr owner,
+                                                                api::LabelSelector selector) {
+    Claimed mine;
+    CO_TRY(const Pods all, co_await owned_.claim(std::move(owner), std::move(selector)));
+    for (const auto& pod : all) {
+        if (is_active(*pod)) mine.pods.push_back(pod);
+        if (api::is_deleting(*pod) && !is_finished(*pod)) ++mine.terminating;
+    }
+    co_return mine;
+}
+
+base::Task<void> ReplicaController::manage(std::string key, api::ObjectPtr owner, ReplicaWish wish,
+                                           Pods pods) {
+    const int missing = wish.replicas - static_cast<int>(pods.size());
+    const int count = std::min(std::abs(missing), OwnedPods::kBurst);
+    OwnedPods::Done done;
+    if (missing > 0) {
+        OwnedPods::Make make = [&](int) { return pod_from_template(*wish.pod_template, *owner); };
+        done = co_await owned_.create(key, owner, count, std::move(make));
+        if (done.status && count == OwnedPods::kBurst) queue().add(key);
+    } else if (missing < 0) {
+        auto victims = surplus(owner, pods, static_cast<std::size_t>(count));
+        done = co_await owned_.remove(key, owner, std::move(victims));
+    }
+    co_return done.status;
+}
+
+Pods ReplicaController::surplus(const api::ObjectPtr& owner, const Pods& pods,
+                                std::size_t count) const {
+    std::map<std::string, int> on_node;
+    for (const auto& sibling : siblings(owner))
+        for (const auto& object : controlled_by(pods_, *sibling)) {
+            const auto pod = api::as<Pod>(object);
+            if (is_active(*pod)) ++on_node[pod->spec().nodename()];
+        }
+    std::vector<RankedPod> ranked;
+    for (const auto& pod : pods)
+        ranked.push_back({pod, on_node[pod->spec().nodename()]});
+    return pods_to_delete(std::move(ranked), count, api::wall_now());
+}
+
+base::Task<void> ReplicaController::report(std::string key, api::ObjectPtr owner, ReplicaWish wish,
+                                           Claimed mine, Failure failure) {
+    ReplicaStatus status;
+    const auto now = api::wall_now();
+    status.terminating = mine.terminating;
+    for (const auto& pod : mine.pods) {
+        ++status.replicas;
+        if (has_labels(*pod, wish.pod_template->metadata().labels())) ++status.fully_labeled;
+        if (is_ready(*pod)) ++status.ready;
+        if (is_available(*pod, wish.min_ready, now)) ++status.available;
+    }
+    status.failure_reason = std::move(failure.reason);
+    status.failure_message = std::move(failure.message);
+    if (status.ready > status.available)
+        queue().add_after(key, std::min<base::Millis>(wish.min_ready, std::chrono::seconds(60)) +
+                                   base::Millis(50));
+    auto next = with_status(*owner, status);
+    if (api::equivalent(*next, *owner)) co_return base::Status();
+    api::ObjectPtr plain = std::move(next);
+    CO_TRY_VOID(co_await client_->update(resource_, std::move(plain), std::string("status")));
+    co_return base::Status();
+}
+
+}  // namespace controllers
