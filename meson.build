@@ -132,7 +132,6 @@ if with_store
   subdir('kvstore')
 endif
 if with_programs
-  subdir('hosts')
   subdir('api')
   subdir('schema')
   subdir('kinds')
@@ -140,6 +139,8 @@ if with_programs
   subdir('apiserver')
   subdir('controllers')
   subdir('scheduler')
+  subdir('hosts')
+  subdir('hollow')
   subdir('tools')
 endif
 if with_tests

@@ -1,4 +1,4 @@
-// Made by tools/gen/resources.py from tools/gen/facts/kube-resources.tsv.
+// Made by tools/gen/resources.py from api/facts/kube-resources.tsv.
 // clang-format off
 {"", "v1", "Binding", "bindings", "binding", {}, {}, true, {"create"},
  {},

@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "base/bytes.h"
+#include "base/duration.h"
 #include "base/file.h"
 #include "hosts/api_names.h"
 #include "hosts/kubeconfig.h"
@@ -129,6 +130,24 @@ base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const
     TRY(const net::KeyPair user, issue(keyring.users, admin));
     TRY_VOID(write(kubeconfig(), hosts::kubeconfig(host.api_url, authority, user), kSecret));
     return written;
+}
+
+base::Result<Lifetimes> parse_lifetimes(const std::string& certificate_lifetime,
+                                        const std::string& authority_lifetime) {
+    using std::chrono::seconds;
+    Lifetimes out;
+    TRY(const base::Millis certificate,
+        base::parse_duration("--certificate-lifetime", certificate_lifetime));
+    TRY(const base::Millis authority,
+        base::parse_duration("--authority-lifetime", authority_lifetime));
+    out.certificate = std::chrono::duration_cast<seconds>(certificate);
+    out.authority = std::chrono::duration_cast<seconds>(authority);
+    if (out.certificate < seconds(10))
+        return base::invalid_argument("--certificate-lifetime must be 10s at least");
+    if (out.authority < 3 * out.certificate)
+        return base::invalid_argument(
+            "--authority-lifetime must be three times --certificate-lifetime at least");
+    return out;
 }
 
 }  // namespace hosts

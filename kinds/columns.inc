@@ -1,4 +1,4 @@
-// Made by tools/gen/columns.py from tools/gen/facts/kube-columns.tsv: kind, name, type, format, priority.
+// Made by tools/gen/columns.py from api/facts/kube-columns.tsv: kind, name, type, format, priority.
 // clang-format off
 {"Pod", "Name", "string", "name", 0},
 {"Pod", "Ready", "string", "", 0},

@@ -1,4 +1,4 @@
-// Made by tools/gen/selectors.py from tools/gen/facts/kube-selectors.tsv: kind, API version, field selector,
+// Made by tools/gen/selectors.py from api/facts/kube-selectors.tsv: kind, API version, field selector,
 // the path that is compared.
 // clang-format off
 {"ConfigMap", "v1", "metadata.name", "metadata.name"},

@@ -50,3 +50,10 @@ kv_server_dep = declare_dependency(link_with: kv_server_lib, dependencies: [kv_n
 
 kv_restore_lib = static_library('kvstore_restore', 'backup/restore.cc', 'backup/salvage.cc', dependencies: [kv_backup_dep, kv_replica_dep])
 kv_restore_dep = declare_dependency(link_with: kv_restore_lib, dependencies: [kv_backup_dep, kv_node_dep, kv_host_dep])
+
+sources = files(
+  'admin/identity.cc', 'admin/import.cc', 'admin/member_id.cc', 'admin/snapshot_source.cc', 'admin/snapshots.cc', 'admin/store_call.cc',
+  'admin/store_session.cc')
+kv_admin_lib = static_library('kvstore_admin', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  override_options: cold, dependencies: [kv_restore_dep, kv_password_dep, net_dep])
+kv_admin_dep = declare_dependency(link_with: kv_admin_lib, dependencies: [kv_restore_dep, kv_password_dep, net_dep])

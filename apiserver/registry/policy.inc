@@ -1,4 +1,4 @@
-// Made by tools/gen/policy.py from tools/gen/facts/kube-policy.tsv: role, what collects it, verbs, groups, resources or paths, names.
+// Made by tools/gen/policy.py from api/facts/kube-policy.tsv: role, what collects it, verbs, groups, resources or paths, names.
 // clang-format off
 {"admin", "", "aggregates", "aggregate-to-admin", "", ""},
 {"cluster-admin", "", "*", "*", "*", ""},

@@ -1,4 +1,4 @@
-// Made by tools/gen/required.py from tools/gen/facts/kube-fields.tsv: message, field number.
+// Made by tools/gen/required.py from api/facts/kube-fields.tsv: message, field number.
 // clang-format off
 {"k8s.io.api.core.v1.AWSElasticBlockStoreVolumeSource", 1},
 {"k8s.io.api.core.v1.AppArmorProfile", 1},

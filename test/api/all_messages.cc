@@ -122,7 +122,7 @@ void fill(Message* m, int depth) {
 }
 
 std::vector<std::vector<std::string>> facts(const std::string& name) {
-    std::ifstream in(std::string(SOURCE_ROOT) + "/tools/gen/facts/" + name);
+    std::ifstream in(std::string(SOURCE_ROOT) + "/api/facts/" + name);
     std::vector<std::vector<std::string>> out;
     std::string line;
     std::getline(in, line);

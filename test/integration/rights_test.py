@@ -26,7 +26,7 @@ def request(method, path, body=None, as_user=None):
 def upstreams_roles():
     """{name: (labels that collect it, rules)}, from the table of facts."""
     roles = {}
-    with open(SOURCE / "tools/gen/facts/kube-policy.tsv") as f:
+    with open(SOURCE / "api/facts/kube-policy.tsv") as f:
         for row in csv.DictReader(f, delimiter="\t", quoting=csv.QUOTE_NONE):
             name, _, collector = row["role"].partition(" +")
             labels, rules = roles.setdefault(name, ({COLLECT + collector} if collector else set(), []))

@@ -12,6 +12,7 @@ ALLOWED = {
     "raft": {"raft", "base", "net"},
     "kvstore": {"kvstore", "raft", "net", "base"},
     "hosts": {"hosts", "kvstore", "net", "base"},
+    "hosts/lifecycle": {"hosts", "client", "api", "kvstore", "net", "base"},
     "api": {"api", "base"},
     "schema": {"schema", "api", "base"},
     "kinds": {"kinds", "schema", "api", "base"},
@@ -19,6 +20,15 @@ ALLOWED = {
     "apiserver": {"apiserver", "kinds", "client", "schema", "api", "kvstore", "net", "base"},
     "controllers": {"controllers", "kinds", "client", "schema", "api", "base"},
     "scheduler": {"scheduler", "client", "schema", "api", "net", "base"},
+    "hollow": {"hollow", "scheduler", "client", "schema", "api", "net", "base"},
+}
+ALLOWED["tools"] = {"tools", *ALLOWED}
+# Folders that only these others may include.
+USERS = {
+    "hosts/lifecycle/": ("tools/",),
+    "kvstore/admin/": ("hosts/lifecycle/", "tools/"),
+    "tools/coxswain/": (),
+    "tools/coxctl/": (),
 }
 # Pure parts know neither time nor threads nor sockets, and no room but base.
 PURE = ["raft/core", "kvstore/auth", "kvstore/core", "kvstore/mvcc"]
@@ -46,12 +56,19 @@ for file in sorted(ROOT.glob("*/**/*")):
             faults["arrows"].append(f'{name}: #include "{include}" does not name its room')
             continue
         target = room_of(include)
-        if target not in ALLOWED[room]:
+        for folder, users in USERS.items():
+            if include.startswith(folder) and not name.startswith((folder, *users)):
+                faults["arrows"].append(f"{name} includes {include}, which is private to {' and '.join(users) or folder}")
+        if target not in ALLOWED.get("/".join(name.split("/")[:2]), ALLOWED[room]):
             faults["arrows"].append(f"{name} includes {include}: {room}/ may not use {target}/")
         if room == "raft" and target == "net" and not name.startswith("raft/transport"):
             faults["arrows"].append(f"{name} includes {include}: raft/ uses net/ in its transport only")
-        if room in ("apiserver", "hosts") and target == "kvstore" and include not in CLIENT_SIDE:
+        if room in ("apiserver", "hosts") and target == "kvstore" and include not in CLIENT_SIDE and not name.startswith("hosts/lifecycle/"):
             faults["arrows"].append(f"{name} includes {include}: {room}/ sees the store through its client only")
+        if name.startswith("hosts/lifecycle/") and target == "kvstore" and not include.startswith(("kvstore/admin/", "kvstore/errors.h", *CLIENT_SIDE)):
+            faults["arrows"].append(f"{name} includes {include}: hosts/lifecycle/ uses the datastore through kvstore/admin/ only")
+    if room != "tools" and "<CLI/" in text:
+        faults["arrows"].append(f"{name} includes CLI11: command lines belong in tools/")
     for part in PURE:
         if not name.startswith(part + "/"):
             continue

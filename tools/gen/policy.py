@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes apiserver/registry/policy.inc, the rules of the roles that come with the server, from tools/gen/facts/kube-policy.tsv.
+"""Writes apiserver/registry/policy.inc, the rules of the roles that come with the server, from api/facts/kube-policy.tsv.
 
 There, `read` and `write` stand for the verbs that do so, `core` for the group without a name, and `+edit` behind a role's
 name for the label by which the role `edit` collects it."""
@@ -11,9 +11,9 @@ VERBS = {"read": ["get", "list", "watch"], "write": ["create", "delete", "delete
 
 
 def main():
-    out = ["// Made by tools/gen/policy.py from tools/gen/facts/kube-policy.tsv: role, what collects it, verbs, groups, resources or paths, names.",
+    out = ["// Made by tools/gen/policy.py from api/facts/kube-policy.tsv: role, what collects it, verbs, groups, resources or paths, names.",
            "// clang-format off"]
-    with open(ROOT / "tools/gen/facts/kube-policy.tsv") as f:
+    with open(ROOT / "api/facts/kube-policy.tsv") as f:
         for r in csv.DictReader(f, delimiter="\t", quoting=csv.QUOTE_NONE):
             role, _, collector = r["role"].partition(" +")
             verbs = " ".join(sorted({v for word in r["verbs"].split() for v in VERBS.get(word, [word])}))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes api/proto/*.proto from the tables in tools/gen/facts.
+"""Writes api/proto/*.proto from the tables in api/facts.
 
 The .proto files are the source that is built; run this only when the tables change:
 
@@ -13,7 +13,7 @@ import csv
 import pathlib
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-FACTS = ROOT / "tools/gen/facts"
+FACTS = ROOT / "api/facts"
 OUT = ROOT / "api/proto"
 
 # core/v1 is split, so that no file takes long to compile. A group takes what its roots reach and no earlier group has.

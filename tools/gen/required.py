@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes schema/openapi/required.inc: the fields that OpenAPI calls required, from tools/gen/facts/kube-fields.tsv.
+"""Writes schema/openapi/required.inc: the fields that OpenAPI calls required, from api/facts/kube-fields.tsv.
 
 A field is required when its marker says so, or when it is always in JSON and not marked as optional.
 
@@ -18,9 +18,9 @@ def is_required(row):
 
 
 def main():
-    out = ["// Made by tools/gen/required.py from tools/gen/facts/kube-fields.tsv: message, field number.",
+    out = ["// Made by tools/gen/required.py from api/facts/kube-fields.tsv: message, field number.",
            "// clang-format off"]
-    with open(ROOT / "tools/gen/facts/kube-fields.tsv") as f:
+    with open(ROOT / "api/facts/kube-fields.tsv") as f:
         for row in csv.DictReader(f, delimiter="\t", quoting=csv.QUOTE_NONE):
             if is_required(row):
                 out.append(f'{{"{row["proto_package"]}.{row["message"]}", {row["field_number"]}}},')

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Writes api/resources.inc, the rows of api/scheme.cc, from the tables in tools/gen/facts. Run it when they change."""
+"""Writes api/resources.inc, the rows of api/scheme.cc, from the tables in api/facts. Run it when they change."""
 import csv
 import pathlib
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-FACTS = ROOT / "tools/gen/facts"
+FACTS = ROOT / "api/facts"
 PACKAGES = {"": "k8s.io.api.core", "apiextensions.k8s.io": "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions",
             "apiregistration.k8s.io": "k8s.io.kube_aggregator.pkg.apis.apiregistration"}
 
@@ -47,7 +47,7 @@ def main():
                     f'{subresources(r["subresources"])},\n '
                     f'"{prefix}", "{r["storage_version"]}", "{r["storage_version_hash"]}", "{message}"}},')
     (ROOT / "api/resources.inc").write_text(
-        "// Made by tools/gen/resources.py from tools/gen/facts/kube-resources.tsv.\n// clang-format off\n"
+        "// Made by tools/gen/resources.py from api/facts/kube-resources.tsv.\n// clang-format off\n"
         + "\n".join(rows) + "\n// clang-format on\n")
 
 

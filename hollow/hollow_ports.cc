@@ -1,0 +1,128 @@
+// port-forward of hollow pods.
+
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/redirect_error.hpp>
+#include <boost/asio/write.hpp>
+#include <map>
+
+#include "hollow/hollow_sessions.h"
+#include "net/inbox.h"
+#include "net/spdy_session.h"
+
+namespace tools {
+
+namespace {
+
+namespace asio = boost::asio;
+using asio::ip::tcp;
+using boost::system::error_code;
+
+constexpr std::size_t kPiece = 32 << 10;
+// Of a client that sends faster than its port reads: SPDY has no way to hold it up.
+constexpr std::size_t kMostUnread = 16 << 20;
+
+// One connection of kubectl's: two streams, for bytes and for what went wrong.
+struct Forwarded {
+    explicit Forwarded(asio::any_io_executor executor) : socket(std::move(executor)) {}
+
+    tcp::socket socket;
+    net::Inbox inbox;  // from the client
+    std::uint32_t data = 0;
+    std::uint32_t error = 0;
+    bool closed = false;
+
+    void close() {
+        closed = true;
+        inbox.fail(base::cancelled("the client has gone"));
+        error_code ec;
+        socket.close(ec);
+    }
+};
+using ForwardedPtr = std::shared_ptr<Forwarded>;
+
+base::Awaitable<void> feed(ForwardedPtr port) {
+    for (;;) {
+        const auto bytes = co_await port->inbox.take();
+        error_code ec;
+        if (!bytes || !*bytes) {
+            port->socket.shutdown(tcp::socket::shutdown_send, ec);
+            co_return;
+        }
+        co_await asio::async_write(port->socket, asio::buffer(**bytes),
+                                   asio::redirect_error(asio::use_awaitable, ec));
+        if (ec) co_return;
+    }
+}
+
+base::Task<void> connect_port(std::shared_ptr<net::SpdySession> session, ForwardedPtr port,
+                              std::uint16_t number) {
+    const tcp::endpoint to(asio::ip::address_v4::loopback(), number);
+    error_code ec;
+    co_await port->socket.async_connect(to, asio::redirect_error(asio::use_awaitable, ec));
+    if (ec) co_return base::unavailable("port " + std::to_string(number) + ": " + ec.message());
+    asio::co_spawn(port->socket.get_executor(), feed(port), [](const std::exception_ptr&) {});
+    std::string piece(kPiece, '\0');
+    for (;;) {
+        const std::size_t n = co_await port->socket.async_read_some(
+            asio::buffer(piece), asio::redirect_error(asio::use_awaitable, ec));
+        if (ec) break;
+        CO_TRY_VOID(co_await session->write(port->data, piece.substr(0, n), false));
+    }
+    co_return base::Status();
+}
+
+base::Awaitable<void> serve(std::shared_ptr<net::SpdySession> session, ForwardedPtr port,
+                            HollowPorts to) {
+    base::Status done;
+    if (to.port)
+        done = co_await connect_port(session, port, *to.port);
+    else
+        done = co_await session->write(port->data, to.text, false);
+    std::string nothing, why = done ? std::string() : done.error().message;
+    (void)co_await session->write(port->data, std::move(nothing), true);
+    (void)co_await session->write(port->error, std::move(why), true);
+    port->close();
+}
+
+}  // namespace
+
+base::Task<void> forward_hollow_ports(std::shared_ptr<net::Exchange> exchange, HollowPorts to) {
+    // By WebSocket clients ask an API server for this; kubelets do not know it, and they go on.
+    if (!net::equals_ignoring_case(exchange->header("upgrade"), "SPDY/3.1"))
+        co_return base::invalid_argument("an upgrade to SPDY/3.1 is needed");
+    CO_TRY(auto session, co_await net::SpdySession::accept(exchange, "portforward.k8s.io"));
+    const auto executor = co_await asio::this_coro::executor;
+    std::map<std::string, ForwardedPtr, std::less<>> waiting;  // by the request's id
+    std::map<std::uint32_t, ForwardedPtr> ports;               // by the stream of their bytes
+    for (;;) {
+        const auto frame = co_await session->next();
+        if (!frame || !*frame) break;
+        const net::SpdyFrame& f = **frame;
+        if (f.type == net::SpdyFrame::Type::kOpen) {
+            const std::string id(f.headers.get("requestid"));
+            auto& port = waiting[id];
+            if (!port) port = std::make_shared<Forwarded>(executor);
+            (f.headers.get("streamtype") == "error" ? port->error : port->data) = f.stream;
+            if (port->error == 0 || port->data == 0) continue;
+            std::erase_if(ports, [](const auto& entry) { return entry.second->closed; });
+            ports[port->data] = port;
+            asio::co_spawn(executor, serve(session, port, to), [](const std::exception_ptr&) {});
+            waiting.erase(id);
+            continue;
+        }
+        const auto it = ports.find(f.stream);
+        if (it == ports.end()) continue;
+        if (!f.data.empty()) it->second->inbox.push(f.data);
+        const bool is_over =
+            f.type == net::SpdyFrame::Type::kReset || it->second->inbox.size() > kMostUnread;
+        if (f.is_last) it->second->inbox.end();
+        if (is_over) it->second->close();
+    }
+    for (const auto& [stream, port] : ports)
+        port->close();
+    session->close();
+    co_return base::Status();
+}
+
+}  // namespace tools

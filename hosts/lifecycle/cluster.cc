@@ -1,0 +1,372 @@
+#include "hosts/lifecycle/cluster.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+#include <yaml-cpp/yaml.h>
+
+#include <algorithm>
+#include <boost/json.hpp>
+#include <filesystem>
+#include <sstream>
+#include <thread>
+
+#include "base/bytes.h"
+#include "base/file.h"
+#include "base/ports.h"
+#include "hosts/kubeconfig.h"
+#include "hosts/lifecycle/config_lines.h"
+#include "hosts/lifecycle/haproxy.h"
+#include "hosts/lifecycle/http_call.h"
+#include "kvstore/admin/member_id.h"
+#include "kvstore/admin/store_call.h"
+#include "kvstore/proto/rpc.pb.h"
+#include "net/pki.h"
+#include "net/tls_files.h"
+
+namespace tools {
+
+namespace {
+
+constexpr const char* kHost = "127.0.0.1";
+constexpr base::Millis kCallTimeout{3000};
+
+std::string own_directory() {
+    return std::filesystem::read_symlink("/proc/self/exe").parent_path();
+}
+
+// The same with and without a slash at the end: the members' ids are made of it.
+std::string full_path(const std::string& directory) {
+    const auto path = std::filesystem::absolute(directory).lexically_normal();
+    return path.has_filename() ? path : path.parent_path();
+}
+
+// As YAML's own quotes want it: paths may hold anything.
+std::string quoted(const std::string& text) {
+    return boost::json::serialize(boost::json::value(text));
+}
+
+base::Result<net::Response> http_get(const std::string& url, std::optional<net::ClientTls> tls) {
+    return http_call(url, std::move(tls), kCallTimeout);
+}
+
+}  // namespace
+
+std::string Cluster::member_url(const ClusterMember& m, const char* which) const {
+    const std::string_view w = which;
+    const std::uint16_t port = w == "client" ? m.client_port
+                               : w == "peer" ? m.peer_port
+                                             : m.api_port;
+    return fmt::format("{}://{}:{}", options_.insecure ? "http" : "https", kHost, port);
+}
+
+std::string Cluster::api_url() const {
+    if (!options_.haproxy) return member_url(members_.front(), "api");
+    return fmt::format("{}://{}:{}", options_.insecure ? "http" : "https", kHost, haproxy_port_);
+}
+
+std::optional<net::ClientTls> Cluster::admin_tls() const {
+    if (options_.insecure) return std::nullopt;
+    net::TlsFiles files{pki("ca.crt"), pki("admin.crt"), pki("admin.key")};
+    return files.client();
+}
+
+base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
+    if (options.members < 1 || options.members % 2 == 0)
+        return base::invalid_argument(
+            fmt::format("--members must be odd (a majority of an even number is no better), not {}",
+                        options.members));
+    std::error_code ec;
+    if (std::filesystem::exists(options.directory, ec) &&
+        !std::filesystem::is_empty(options.directory, ec))
+        return base::invalid_argument("--dir " + options.directory +
+                                      " is not empty and holds no cluster");
+    Cluster cluster(options);
+    cluster.options_.directory = full_path(options.directory);
+    TRY_VOID(base::make_directories(cluster.options_.directory, 0700));
+    std::vector<std::uint16_t> ports;
+    const auto count = static_cast<std::size_t>(options.members) * 3 + 1;
+    if (options.base_port == 0) {
+        TRY(ports, base::free_loopback_ports(count));
+    } else {
+        if (options.base_port + count > 65535)
+            return base::invalid_argument("--base-port leaves too few ports");
+        for (std::size_t i = 0; i < count; ++i)
+            ports.push_back(static_cast<std::uint16_t>(options.base_port + i));
+    }
+    // The load balancer has the first.
+    cluster.haproxy_port_ = ports[0];
+    for (int i = 0; i < options.members; ++i) {
+        const auto at = static_cast<std::size_t>(i) * 3 + 1;
+        cluster.members_.push_back(
+            {"m" + std::to_string(i + 1), ports[at], ports[at + 1], ports[at + 2]});
+    }
+    TRY_VOID(base::make_directories(cluster.pki(""), 0700));
+    if (!options.insecure) TRY_VOID(cluster.make_certificates());
+    TRY(const net::SigningKey accounts, net::make_signing_key());
+    TRY_VOID(base::write_file_atomic(cluster.pki("sa.key"), accounts.private_pem, 0600));
+    TRY_VOID(base::write_file_atomic(cluster.pki("sa.pub"), accounts.public_pem));
+    TRY_VOID(cluster.make_configurations());
+    TRY_VOID(cluster.save());
+    return cluster;
+}
+
+base::Status Cluster::make_certificates() const {
+    TRY(const net::KeyPair ca, net::make_ca("coxswain-ca"));
+    TRY_VOID(net::write_key_pair(ca, pki("ca")));
+    net::CertificateSpec admin;
+    admin.common_name = "kubernetes-admin";
+    admin.organizations = {"system:masters"};
+    admin.client = true;
+    admin.validity = std::chrono::hours(24 * 365 * 10);
+    TRY(const net::KeyPair admin_pair, net::issue_certificate(ca, admin));
+    TRY_VOID(net::write_key_pair(admin_pair, pki("admin")));
+    // The store trusts nobody whom the API's users' authority signed.
+    TRY(const net::KeyPair users_ca, net::make_ca("coxswain-users-ca"));
+    TRY_VOID(net::write_key_pair(users_ca, pki("users-ca")));
+    TRY(const net::KeyPair user_pair, net::issue_certificate(users_ca, admin));
+    TRY_VOID(net::write_key_pair(user_pair, pki("kubernetes-admin")));
+    for (const auto& m : members_) {
+        net::CertificateSpec spec = admin;
+        spec.common_name = "system:coxswain:" + m.name;
+        spec.server = true;
+        spec.dns_names = {"localhost",
+                          "kubernetes",
+                          "kubernetes.default",
+                          "kubernetes.default.svc",
+                          "kubernetes.default.svc.cluster.local",
+                          m.name};
+        spec.ip_addresses = {kHost, "::1", "10.96.0.1"};
+        TRY(const net::KeyPair pair, net::issue_certificate(ca, spec));
+        TRY_VOID(net::write_key_pair(pair, pki(m.name)));
+    }
+    return {};
+}
+
+base::Status Cluster::make_kubelet_client() const {
+    if (net::read_key_pair(pki("kubelet-client"))) return {};
+    TRY(const net::KeyPair ca, net::read_key_pair(pki("ca")));
+    TRY(const net::KeyPair pair,
+        net::issue_certificate(ca, hosts::kubelet_client_spec(hosts::Lifetimes().authority)));
+    return net::write_key_pair(pair, pki("kubelet-client"));
+}
+
+std::string Cluster::token() const {
+    return base::hex_encode(std::filesystem::path(options_.directory).filename().string()) + "-" +
+           std::to_string(members_.front().peer_port);
+}
+
+base::Status Cluster::make_configurations() const {
+    std::string initial;
+    for (const auto& m : members_)
+        initial += fmt::format("  - {}={}\n", m.name, member_url(m, "peer"));
+    for (const auto& m : members_) {
+        TRY_VOID(base::make_directories(options_.directory + "/" + m.name, 0700));
+        std::string text = fmt::format(
+            "name: {}\ndata-dir: {}\ncluster-token: \"{}\"\nlisten-peer: {}:{}\nlisten-client: "
+            "{}:{}\nlisten-api: {}:{}\n"
+            "initial-cluster:\n{}",
+            m.name, quoted(path(m.name, "data")), token(), kHost, m.peer_port, kHost, m.client_port,
+            kHost, m.api_port, initial);
+        if (options_.insecure)
+            text += "insecure: true\n";
+        else
+            text += fmt::format(
+                "ca-file: {}\ncert-file: {}\nkey-file: {}\nclient-ca-file: {}\n"
+                "cluster-signing-cert-file: {}\ncluster-signing-key-file: {}\n",
+                quoted(pki("ca.crt")), quoted(pki(m.name + ".crt")), quoted(pki(m.name + ".key")),
+                quoted(pki("users-ca.crt")), quoted(pki("users-ca.crt")),
+                quoted(pki("users-ca.key")));
+        text += fmt::format(
+            "service-account-issuer: https://kubernetes.default.svc.cluster.local\n"
+            "service-account-signing-key-file: {}\n",
+            quoted(pki("sa.key")));
+        for (const auto& line : options_.extra_flags)
+            text = without_key(text, line.substr(0, line.find(':'))) + line + "\n";
+        TRY_VOID(base::write_file_atomic(path(m.name, "config.yaml"), text));
+    }
+    if (options_.haproxy) {
+        TRY_VOID(base::make_directories(options_.directory + "/haproxy", 0700));
+        HaproxyOptions options;
+        // All members share this machine's processors, with whatever else runs.
+        options.patience = std::chrono::milliseconds(1500);
+        options.bind = fmt::format("{}:{}", kHost, haproxy_port_);
+        options.insecure = options_.insecure;
+        for (const auto& m : members_)
+            options.masters.push_back({m.name, fmt::format("{}:{}", kHost, m.api_port)});
+        TRY_VOID(base::write_file_atomic(path("haproxy", "haproxy.cfg"), haproxy_config(options)));
+    }
+    if (options_.hollow_nodes > 0) {
+        TRY_VOID(base::make_directories(options_.directory + "/hollow-nodes", 0700));
+        std::string text = fmt::format("name: hollow-nodes\ncount: {}\nserver: {}\n",
+                                       options_.hollow_nodes, api_url());
+        if (options_.insecure)
+            text += "insecure: true\n";
+        else
+            text += fmt::format("ca-file: {}\ncert-file: {}\nkey-file: {}\n", quoted(pki("ca.crt")),
+                                quoted(pki("kubernetes-admin.crt")),
+                                quoted(pki("kubernetes-admin.key")));
+        TRY_VOID(base::write_file_atomic(path("hollow-nodes", "config.yaml"), text));
+    }
+    std::string authority;
+    net::KeyPair user;
+    if (!options_.insecure) {
+        TRY(authority, base::read_file(pki("ca.crt")));
+        TRY(user, net::read_key_pair(pki("kubernetes-admin")));
+    }
+    return base::write_file_atomic(kubeconfig_path(), hosts::kubeconfig(api_url(), authority, user),
+                                   0600);
+}
+
+base::Status Cluster::save() const {
+    std::string text =
+        fmt::format("insecure: {}\nhaproxy: {}\nhaproxy-port: {}\nhollow-nodes: {}\nmembers:\n",
+                    options_.insecure, options_.haproxy, haproxy_port_, options_.hollow_nodes);
+    for (const auto& m : members_)
+        text += fmt::format("- {{name: {}, client: {}, peer: {}, api: {}}}\n", m.name,
+                            m.client_port, m.peer_port, m.api_port);
+    return base::write_file_atomic(options_.directory + "/cluster.yaml", text);
+}
+
+base::Result<Cluster> Cluster::open(const std::string& directory) {
+    ClusterOptions options;
+    options.directory = full_path(directory);
+    auto text = base::read_file(options.directory + "/cluster.yaml");
+    if (!text) return base::not_found("--dir " + directory + " holds no cluster (no cluster.yaml)");
+    try {
+        const YAML::Node root = YAML::Load(*text);
+        options.insecure = root["insecure"].as<bool>();
+        options.haproxy = root["haproxy"].as<bool>();
+        options.hollow_nodes = root["hollow-nodes"].as<int>();
+        Cluster cluster(options);
+        cluster.haproxy_port_ = root["haproxy-port"].as<std::uint16_t>();
+        for (const auto& m : root["members"])
+            cluster.members_.push_back(
+                {m["name"].as<std::string>(), m["client"].as<std::uint16_t>(),
+                 m["peer"].as<std::uint16_t>(), m["api"].as<std::uint16_t>()});
+        cluster.options_.members = static_cast<int>(cluster.members_.size());
+        if (cluster.members_.empty())
+            return base::data_loss(directory + "/cluster.yaml names no member");
+        return cluster;
+    } catch (const YAML::Exception& e) {
+        return base::data_loss(directory + "/cluster.yaml: " + e.what());
+    }
+}
+
+base::Status Cluster::start_member(const ClusterMember& m) {
+    if (daemon(m.name).pid() != 0) return {};
+    const std::string file = path(m.name, "config.yaml");
+    std::vector<std::string> command{own_directory() + "/coxswain", "server", "--config", file};
+    // Without this key the directory may be an earlier release's, whose --set repeated keys.
+    if (!base::read_file(pki("kubelet-client.key")))
+        for (const auto& member : members_)
+            TRY_VOID(comment_out_repeated_keys(path(member.name, "config.yaml"),
+                                               [](const auto&) { return true; }));
+    // Flags rather than keys: directories of earlier releases get them, and stay readable by those.
+    TRY(const std::string config, base::read_file(file));
+    if (!has_key(config, "role-isolation")) command.emplace_back("--role-isolation=process");
+    if (!options_.insecure && !has_key(config, "kubelet-client-certificate")) {
+        TRY_VOID(make_kubelet_client());
+        command.push_back("--kubelet-client-certificate=" + pki("kubelet-client.crt"));
+        command.push_back("--kubelet-client-key=" + pki("kubelet-client.key"));
+    }
+    return daemon(m.name).start(std::move(command));
+}
+
+base::Status Cluster::start_haproxy() {
+    if (!options_.haproxy || daemon("haproxy").pid() != 0) return {};
+    const char* kPlaces[] = {"/usr/sbin/haproxy", "/usr/local/sbin/haproxy", "/usr/bin/haproxy"};
+    for (const char* place : kPlaces)
+        if (::access(place, X_OK) == 0)
+            return daemon("haproxy").start({place, "-db", "-f", path("haproxy", "haproxy.cfg")});
+    return base::not_found("--haproxy: haproxy is not installed (Debian: apt-get install haproxy)");
+}
+
+base::Status Cluster::start_hollow_nodes() {
+    if (options_.hollow_nodes == 0 || daemon("hollow-nodes").pid() != 0) return {};
+    return daemon("hollow-nodes")
+        .start({own_directory() + "/coxswain", "hollow-nodes", "--config",
+                path("hollow-nodes", "config.yaml")});
+}
+
+MemberStatus Cluster::status(const ClusterMember& m) const {
+    MemberStatus out;
+    out.id = member_id(token(), m.name);
+    out.pid = daemon(m.name).pid();
+    if (out.pid == 0) return out;
+    auto endpoint = net::Endpoint::parse(member_url(m, "client"));
+    CHECK(endpoint.has_value());
+    Target target;
+    target.endpoints = {*endpoint};
+    target.tls = admin_tls();
+    auto bytes =
+        call_bytes(target, "/etcdserverpb.Maintenance/Status", std::string(), kCallTimeout);
+    etcdserverpb::StatusResponse response;
+    if (!bytes || !response.ParseFromString(*bytes)) return out;
+    out.leader = response.leader() == out.id;
+    out.revision = response.header().revision();
+    out.applied_index = response.raftappliedindex();
+    const auto ready = http_get(member_url(m, "api") + "/readyz", admin_tls());
+    out.healthy = ready && ready->status == 200 && response.leader() != 0;
+    return out;
+}
+
+std::string Cluster::lease_holder(const ClusterMember& m, const std::string& lease) const {
+    const auto response =
+        http_get(member_url(m, "api") +
+                     "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" + lease,
+                 admin_tls());
+    if (!response || response->status != 200) return {};
+    boost::system::error_code ec;
+    const auto json = boost::json::parse(response->text(), ec);
+    if (ec) return {};
+    const auto* holder = json.find_pointer("/spec/holderIdentity", ec);
+    return holder != nullptr && holder->is_string() ? std::string(holder->as_string())
+                                                    : std::string();
+}
+
+base::Result<const ClusterMember*> Cluster::find(const std::string& wanted) const {
+    for (const auto& m : members_) {
+        if (m.name == wanted) return &m;
+        if (wanted.size() < 3 && wanted != "leader") continue;
+        const auto s = status(m);
+        if ((wanted == "leader" && s.leader) || wanted == fmt::format("{:x}", s.id)) return &m;
+    }
+    if (wanted == "leader") return base::unavailable("no member leads now");
+    return base::invalid_argument("no member is called " + wanted);
+}
+
+base::Status Cluster::wait_ready(base::Millis timeout) const {
+    const auto until = std::chrono::steady_clock::now() + timeout;
+    for (const auto& m : members_) {
+        for (;;) {
+            if (daemon(m.name).pid() == 0)
+                return base::unavailable(
+                    fmt::format("member {} has ended; the end of its log, {}, says why", m.name,
+                                daemon(m.name).log()));
+            const auto ready = http_get(member_url(m, "api") + "/readyz", admin_tls());
+            if (ready && ready->status == 200) break;
+            if (std::chrono::steady_clock::now() > until)
+                return base::unavailable(fmt::format("member {} is not ready: {}; see {}", m.name,
+                                                     ready ? ready->text() : ready.error().message,
+                                                     daemon(m.name).log()));
+            std::this_thread::sleep_for(base::Millis(20));
+        }
+    }
+    return {};
+}
+
+base::Status Cluster::wait_api(base::Millis timeout) const {
+    const auto until = std::chrono::steady_clock::now() + timeout;
+    for (;;) {
+        const auto ready = http_get(api_url() + "/readyz", admin_tls());
+        if (ready && ready->status == 200) return {};
+        if (options_.haproxy && daemon("haproxy").pid() == 0)
+            return base::unavailable("haproxy has ended; " + daemon("haproxy").log() + " says why");
+        if (std::chrono::steady_clock::now() > until)
+            return base::unavailable(api_url() + " does not answer: " +
+                                     (ready ? std::string(ready->text()) : ready.error().message));
+        std::this_thread::sleep_for(base::Millis(50));
+    }
+}
+
+}  // namespace tools

@@ -1,0 +1,94 @@
+#include "hosts/lifecycle/daemon.h"
+
+#include <fcntl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <chrono>
+#include <csignal>
+#include <filesystem>
+#include <fstream>
+#include <thread>
+
+#include "base/file.h"
+#include "base/loop.h"
+
+namespace tools {
+
+namespace {
+
+constexpr base::Millis kStopPatience{15'000};
+
+// A process that has ended but was not waited for is no running one.
+bool alive(int pid) {
+    if (pid <= 0 || ::kill(pid, 0) != 0) return false;
+    std::ifstream stat("/proc/" + std::to_string(pid) + "/stat");
+    std::string text((std::istreambuf_iterator<char>(stat)), {});
+    const auto close = text.rfind(')');
+    return close != std::string::npos && close + 2 < text.size() && text[close + 2] != 'Z';
+}
+
+}  // namespace
+
+int Daemon::pid() const {
+    auto text = base::read_file(pid_file());
+    if (!text) return 0;
+    const int pid = std::atoi(text->c_str());
+    // After a crash the number may be another process's by now: ours writes to our log.
+    std::error_code ec;
+    const std::string output = "/proc/" + std::to_string(pid) + "/fd/1";
+    return alive(pid) && std::filesystem::equivalent(output, log(), ec) ? pid : 0;
+}
+
+base::Status Daemon::start(std::vector<std::string> command) const {
+    const int out = ::open(log().c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (out < 0) return base::errno_error(errno, "open " + log());
+    std::vector<char*> argv;
+    for (auto& word : command)
+        argv.push_back(word.data());
+    argv.push_back(nullptr);
+    // Closed by a successful exec: from then on pid() knows it.
+    int trouble[2];
+    if (::pipe2(trouble, O_CLOEXEC) != 0) return base::errno_error(errno, "pipe");
+    const pid_t pid = ::fork();
+    if (pid < 0) return base::errno_error(errno, "fork");
+    if (pid == 0) {
+        ::setsid();
+        const int null = ::open("/dev/null", O_RDONLY);
+        ::dup2(null, 0);
+        ::dup2(out, 1);
+        ::dup2(out, 2);
+        ::execvp(argv[0], argv.data());
+        const int why = errno;
+        (void)!::write(trouble[1], &why, sizeof why);
+        ::_exit(127);
+    }
+    ::close(out);
+    ::close(trouble[1]);
+    int why = 0;
+    const bool failed = ::read(trouble[0], &why, sizeof why) > 0;
+    ::close(trouble[0]);
+    if (failed) return base::errno_error(why, "exec " + command[0]);
+    return base::write_file_atomic(pid_file(), std::to_string(pid) + "\n");
+}
+
+base::Result<bool> Daemon::stop(int signal) const {
+    const int process = pid();
+    if (process == 0) return false;
+    const auto began = std::chrono::steady_clock::now();
+    ::kill(process, signal);
+    while (alive(process)) {
+        // Our own child stays a zombie until it is waited for.
+        ::waitpid(process, nullptr, WNOHANG);
+        const auto waited = std::chrono::steady_clock::now() - began;
+        if (waited > kStopPatience) ::kill(process, SIGKILL);
+        if (waited > 2 * kStopPatience)
+            return base::unavailable(name_ + " does not stop (pid " + std::to_string(process) +
+                                     ")");
+        std::this_thread::sleep_for(base::Millis(10));
+    }
+    std::filesystem::remove(pid_file());
+    return true;
+}
+
+}  // namespace tools

@@ -1,0 +1,130 @@
+#include "hosts/lifecycle/host_store.h"
+
+#include <fmt/format.h>
+
+#include "base/file.h"
+#include "hosts/put_at.h"
+#include "kvstore/proto/rpc.pb.h"
+
+namespace tools {
+
+namespace pb = etcdserverpb;
+
+base::Result<Target> host_target(const MasterHost& host, std::vector<std::string> urls) {
+    if (urls.empty()) urls = host.stores();
+    return target_at(urls, host.tls());
+}
+
+namespace {
+
+// By which a new host knows the cluster: the oldest authority that does not end before the token.
+// What newer ones sign leads to it, and all masters know it.
+base::Result<std::string> lasting_authority(const MasterHost& host, std::chrono::seconds life) {
+    TRY(const hosts::Keyring keyring, host.files().open_keyring());
+    // Whoever believes an older one believes what the newer ones sign, too.
+    for (auto a = keyring.masters.rbegin(); a != keyring.masters.rend(); ++a) {
+        TRY(const auto info, net::parse_certificate(a->pair.certificate));
+        if (info.not_after > hosts::Clock::now() + life) return a->pair.certificate;
+    }
+    // None lasts so long: the newest may not have signed what this host shows at the moment.
+    TRY(const std::string shown, base::read_file(host.files().master()));
+    TRY(const auto own, net::parse_certificate(shown));
+    for (const auto& a : keyring.masters) {
+        TRY(const auto info, net::parse_certificate(a.pair.certificate));
+        if (info.common_name == own.issuer) return a.pair.certificate;
+    }
+    return keyring.masters.front().pair.certificate;
+}
+
+}  // namespace
+
+base::Result<pb::MemberListResponse> members_of(const Target& store) {
+    pb::MemberListRequest request;
+    request.set_linearizable(true);
+    return call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList", request);
+}
+
+base::Status remove_member(const Target& store, std::uint64_t id) {
+    pb::MemberRemoveRequest request;
+    request.set_id(id);
+    TRY(const auto done,
+        call_at<pb::MemberRemoveResponse>(store, "/etcdserverpb.Cluster/MemberRemove", request));
+    (void)done;
+    return {};
+}
+
+base::Status update_peer_url(const MasterHost& host) {
+    TRY(const Target known, host_target(host));
+    TRY(const auto list, call_at<pb::MemberListResponse>(known, "/etcdserverpb.Cluster/MemberList",
+                                                         pb::MemberListRequest()));
+    // Its own master, which the others do not hear, comes last: it may be the only one.
+    std::vector<std::string> urls;
+    pb::MemberUpdateRequest request;
+    request.add_peerurls(host.peer_url());
+    for (const auto& m : list.members())
+        if (m.name() == host.name())
+            request.set_id(m.id());
+        else if (!m.islearner())
+            urls.insert(urls.end(), m.clienturls().begin(), m.clienturls().end());
+    urls.push_back(host.client_url());
+    TRY(const Target store, host_target(host, std::move(urls)));
+    TRY(const auto done,
+        call_at<pb::MemberUpdateResponse>(store, "/etcdserverpb.Cluster/MemberUpdate", request));
+    (void)done;
+    return {};
+}
+
+base::Status confirm_client_url(const MasterHost& host) {
+    TRY(const Target store, host_target(host));
+    TRY(const auto list, members_of(store));
+    for (const auto& m : list.members())
+        for (const auto& url : m.clienturls())
+            if (url == host.client_url()) return {};
+    return base::not_found("nobody is told of " + host.client_url());
+}
+
+base::Result<std::string> make_join_line(const MasterHost& host, int uses,
+                                         std::chrono::seconds life, const char* command) {
+    TRY(const Target store, host_target(host));
+    const hosts::NewToken made = hosts::make_token(uses);
+    pb::LeaseGrantRequest lease;
+    lease.set_ttl(life.count());
+    TRY(const auto granted,
+        call_at<pb::LeaseGrantResponse>(store, "/etcdserverpb.Lease/LeaseGrant", lease));
+    pb::PutRequest put;
+    put.set_key(std::string(hosts::kTokenPrefix) + made.token.id);
+    put.set_value(encode(made.token));
+    put.set_lease(granted.id());
+    TRY(const auto done, call_at<pb::PutResponse>(store, "/etcdserverpb.KV/Put", put));
+    (void)done;
+    TRY(const std::string authority, lasting_authority(host, life));
+    TRY(const std::string digest, hosts::fingerprint(authority));
+    return fmt::format("coxctl {} {} --token {} --ca-hash {}", command,
+                       host.api_url().substr(std::string_view("https://").size()), made.text,
+                       digest);
+}
+
+base::Result<hosts::Keyring> change_keyring(
+    const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change) {
+    constexpr int kAttempts = 5;
+    TRY(const Target store, host_target(host));
+    TRY(const std::string key, host.files().cluster_key());
+    for (int attempt = 0; attempt < kAttempts; ++attempt) {
+        pb::RangeRequest range;
+        range.set_key(std::string(hosts::kKeyringKey));
+        TRY(const auto found, call_at<pb::RangeResponse>(store, "/etcdserverpb.KV/Range", range));
+        if (found.kvs_size() == 0)
+            return base::not_found("the store has no keyring yet: try again in a moment");
+        TRY(hosts::Keyring keyring, hosts::open_keyring(found.kvs(0).value(), key));
+        TRY_VOID(change(&keyring));
+        TRY(const std::string sealed, hosts::seal_keyring(keyring, key));
+        const auto txn = hosts::put_at(found.kvs(0).mod_revision(), hosts::kKeyringKey, sealed);
+        TRY(const auto done, call_at<pb::TxnResponse>(store, "/etcdserverpb.KV/Txn", txn));
+        if (!done.succeeded()) continue;
+        TRY_VOID(host.files().write_keyring(sealed));
+        return keyring;
+    }
+    return base::unavailable("other masters change the keyring all the time: try again");
+}
+
+}  // namespace tools

@@ -1,0 +1,35 @@
+#include "hosts/lifecycle/http_call.h"
+
+#include "base/blocking.h"
+
+namespace tools {
+
+namespace {
+
+base::Task<net::Response> call_task(base::Loop* loop, net::ClientOptions options,
+                                    net::Request request, base::Millis timeout) {
+    net::HttpClient client(*loop, std::move(options));
+    co_return co_await client.send(std::move(request), timeout);
+}
+
+}  // namespace
+
+base::Result<net::Response> http_call(const std::string& url, std::optional<net::ClientTls> tls,
+                                      base::Millis timeout, std::string body) {
+    net::ClientOptions options;
+    const auto slash = url.find('/', url.find("://") + 3);
+    TRY(options.endpoint, net::Endpoint::parse(url.substr(0, slash)));
+    options.tls = std::move(tls);
+    net::Request request;
+    request.target = slash == std::string::npos ? "/" : url.substr(slash);
+    if (!body.empty()) {
+        request.method = "POST";
+        request.headers.add("content-type", "application/json");
+        request.body = net::share(std::move(body));
+    }
+    return base::run_blocking<net::Response>([&](base::Loop& loop) {
+        return call_task(&loop, std::move(options), std::move(request), timeout);
+    });
+}
+
+}  // namespace tools

@@ -1,0 +1,471 @@
+#include "hosts/lifecycle/master_host.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+#include <yaml-cpp/yaml.h>
+
+#include <algorithm>
+#include <boost/json.hpp>
+#include <csignal>
+#include <cstdlib>
+#include <filesystem>
+#include <thread>
+#include <utility>
+
+#include "base/file.h"
+#include "hosts/api_names.h"
+#include "hosts/join.h"
+#include "hosts/lifecycle/config_lines.h"
+#include "hosts/lifecycle/http_call.h"
+#include "hosts/lifecycle/own_address.h"
+#include "hosts/lifecycle/shell.h"
+#include "hosts/lifecycle/systemd_unit.h"
+
+namespace tools {
+
+namespace fs = std::filesystem;
+
+namespace {
+
+constexpr const char* kState = "/var/lib/coxswain";
+constexpr const char* kUnits = "/etc/systemd/system/";
+constexpr base::Millis kCallTimeout{3000};
+
+// As YAML's own quotes want it: paths may hold anything.
+std::string quoted(const std::string& text) {
+    return boost::json::serialize(boost::json::value(text));
+}
+
+bool has_systemd() {
+    std::error_code ignored;
+    return fs::is_directory("/run/systemd/system", ignored);
+}
+
+base::Status run_in_shell(const std::string& command) {
+    const int code = std::system(command.c_str());
+    if (code == 0) return {};
+    return base::unavailable("\"" + command + "\" failed");
+}
+
+base::Error refused(std::string text) {
+    return {base::Code::kFailedPrecondition, std::move(text)};
+}
+
+// Of this program: coxswain stands beside coxctl.
+fs::path program_directory() {
+    std::error_code ignored;
+    return fs::read_symlink("/proc/self/exe", ignored).parent_path();
+}
+
+std::string server_program() {
+    return program_directory() / "coxswain";
+}
+
+// The same from every working directory. A control character could not be put into a unit file.
+base::Result<std::string> absolute_path(const std::string& path, const char* flag) {
+    if (path.empty() || std::ranges::any_of(path, [](unsigned char c) { return c < 0x20; }))
+        return base::invalid_argument(
+            fmt::format("{} is empty or contains a control character", flag));
+    return fs::absolute(path).string();
+}
+
+// The one that was installed with the programs, by a package or by meson install, and that systemd
+// finds: it looks below these two only.
+bool has_installed_unit() {
+    const fs::path prefix = program_directory().parent_path();
+    std::error_code ignored;
+    return (prefix == "/usr" || prefix == "/usr/local") &&
+           fs::exists(prefix / "lib/systemd/system/coxswain.service", ignored);
+}
+
+std::string host_name() {
+    char text[256] = {};
+    (void)::gethostname(text, sizeof text - 1);
+    std::string out(text);
+    return out.substr(0, out.find('.'));
+}
+
+base::Status check_port(const std::string& host, std::uint16_t port, const char* flag) {
+    if (can_listen(host, port)) return {};
+    return refused(
+        fmt::format("{} {} is in use on {}: by another program, or by a master that is "
+                    "there already",
+                    flag, port, host));
+}
+
+// Whether there is more in a directory than what a host that did not get to join has left, and
+// snapshots of a master that was.
+bool has_files(const std::string& directory) {
+    std::error_code ec;
+    for (const auto& entry : fs::directory_iterator(directory, ec))
+        if (entry.path().filename() != kJoining && entry.path().filename() != "state") return true;
+    return false;
+}
+
+// What a configuration says of them.
+base::Result<hosts::Lifetimes> lifetimes_in(const YAML::Node& root) {
+    const auto read = [&](const char* flag, const char* otherwise) {
+        return root.IsMap() && root[flag] ? root[flag].as<std::string>() : otherwise;
+    };
+    return hosts::parse_lifetimes(read("certificate-lifetime", hosts::kDefaultCertificateLifetime),
+                                  read("authority-lifetime", hosts::kDefaultAuthorityLifetime));
+}
+
+base::Result<hosts::Lifetimes> lifetimes_in(const std::vector<std::string>& settings) {
+    std::string lines;
+    for (const auto& line : settings)
+        lines += line + "\n";
+    try {
+        return lifetimes_in(YAML::Load(lines));
+    } catch (const YAML::Exception& e) {
+        return base::invalid_argument(std::string("--set: ") + e.what());
+    }
+}
+
+}  // namespace
+
+base::Result<MasterHost> MasterHost::plan(HostOptions o, const std::vector<std::string>& settings,
+                                          const std::string& towards) {
+    TRY(o.lifetimes, lifetimes_in(settings));
+    TRY(o.directory, absolute_path(o.directory, "--dir"));
+    const bool is_usual = o.directory == kHostDirectory;
+    if (o.state.empty()) o.state = is_usual ? kState : o.directory + "/state";
+    TRY(o.state, absolute_path(o.state, "--state-dir"));
+    if (o.name.empty()) o.name = host_name();
+    TRY_VOID(hosts::check_master_name(o.name));
+    if (has_files(o.directory))
+        return refused(
+            fmt::format("--dir {} is not empty: this host has a master already (coxctl "
+                        "leave takes it out of its cluster)",
+                        o.directory));
+    if (has_files(o.state + "/data"))
+        return refused(
+            fmt::format("{}/data is not empty: it holds the data of a master. Move it "
+                        "away if it is needed no more",
+                        o.state));
+    if (o.address.empty()) {
+        const auto found = towards.empty() ? own_address() : address_towards(towards);
+        if (!found)
+            return base::invalid_argument(
+                "--address is needed: this host has no address but loopback's");
+        o.address = *found;
+    }
+    if (auto valid = hosts::check_host(o.address); !valid)
+        return valid.error().with_context("--address");
+    if (!may_be_own(o.address))
+        return base::invalid_argument("--address " + o.address + " is not one of this host's");
+    const std::string host = listen_address(o.address);
+    TRY_VOID(check_port(host, o.api_port, "--api-port"));
+    TRY_VOID(check_port(host, o.client_port, "--client-port"));
+    TRY_VOID(check_port(host, o.peer_port, "--peer-port"));
+    return MasterHost(std::move(o));
+}
+
+base::Result<MasterHost> MasterHost::open(const std::string& directory) {
+    HostOptions o;
+    TRY(o.directory, absolute_path(directory, "--dir"));
+    auto text = base::read_file(directory + "/config.yaml");
+    if (!text) {
+        if (text.error().code != base::Code::kNotFound) return text.error();
+        return base::not_found(directory +
+                               " holds no master of this host (coxctl init and join make one)");
+    }
+    try {
+        const YAML::Node root = YAML::Load(*text);
+        const auto endpoint = [&](const std::string& url) {
+            return net::Endpoint::parse(url).value_or(net::Endpoint());
+        };
+        o.name = root["name"].as<std::string>();
+        o.state = fs::path(root["data-dir"].as<std::string>()).parent_path();
+        const auto peer = endpoint(root["advertise-peer"].as<std::string>());
+        o.address = peer.host;
+        o.peer_port = peer.port;
+        o.client_port = endpoint(root["advertise-client"].as<std::string>()).port;
+        o.api_port = endpoint(root["listen-api"].as<std::string>()).port;
+        TRY(o.lifetimes, lifetimes_in(root));
+        if (root["standby"] && root["standby"].as<bool>())
+            o.follows = root["join"].as<std::vector<std::string>>(std::vector<std::string>());
+    } catch (const YAML::Exception& e) {
+        return base::data_loss(directory + "/config.yaml: " + e.what());
+    }
+    return MasterHost(std::move(o));
+}
+
+std::vector<std::string> MasterHost::stores() const {
+    std::vector<std::string> out = options_.follows.value_or(std::vector<std::string>());
+    out.insert(out.begin(), client_url());
+    return out;
+}
+
+std::string MasterHost::url(std::uint16_t port) const {
+    return "https://" + net::Endpoint{options_.address, port}.to_string();
+}
+
+net::TlsFiles MasterHost::tls() const {
+    net::TlsFiles out;
+    out.ca = files_.authority();
+    out.certificate = out.key = files_.master();
+    return out;
+}
+
+hosts::HostIdentity MasterHost::identity(const hosts::Keyring& keyring) const {
+    hosts::HostIdentity out;
+    out.name = options_.name;
+    out.addresses = {options_.address};
+    out.api_url = hosts::api_url(keyring, api_url());
+    return out;
+}
+
+std::vector<std::pair<std::string, std::string>> MasterHost::address_lines() const {
+    const std::string host = listen_address(options_.address);
+    const auto at = [&](std::uint16_t port) {
+        return quoted(net::Endpoint{host, port}.to_string());
+    };
+    return {{"listen-peer", at(options_.peer_port)},
+            {"advertise-peer", quoted(peer_url())},
+            {"listen-client", at(options_.client_port)},
+            {"advertise-client", quoted(client_url())},
+            {"listen-api", at(options_.api_port)}};
+}
+
+base::Status MasterHost::write_configuration(const hosts::Keyring& keyring,
+                                             const std::string& how) const {
+    TRY_VOID(base::make_directories(options_.directory, 0700));
+    TRY_VOID(base::make_directories(options_.state, 0700));
+    std::string text = fmt::format(
+        "# The master of this host, made by coxctl; coxswain server --help tells what else may "
+        "stand here.\n"
+        "name: {}\nhost-dir: {}\ndata-dir: {}\n",
+        quoted(options_.name), quoted(options_.directory), quoted(data_dir()));
+    for (const auto& [flag, value] : address_lines())
+        text += flag + ": " + value + "\n";
+    text += how;
+    const std::pair<std::string, std::string> defaults[] = {
+        {"service-account-issuer:", "https://kubernetes.default.svc.cluster.local"},
+        {"snapshot-dir:", quoted(options_.state + "/snapshots")},
+        {"snapshot-schedule:", "0 */12 * * *"},
+        // Load balancers notice, and clients go elsewhere.
+        {"shutdown-delay-duration:", "2s"}};
+    for (const auto& [flag, value] : defaults)
+        if (std::ranges::none_of(keyring.settings,
+                                 [&](const auto& line) { return line.starts_with(flag); }))
+            text += flag + " " + value + "\n";
+    for (const auto& line : keyring.settings)
+        text += line + "\n";
+    return base::write_file_atomic(config_file(), text, 0600);
+}
+
+base::Status MasterHost::write(const hosts::Keyring& keyring, const std::string& cluster_key,
+                               const std::string& how) const {
+    TRY_VOID(write_configuration(keyring, how));
+    TRY_VOID(files_.write_cluster_key(cluster_key));
+    TRY(const std::string sealed, hosts::seal_keyring(keyring, cluster_key));
+    TRY_VOID(files_.write_keyring(sealed));
+    TRY(const hosts::Lifetimes lives, lifetimes_in(keyring.settings));
+    const auto written = files_.refresh(keyring, identity(keyring), lives, hosts::Clock::now());
+    return written ? base::Status() : written.error();
+}
+
+// Its operator may have written more into it: everything else stays as it is.
+base::Status MasterHost::set_lines(
+    const std::vector<std::pair<std::string, std::string>>& lines) const {
+    TRY(const std::string before, base::read_file(config_file()));
+    std::string text;
+    for (std::size_t at = 0; at < before.size();) {
+        const auto end = std::min(before.find('\n', at), before.size() - 1) + 1;
+        const std::string line = before.substr(at, end - at);
+        at = end;
+        const auto set = std::ranges::find_if(
+            lines, [&](const auto& l) { return line.starts_with(l.first + ":"); });
+        if (set == lines.end())
+            text += line;
+        else if (!set->second.empty())
+            text += set->first + ": " + set->second + "\n";
+    }
+    return base::write_file_atomic(config_file(), text, 0600);
+}
+
+base::Status MasterHost::set_address(const std::string& address) {
+    options_.address = address;
+    TRY_VOID(set_lines(address_lines()));
+    TRY(const hosts::Keyring keyring, files_.open_keyring());
+    const auto written =
+        files_.refresh(keyring, identity(keyring), options_.lifetimes, hosts::Clock::now(), true);
+    return written ? base::Status() : written.error();
+}
+
+base::Status MasterHost::end_standby() {
+    options_.follows.reset();
+    return set_lines({{"standby", ""}});
+}
+
+std::string MasterHost::unit() const {
+    return options_.directory == kHostDirectory ? "coxswain" : "coxswain-" + options_.name;
+}
+
+std::string MasterHost::unit_file() const {
+    return kUnits + unit() + ".service";
+}
+
+bool MasterHost::has_own_unit() const {
+    return options_.directory != kHostDirectory || !has_installed_unit();
+}
+
+std::string MasterHost::describe_start() const {
+    if (has_systemd() && !has_own_unit()) return fmt::format("enable and start {}", unit());
+    if (has_systemd()) return fmt::format("write {}, and start {}", unit_file(), unit());
+    return fmt::format("start coxswain server --config {} (there is no systemd here)",
+                       config_file());
+}
+
+// A unit in /etc goes before the installed one: what coxctl wrote when the programs were elsewhere
+// would start those. An administrator's own stays.
+base::Status MasterHost::write_unit(const std::string& program) const {
+    if (has_own_unit())
+        return base::write_file_atomic(unit_file(), systemd_unit(program, config_file()));
+    const auto text = base::read_file(unit_file());
+    if (!text || unit_runs(*text, program)) return {};
+    // What starts it with the host leads to that file.
+    TRY_VOID(run_in_shell("systemctl disable --quiet " + unit()));
+    std::error_code ec;
+    fs::remove(unit_file(), ec);
+    return ec ? base::unavailable("remove " + unit_file() + ": " + ec.message()) : base::Status();
+}
+
+base::Status MasterHost::write_drop_in() const {
+    std::vector<std::string> directories{options_.directory, options_.state};
+    try {
+        const YAML::Node root = YAML::LoadFile(config_file());
+        directories.push_back(root["data-dir"].as<std::string>(""));
+        directories.push_back(root["snapshot-dir"].as<std::string>(""));
+        directories.push_back(fs::path(root["audit-log-path"].as<std::string>("")).parent_path());
+    } catch (const YAML::Exception& e) {
+        return base::invalid_argument(config_file() + ": " + e.what());
+    }
+    std::erase_if(directories, [](const std::string& path) { return !path.starts_with('/'); });
+    // systemd can only open up what exists.
+    for (const auto& directory : directories)
+        TRY_VOID(base::make_directories(directory, 0700));
+    TRY_VOID(base::make_directories(unit_file() + ".d"));
+    return base::write_file_atomic(drop_in_file(), writable_paths_drop_in(directories));
+}
+
+// The server rejects a repeated key. Two kinds are not the operator's to fix: those that an earlier
+// release has run with, and those that its `init --set` put into the keyring.
+base::Status MasterHost::drop_shadowed_settings() const {
+    TRY(const hosts::Keyring keyring, files_.open_keyring());
+    const bool is_upgrade = !base::read_file(files_.kubelet_client());
+    return comment_out_repeated_keys(config_file(), [&](const std::string& line) {
+        return is_upgrade || std::ranges::count(keyring.settings, line) > 0;
+    });
+}
+
+base::Status MasterHost::configure_service() const {
+    TRY_VOID(drop_shadowed_settings());
+    if (!run_in_shell(shell_word(server_program()) + " __check-config " +
+                      shell_word(config_file())))
+        return base::invalid_argument("coxswain rejects " + config_file() +
+                                      "; see the error above");
+    if (!has_systemd()) return {};
+    // Replacing the unit of other programs disables the service; start() enables it again.
+    if (has_own_unit()) TRY_VOID(write_unit(server_program()));
+    TRY_VOID(write_drop_in());
+    return run_in_shell("systemctl daemon-reload");
+}
+
+bool MasterHost::runs() const {
+    if (!has_systemd()) return daemon().pid() != 0;
+    // It is activating until the API server is ready.
+    return bool(run_in_shell("systemctl is-active " + unit() + " | grep -qxE 'active|activating'"));
+}
+
+base::Status MasterHost::restart() const {
+    // First: a member that could not start again keeps running.
+    TRY_VOID(configure_service());
+    if (!has_systemd() || (!has_own_unit() && fs::exists(unit_file()))) {
+        TRY_VOID(stop());
+        return start();
+    }
+    // Whether it starts with the host stays as it is.
+    TRY_VOID(run_in_shell("systemctl stop " + unit()));
+    return run_in_shell("systemctl start --no-block " + unit());
+}
+
+base::Status MasterHost::start() const {
+    if (!has_systemd() && daemon().pid() != 0) return {};
+    if (has_systemd() && !has_own_unit()) TRY_VOID(write_unit(server_program()));
+    TRY_VOID(configure_service());
+    if (!has_systemd())
+        return daemon().start({server_program(), "server", "--config", config_file()});
+    // Readiness may depend on what the caller does next, such as announcing a new address.
+    return run_in_shell("systemctl enable --quiet --now --no-block " + unit());
+}
+
+base::Status MasterHost::stop() const {
+    if (has_systemd()) return run_in_shell("systemctl disable --quiet --now " + unit());
+    TRY(const bool ran, daemon().stop(SIGTERM));
+    (void)ran;
+    return {};
+}
+
+base::Status MasterHost::forget() const {
+    for (const char* name : {"config.yaml", "cluster.key", "keyring", "ca.crt", "users-ca.crt",
+                             "master.pem", "kubelet-client.pem", "sa.key", "admin.kubeconfig"}) {
+        std::error_code ec;
+        fs::remove(files_.path(name), ec);
+        if (ec) return base::unavailable("remove " + files_.path(name) + ": " + ec.message());
+    }
+    // Others' files stay.
+    (void)::rmdir(options_.state.c_str());
+    (void)::rmdir(options_.directory.c_str());
+    return {};
+}
+
+std::string MasterHost::last_words() const {
+    if (has_systemd()) return "journalctl -u " + unit() + " says why";
+    const auto log = base::read_file(daemon().log());
+    if (!log) return "it has no log";
+    constexpr int kLines = 3;
+    std::string_view text = *log;
+    std::string out;
+    for (int i = 0; i < kLines && !text.empty(); ++i) {
+        while (text.ends_with('\n'))
+            text.remove_suffix(1);
+        const auto begin = text.rfind('\n') + 1;  // 0: there is only one line
+        out = std::string(text.substr(begin)) + (out.empty() ? "" : "\n  ") + out;
+        text = text.substr(0, begin);
+    }
+    return "\n  " + out;
+}
+
+base::Status MasterHost::wait_ready(base::Millis timeout) const {
+    const auto until = std::chrono::steady_clock::now() + timeout;
+    // A standby has no API, and its store is never ready for clients.
+    const std::string health = is_standby() ? client_url() + "/livez" : api_url() + "/readyz";
+    for (;;) {
+        const auto ready = http_call(health, tls().client(), kCallTimeout);
+        if (ready && ready->status == 200) return {};
+        if (!has_systemd() && daemon().pid() == 0)
+            return base::unavailable("the master has ended: " + last_words());
+        if (std::chrono::steady_clock::now() > until)
+            return base::unavailable(fmt::format(
+                "the master is not ready: {}; {}",
+                ready ? std::string(ready->text()) : ready.error().message, last_words()));
+        std::this_thread::sleep_for(base::Millis(50));
+    }
+}
+
+base::Status MasterHost::remove() const {
+    TRY_VOID(stop());
+    std::error_code ec;
+    if (has_systemd())
+        for (const auto& file : {unit_file(), drop_in_file(), unit_file() + ".d"})
+            fs::remove(file, ec);
+    fs::remove_all(data_dir(), ec);
+    if (ec) return base::unavailable("remove " + data_dir() + ": " + ec.message());
+    fs::remove(daemon().log(), ec);
+    fs::remove(options_.state + "/pid", ec);
+    return forget();
+}
+
+}  // namespace tools

@@ -1,0 +1,53 @@
+#include "hosts/lifecycle/role_channel.h"
+
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+
+#include "base/check.h"
+
+namespace tools {
+
+base::Result<std::unique_ptr<RoleChannel>> RoleChannel::map(int fd) {
+    void* memory = ::mmap(nullptr, sizeof(Page), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    if (memory != MAP_FAILED)
+        return std::unique_ptr<RoleChannel>(new RoleChannel(fd, static_cast<Page*>(memory)));
+    const auto error = base::errno_error(errno, "mmap");
+    ::close(fd);
+    return error;
+}
+
+base::Result<std::unique_ptr<RoleChannel>> RoleChannel::create(const RoleAccess& access) {
+    CHECK(access.secret.size() == kRoleSecretChars);
+    const int fd = ::memfd_create("coxswain-role", MFD_CLOEXEC);
+    if (fd < 0) return base::errno_error(errno, "memfd_create");
+    TRY(auto channel, map(fd));
+    if (::ftruncate(fd, sizeof(Page)) != 0) return base::errno_error(errno, "ftruncate");
+    channel->page_->supervisor_pid = ::getpid();
+    channel->page_->port = access.port;
+    access.secret.copy(channel->page_->secret, kRoleSecretChars);
+    return channel;
+}
+
+base::Result<std::unique_ptr<RoleChannel>> RoleChannel::inherit() {
+    const base::Error unsupervised(base::Code::kFailedPrecondition,
+                                   "this command is internal: only coxswain server runs it");
+    struct stat file {};
+    if (::fstat(kInheritedFd, &file) != 0 || file.st_size != sizeof(Page)) return unsupervised;
+    TRY(auto channel, map(kInheritedFd));
+    // In this order, so that a supervisor that has just ended is noticed.
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (::getppid() != channel->page_->supervisor_pid) return unsupervised;
+    return channel;
+}
+
+RoleChannel::~RoleChannel() {
+    ::munmap(page_, sizeof(Page));
+    ::close(fd_);
+}
+
+}  // namespace tools

@@ -1,0 +1,95 @@
+#include "hosts/lifecycle/systemd_unit.h"
+
+#include <fmt/format.h>
+
+#include <boost/algorithm/string/replace.hpp>
+
+namespace tools {
+namespace {
+
+// It runs as root, who owns the files of earlier releases, with the two capabilities that read an
+// operator's key files and bind port 443. Start-up has no timeout because readiness needs a quorum.
+constexpr const char* kUnitTemplate = R"([Unit]
+Description=Coxswain Kubernetes control plane
+Documentation=man:coxswain(8)
+Wants=network-online.target
+After=network-online.target
+ConditionPathExists={condition}
+StartLimitIntervalSec=0
+
+[Service]
+Type=notify
+ExecStart={program} server --config {config}
+Restart=always
+RestartSec=1
+TimeoutStartSec=infinity
+TimeoutStopSec=60
+KillMode=mixed
+OOMPolicy=continue
+LimitNOFILE=1048576
+
+ProtectSystem=strict
+ProtectHome=read-only
+ReadWritePaths=-/etc/coxswain -/var/lib/coxswain -/var/log
+InaccessiblePaths=-/run/systemd/private -/run/dbus -/run/containerd -/run/crio -/run/docker.sock
+CapabilityBoundingSet=CAP_DAC_OVERRIDE CAP_NET_BIND_SERVICE
+NoNewPrivileges=yes
+DevicePolicy=closed
+ProtectClock=yes
+ProtectControlGroups=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+ProtectProc=invisible
+LockPersonality=yes
+MemoryDenyWriteExecute=yes
+RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+SystemCallArchitectures=native
+SystemCallFilter=@system-service
+SystemCallFilter=~@privileged
+SystemCallErrorNumber=EPERM
+UMask=0077
+
+[Install]
+WantedBy=multi-user.target
+)";
+
+std::string without_specifiers(const std::string& text) {
+    return boost::replace_all_copy(text, "%", "%%");
+}
+
+// One item of a list or command line, by systemd.syntax(7).
+std::string unit_word(const std::string& text) {
+    std::string out = without_specifiers(text);
+    if (out.find_first_of(" \"'\\") == out.npos) return out;
+    boost::replace_all(out, "\\", "\\\\");
+    boost::replace_all(out, "\"", "\\\"");
+    return '"' + out + '"';
+}
+
+}  // namespace
+
+std::string systemd_unit(const std::string& program, const std::string& config_file) {
+    return fmt::format(
+        kUnitTemplate, fmt::arg("condition", without_specifiers(config_file)),
+        fmt::arg("program", unit_word(program)),
+        fmt::arg("config", boost::replace_all_copy(unit_word(config_file), "$", "$$")));
+}
+
+bool unit_runs(const std::string& unit, const std::string& program) {
+    return unit.find("ExecStart=" + unit_word(program) + " ") != unit.npos;
+}
+
+std::string writable_paths_drop_in(const std::vector<std::string>& directories) {
+    std::string out =
+        "# Written by coxctl from config.yaml at each start and restart.\n[Service]\n";
+    for (const auto& directory : directories)
+        out += "ReadWritePaths=" + unit_word("-" + directory) + "\n";
+    return out;
+}
+
+}  // namespace tools

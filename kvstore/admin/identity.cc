@@ -1,0 +1,60 @@
+#include "kvstore/admin/identity.h"
+
+#include <fmt/format.h>
+
+#include <charconv>
+#include <sstream>
+
+namespace tools {
+namespace {
+
+std::optional<std::uint64_t> hex(const std::string& text) {
+    std::uint64_t out = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out, 16);
+    if (error != std::errc() || end != text.data() + text.size() || out == 0) return std::nullopt;
+    return out;
+}
+
+}  // namespace
+
+std::string encode(const Identity& identity) {
+    std::string out = fmt::format("cluster {:x}\nmember {:x}\n", identity.cluster, identity.id);
+    if (identity.joined) out += "joined\n";
+    for (const auto& m : identity.others)
+        for (const auto& url : m.peer_urls)
+            out += fmt::format("peer {:x} {}\n", m.id.value(), url);
+    return out;
+}
+
+base::Result<Identity> decode_identity(const std::string& text) {
+    Identity out;
+    std::istringstream lines(text);
+    for (std::string line; std::getline(lines, line);) {
+        std::istringstream words(line);
+        std::string what;
+        std::string id;
+        std::string url;
+        words >> what >> id >> url;
+        const auto number = hex(id);
+        if (what == "joined" && id.empty()) {
+            out.joined = true;
+        } else if (what == "cluster" && number) {
+            out.cluster = *number;
+        } else if (what == "member" && number) {
+            out.id = *number;
+        } else if (what == "peer" && number && !url.empty()) {
+            if (out.others.empty() || out.others.back().id.value() != *number) {
+                out.others.emplace_back();
+                out.others.back().id = raft::NodeId(*number);
+            }
+            out.others.back().peer_urls.push_back(url);
+        } else {
+            return base::data_loss("\"" + line + "\" is no line of a member's identity");
+        }
+    }
+    if (out.id == 0 || out.cluster == 0)
+        return base::data_loss("the member's identity is cut short");
+    return out;
+}
+
+}  // namespace tools

@@ -1,0 +1,184 @@
+// `coxctl haproxy-config` and `keepalived-config`, on a master's host: what stands in front of the
+// masters. `coxctl wake-clients`, on a load balancer's.
+
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <filesystem>
+
+#include "base/duration.h"
+#include "base/file.h"
+#include "hosts/lifecycle/haproxy.h"
+#include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/shell.h"
+#include "hosts/lifecycle/wake_clients.h"
+#include "kvstore/proto/rpc.pb.h"
+#include "tools/coxctl/host_commands.h"
+#include "tools/coxctl/store_client.h"
+
+namespace tools {
+
+namespace pb = etcdserverpb;
+
+namespace {
+
+struct Flags {
+    std::string directory = kHostDirectory;
+    std::string from;
+    std::string bind;
+    std::vector<std::string> balancers;
+    std::string patience;
+    std::optional<std::string> user;
+    std::string floating;
+    std::string interface = "eth0";
+    int priority = 100;
+    int router_id = KeepalivedOptions().router_id;
+    std::string socket = kHaproxySocket;
+} flags;
+
+base::Result<std::vector<NamedHost>> balancers() {
+    std::vector<NamedHost> out;
+    for (const auto& text : flags.balancers) {
+        const auto equals = text.find('=');
+        if (equals == 0 || equals == text.npos || equals + 1 == text.size())
+            return base::invalid_argument("--balancers " + text + " is not NAME=ADDRESS");
+        out.push_back({text.substr(0, equals), text.substr(equals + 1)});
+    }
+    return out;
+}
+
+// Values go into another program's configuration, where a blank or a line break would add to it.
+base::Status check_word(const char* flag, const std::string& value, std::string_view punctuation) {
+    const auto is_allowed = [&](unsigned char c) {
+        return c < 0x80 && (std::isalnum(c) != 0 || punctuation.find(char(c)) != punctuation.npos);
+    };
+    if (!value.empty() && std::ranges::all_of(value, is_allowed)) return {};
+    return base::invalid_argument(fmt::format("{} {}: expected letters, digits and any of {}", flag,
+                                              shell_word(value), punctuation));
+}
+
+// In a user namespace that maps a single ID, HAProxy fails to start if it is told to switch users.
+std::string default_haproxy_user() {
+    const auto map = base::read_file("/proc/self/uid_map");
+    return map && map->ends_with(" 1\n") && std::ranges::count(*map, '\n') == 1 ? "" : "haproxy";
+}
+
+base::Result<HaproxyOptions> chosen_haproxy_options() {
+    HaproxyOptions options;
+    options.bind = "0.0.0.0:6443";
+    options.user = default_haproxy_user();
+    if (!flags.from.empty()) {
+        TRY(const std::string text, base::read_file(flags.from));
+        const auto read = read_haproxy_options(text, options);
+        if (!read) return read.error().with_context("--from " + flags.from);
+        options = *read;
+    }
+    if (!flags.bind.empty()) options.bind = flags.bind;
+    if (flags.user) options.user = *flags.user;
+    if (!flags.balancers.empty()) {
+        TRY(options.balancers, balancers());
+    }
+    if (!flags.patience.empty()) {
+        TRY(options.patience, base::parse_duration("--patience", flags.patience));
+    }
+    if (options.patience < std::chrono::milliseconds(30))
+        return base::invalid_argument("--patience must be 30ms at least");
+    TRY_VOID(check_word("--bind", options.bind, "-_.:,[]*@/"));
+    if (!options.user.empty()) TRY_VOID(check_word("--user", options.user, "-_."));
+    for (const auto& balancer : options.balancers) {
+        TRY_VOID(check_word("--balancers", balancer.name, "-_."));
+        TRY_VOID(check_word("--balancers", balancer.address, "-_.:[]"));
+    }
+    return options;
+}
+
+// Where the masters' API is: by what the store knows of them, and the port of this one.
+base::Status print_haproxy_config() {
+    TRY(HaproxyOptions options, chosen_haproxy_options());
+    TRY(const MasterHost host, MasterHost::open(flags.directory));
+    TRY(const auto api, net::Endpoint::parse(host.api_url()));
+    TRY(const Target store, host_target(host));
+    TRY(const auto list, call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
+                                                         pb::MemberListRequest()));
+    options.with_keepalived = true;
+    options.cluster = fmt::format("{:x}", list.header().cluster_id());
+    for (const auto& m : list.members()) {
+        if (m.peerurls_size() == 0 || m.islearner()) continue;
+        TRY(const auto peer, net::Endpoint::parse(m.peerurls(0)));
+        options.masters.push_back({m.name().empty() ? fmt::format("{:x}", m.id()) : m.name(),
+                                   net::Endpoint{peer.host, api.port}.to_string()});
+    }
+    std::ranges::sort(options.masters, {}, &NamedHost::name);
+    fmt::print("{}", haproxy_config(options));
+    return {};
+}
+
+base::Status print_keepalived_config() {
+    TRY_VOID(check_word("--address", flags.floating, ".:/"));
+    TRY_VOID(check_word("--interface", flags.interface, "-_.:@"));
+    KeepalivedOptions options;
+    options.router_id = flags.router_id;
+    options.address = flags.floating;
+    options.interface = flags.interface;
+    options.priority = flags.priority;
+    options.on_arrival =
+        shell_word(std::filesystem::read_symlink("/proc/self/exe").string()) + " wake-clients";
+    fmt::print("{}", keepalived_config(options));
+    return {};
+}
+
+base::Status wake() {
+    TRY(const std::size_t count, wake_clients(flags.socket));
+    fmt::print("{} connections\n", count);
+    return {};
+}
+
+}  // namespace
+
+void add_balancer_commands(CLI::App& app, int* exit_code) {
+    auto* haproxy = host_command(app, exit_code, "haproxy-config",
+                                 "print a load balancer's configuration for this cluster",
+                                 print_haproxy_config, &flags.directory);
+    haproxy->add_option("--from", flags.from,
+                        "The haproxy.cfg in use. Its --bind, --balancers, --patience and --user "
+                        "are kept unless they are given again");
+    haproxy->add_option("--bind", flags.bind,
+                        "host:port for the API's users. Default: 0.0.0.0:6443");
+    haproxy->add_option(
+        "--patience", flags.patience,
+        "how long a master may be silent before its users go to the others; more where "
+        "hosts are short of CPU. Default: 540ms");
+    haproxy->add_option_function<std::string>(
+        "--user", [](const std::string& user) { flags.user = user; },
+        "The user and group that HAProxy switches to, in the chroot /var/lib/haproxy; \"\" keeps "
+        "its privileges. Default: haproxy");
+    haproxy
+        ->add_option("--balancers", flags.balancers,
+                     "NAME=ADDRESS of the hosts that share a floating address, by their host names")
+        ->delimiter(',');
+    auto* keepalived = host_command(app, exit_code, "keepalived-config",
+                                    "print what moves an address between two load balancers' hosts",
+                                    print_keepalived_config, &flags.directory);
+    keepalived
+        ->add_option("--address", flags.floating, "the address, with its network: 10.0.0.9/24")
+        ->required();
+    keepalived->add_option("--interface", flags.interface, "that has it")->capture_default_str();
+    keepalived
+        ->add_option("--priority", flags.priority,
+                     "higher on a host that is to have the address whenever it can")
+        ->check(CLI::Range(1, 254))
+        ->capture_default_str();
+    keepalived
+        ->add_option("--router-id", flags.router_id,
+                     "The VRRP router ID. It must differ between clusters on one network segment")
+        ->check(CLI::Range(1, 255))
+        ->capture_default_str();
+    file_command(app, exit_code, "wake-clients",
+                 "on a host that got the floating address: let the other host's clients dial anew",
+                 wake)
+        ->add_option("--socket", flags.socket, "HAProxy's")
+        ->capture_default_str();
+}
+
+}  // namespace tools

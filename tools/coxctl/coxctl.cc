@@ -1,0 +1,53 @@
+// coxctl: brings clusters up and down on this machine, and is the store's admin tool. Command line
+// and output only.
+
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <cstdio>
+
+#include "base/log.h"
+#include "hosts/lifecycle/master_host.h"
+#include "hosts/lifecycle/systemd_unit.h"
+#include "tools/coxctl/cluster_commands.h"
+#include "tools/coxctl/explain_command.h"
+#include "tools/coxctl/host_commands.h"
+#include "tools/coxctl/store_commands.h"
+#include "tools/describe.h"
+#include "tools/version.h"
+
+namespace {
+constexpr const char* kVersionLine = "coxctl " COXSWAIN_VERSION;
+}
+
+int main(int argc, char** argv) {
+    CLI::App app{"coxctl: the admin tool of Coxswain"};
+    app.require_subcommand(1);
+    app.set_version_flag("--version", kVersionLine);
+    base::set_log_level(base::LogLevel::kError);
+    int exit_code = 0;
+    tools::add_host_commands(app, &exit_code);
+    tools::add_standby_commands(app, &exit_code);
+    tools::add_recovery_commands(app, &exit_code);
+    tools::add_host_admin_commands(app, &exit_code);
+    tools::add_balancer_commands(app, &exit_code);
+    tools::add_cluster_commands(app, &exit_code);
+    tools::add_key_commands(app, &exit_code);
+    tools::add_member_commands(app, &exit_code);
+    tools::add_admin_commands(app, &exit_code);
+    tools::add_snapshot_commands(app, &exit_code);
+    tools::add_import_command(app, &exit_code);
+    tools::add_explain_command(app, &exit_code);
+    if (argc == 3 && std::string_view(argv[1]) == "__unit") {
+        // To be installed with the programs, which are in that directory.
+        fmt::print("{}", tools::systemd_unit(std::string(argv[2]) + "/coxswain",
+                                             std::string(tools::kHostDirectory) + "/config.yaml"));
+        return 0;
+    }
+    if (tools::asks_for_description(argc, argv)) {
+        app.name("coxctl")->description("the admin tool of Coxswain");
+        return tools::describe(app, 1, kVersionLine, argc, argv);
+    }
+    CLI11_PARSE(app, argc, argv);
+    return exit_code;
+}

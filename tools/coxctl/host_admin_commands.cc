@@ -1,0 +1,283 @@
+// `coxctl token`, `certs` and `runbook`: on a master's host.
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <fmt/ranges.h>
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <boost/json.hpp>
+#include <thread>
+
+#include "base/duration.h"
+#include "base/file.h"
+#include "client/kubeconfig.h"
+#include "hosts/api_names.h"
+#include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/http_call.h"
+#include "hosts/lifecycle/node_token.h"
+#include "hosts/lifecycle/runbook.h"
+#include "hosts/lifecycle/shell.h"
+#include "kvstore/proto/rpc.pb.h"
+#include "tools/coxctl/host_commands.h"
+#include "tools/coxctl/store_client.h"
+
+namespace tools {
+
+namespace pb = etcdserverpb;
+namespace json = boost::json;
+
+namespace {
+
+struct Flags {
+    std::string directory = kHostDirectory;
+    int uses = 1;
+    std::string life = "1h";
+    bool authority = false;
+    std::vector<std::string> names;
+    std::vector<std::string> removed_names;
+    std::string replaces;
+    bool standby = false;
+    bool node = false;
+    std::string page;
+} flags;
+
+base::Result<MasterHost> this_host() {
+    return MasterHost::open(flags.directory);
+}
+
+base::Status create_token() {
+    TRY(const MasterHost host, this_host());
+    TRY(const base::Millis life, base::parse_duration("--ttl", flags.life));
+    const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(life);
+    if (seconds.count() < 1) return base::invalid_argument("--ttl must be a second at least");
+    if (host.is_standby())
+        return base::invalid_argument("this host is a standby: run it on a master's");
+    if (!flags.replaces.empty()) {
+        TRY(const Target store, host_target(host));
+        TRY(const auto list, members_of(store));
+        if (std::ranges::count(list.members(), flags.replaces, &pb::Member::name) == 0)
+            return base::invalid_argument(
+                "--replace " + shell_word(flags.replaces) +
+                ": the cluster has no such member; coxctl member list shows the names");
+    }
+    TRY(const std::string line,
+        flags.node ? make_node_join_line(host, seconds)
+                   : make_join_line(host, flags.uses, seconds, flags.standby ? "standby" : "join"));
+    fmt::print("{}{}\n", line,
+               flags.replaces.empty() ? "" : " --replace " + shell_word(flags.replaces));
+    return {};
+}
+
+// --- certs
+
+struct Row {
+    std::string what;
+    std::string file;
+    net::CertificateInfo info;
+};
+
+base::Result<std::vector<Row>> certificates(const MasterHost& host) {
+    std::vector<Row> out;
+    const auto add = [&out](const char* what, const std::string& file,
+                            std::string_view pem) -> base::Status {
+        auto info = net::parse_certificate(pem);
+        if (!info) return info.error().with_context(file);
+        out.push_back({what, file, std::move(*info)});
+        return {};
+    };
+    const hosts::HostFiles& files = host.files();
+    TRY(const std::string master, base::read_file(files.master()));
+    TRY_VOID(add("master", files.master(), master));
+    TRY(const api::Kubeconfig admin, api::read_kubeconfig(files.kubeconfig()));
+    TRY_VOID(add("administrator", files.kubeconfig(),
+                 admin.client.tls.value_or(net::ClientTls()).certificate.pem));
+    // It is missing until the server has run in this release.
+    if (const auto pem = base::read_file(files.kubelet_client()))
+        TRY_VOID(add("kubelet client", files.kubelet_client(), *pem));
+    TRY(const hosts::Keyring keyring, files.open_keyring());
+    for (const auto& a : keyring.masters)
+        TRY_VOID(add("authority of masters", files.authority(), a.pair.certificate));
+    for (const auto& a : keyring.users)
+        TRY_VOID(add("authority of users", files.users_authority(), a.pair.certificate));
+    return out;
+}
+
+base::Status certs_status() {
+    TRY(const MasterHost host, this_host());
+    TRY(const auto rows, certificates(host));
+    const auto now = hosts::Clock::now();
+    const auto days = [&](const Row& row) {
+        return std::chrono::duration_cast<std::chrono::hours>(row.info.not_after - now).count() /
+               24;
+    };
+    const auto end = [](const Row& row) {
+        return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}",
+                           fmt::gmtime(hosts::Clock::to_time_t(row.info.not_after)));
+    };
+    if (as_json()) {
+        json::array list;
+        for (const auto& row : rows)
+            list.push_back(json::object{{"what", row.what},
+                                        {"name", row.info.common_name},
+                                        {"ends", end(row)},
+                                        {"issuer", row.info.issuer},
+                                        {"file", row.file}});
+        return print_json(json::object{{"certificates", std::move(list)}}), base::Status();
+    }
+    fmt::print("{:<22} {:<30} {:<22} {:>6}  {}\n", "WHAT", "NAME", "ENDS", "DAYS", "FILE");
+    for (const auto& row : rows)
+        fmt::print("{:<22} {:<30} {:<22} {:>6}  {}\n", row.what, row.info.common_name, end(row),
+                   days(row), row.file);
+    return {};
+}
+
+// Listeners look at their files every other second.
+base::Status wait_until_served(const MasterHost& host, const hosts::Keyring& keyring) {
+    constexpr base::Millis kPatience{10'000}, kPause{100}, kCallTimeout{2000};
+    net::ClientTls newest;
+    newest.ca = net::PemSource::from_text(keyring.masters.front().pair.certificate);
+    const auto until = std::chrono::steady_clock::now() + kPatience;
+    for (;;) {
+        const auto answer = http_call(host.api_url() + "/livez", newest, kCallTimeout);
+        if (answer) return {};
+        if (std::chrono::steady_clock::now() > until)
+            return answer.error().with_context("the master does not use the new files");
+        std::this_thread::sleep_for(kPause);
+    }
+}
+
+base::Status certs_renew() {
+    TRY(const MasterHost host, this_host());
+    for (const auto& name : flags.names)
+        if (auto valid = hosts::parse_api_name(name); !valid)
+            return valid.error().with_context("--add-name");
+    const auto change = [&host](hosts::Keyring* keyring) -> base::Status {
+        for (const auto& name : flags.removed_names)
+            if (std::erase(keyring->names, name) == 0)
+                return base::invalid_argument(
+                    fmt::format("--remove-name {}: no such name; the names are [{}]", name,
+                                fmt::join(keyring->names, ", ")));
+        for (const auto& name : flags.names)
+            if (std::ranges::find(keyring->names, name) == keyring->names.end())
+                keyring->names.push_back(name);
+        if (!flags.authority) return {};
+        TRY(const bool changed, hosts::renew(keyring, host.lifetimes(), hosts::Clock::now(), true));
+        (void)changed;
+        return {};
+    };
+    const bool for_all = flags.authority || !flags.names.empty() || !flags.removed_names.empty();
+    hosts::Keyring keyring;
+    if (for_all) {
+        TRY(keyring, change_keyring(host, change));
+    } else {
+        TRY(keyring, host.files().open_keyring());
+    }
+    TRY_VOID(hosts::repair_dates(&keyring, hosts::Clock::now()));
+    TRY(const auto written, host.files().refresh(keyring, host.identity(keyring), host.lifetimes(),
+                                                 hosts::Clock::now(), true));
+    for (const auto& file : written)
+        fmt::print("{}/{} is new\n", host.files().directory(), file);
+    if (for_all) fmt::print("the other masters follow within half a minute\n");
+    return host.runs() && !host.is_standby() ? wait_until_served(host, keyring) : base::Status();
+}
+
+// --- the runbook
+
+// The masters, as far as this one knows them: it must not take a majority to read what to do.
+base::Result<RunbookFacts> runbook_facts() {
+    TRY(const MasterHost host, this_host());
+    RunbookFacts facts;
+    facts.host = host.name();
+    facts.directory = host.files().directory();
+    facts.state = host.state();
+    TRY(const Target store, host_target(host));
+    const auto list = call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
+                                                      pb::MemberListRequest());
+    if (!list) {
+        fmt::print(stderr, "the store does not answer: only this master is named\n");
+        (host.is_standby() ? facts.standbys : facts.masters) = {{host.name(), host.peer_url()}};
+        return facts;
+    }
+    for (const auto& m : list->members())
+        if (!m.name().empty() && m.peerurls_size() > 0)
+            (m.islearner() ? facts.standbys : facts.masters).push_back({m.name(), m.peerurls(0)});
+    std::ranges::sort(facts.masters, {}, &RunbookFacts::Master::name);
+    std::ranges::sort(facts.standbys, {}, &RunbookFacts::Master::name);
+    if (host.is_standby() && !facts.masters.empty()) facts.host = facts.masters[0].name;
+    return facts;
+}
+
+json::object to_json(const RunbookPage& page) {
+    json::array steps;
+    for (const auto& s : page.steps)
+        steps.push_back(json::object{
+            {"where", s.where}, {"command", s.command}, {"prints", s.prints}, {"text", s.text}});
+    return {{"name", page.name}, {"title", page.title}, {"steps", std::move(steps)}};
+}
+
+base::Status print_runbook() {
+    TRY(const RunbookFacts facts, runbook_facts());
+    json::array chosen;
+    std::string text, names;
+    for (const auto& page : runbook(facts)) {
+        names += (names.empty() ? "" : ", ") + page.name;
+        if (!flags.page.empty() && flags.page != page.name) continue;
+        text += (text.empty() ? "" : "\n") + to_text(page);
+        chosen.push_back(to_json(page));
+    }
+    if (chosen.empty())
+        return base::invalid_argument("there is no page " + flags.page + ", but " + names);
+    if (as_json())
+        print_json(json::object{{"pages", std::move(chosen)}});
+    else
+        fmt::print("{}", text);
+    return {};
+}
+
+}  // namespace
+
+void add_host_admin_commands(CLI::App& app, int* exit_code) {
+    const auto command = [exit_code](CLI::App& parent, const char* name, const char* help,
+                                     base::Status (*run)()) {
+        return host_command(parent, exit_code, name, help, run, &flags.directory);
+    };
+    auto* token =
+        app.add_subcommand("token", "what admits hosts that want to become masters or nodes");
+    token->require_subcommand(1);
+    auto* create = command(*token, "create", "make one, and print what to run there", create_token);
+    create->add_option("--uses", flags.uses, "how many hosts it admits")
+        ->check(CLI::Range(1, 99))
+        ->capture_default_str();
+    create->add_option("--ttl", flags.life, "how long it is good for")->capture_default_str();
+
+    create->add_option("--replace", flags.replaces,
+                       "the master that is gone, whose place the host takes");
+    create->add_flag("--standby", flags.standby, "for a host that is to follow without a vote")
+        ->excludes("--replace");
+    create->add_flag("--node", flags.node, "for any number of nodes, which join by kubeadm")
+        ->excludes("--replace", "--standby", "--uses");
+
+    auto* certs = app.add_subcommand("certs", "the certificates of this host's master");
+    certs->require_subcommand(1);
+    command(*certs, "status", "what they are for, and when they end", certs_status);
+    auto* renew =
+        command(*certs, "renew", "replace them now; running masters do so by themselves in time",
+                certs_renew);
+    renew->add_flag("--authority", flags.authority,
+                    "the cluster's authorities, too: the old ones are believed until they end");
+    renew
+        ->add_option(
+            "--add-name", flags.names,
+            "host or host:port by which users reach the API, for all masters' certificates")
+        ->delimiter(',');
+    renew
+        ->add_option("--remove-name", flags.removed_names,
+                     "A name of --add-name or init --api-address, to remove from all certificates")
+        ->delimiter(',');
+
+    command(app, "runbook", "what to do when something is lost, for this cluster", print_runbook)
+        ->add_option("page", flags.page, "one page only");
+}
+
+}  // namespace tools

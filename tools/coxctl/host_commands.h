@@ -1,0 +1,35 @@
+#pragma once
+// `coxctl init`, `join`, `leave`, `recover`, `restore`, `token`, `certs`, `haproxy-config`,
+// `keepalived-config`, `standby`: masters on hosts of their own. Each is run on a master's host, or
+// makes one of it; `wake-clients` is run by keepalived.
+
+#include <functional>
+#include <string>
+
+#include "base/result.h"
+#include "hosts/lifecycle/master_host.h"
+#include "hosts/lifecycle/progress.h"
+
+namespace CLI {
+class App;
+}
+
+namespace tools {
+
+void add_host_commands(CLI::App& app, int* exit_code);  // init, join, leave, start, stop
+void add_recovery_commands(CLI::App& app, int* exit_code);
+void add_standby_commands(CLI::App& app, int* exit_code);
+void add_promote_command(CLI::App& standby, int* exit_code);
+void add_host_admin_commands(CLI::App& app, int* exit_code);
+void add_balancer_commands(CLI::App& app, int* exit_code);
+
+// A command with the flag --dir, the host's directory.
+CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
+                       std::function<base::Status()> run, std::string* directory);
+struct JoinOptions;
+// Where the cluster is that this host is to join.
+void add_join_options(CLI::App* command, JoinOptions* options);
+// The flags of those that make a master.
+void add_host_options(CLI::App* command, HostOptions* options);
+
+}  // namespace tools

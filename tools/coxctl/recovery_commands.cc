@@ -1,0 +1,247 @@
+// `coxctl recover`, `restore` and `standby promote`: a cluster from what is left of one.
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <filesystem>
+
+#include "base/bytes.h"
+#include "base/file.h"
+#include "base/random.h"
+#include "base/seal.h"
+#include "hosts/lifecycle/host_store.h"
+#include "kvstore/admin/identity.h"
+#include "kvstore/admin/snapshots.h"
+#include "kvstore/backup/salvage.h"
+#include "kvstore/backup/snapshot_file.h"
+#include "kvstore/proto/rpc.pb.h"
+#include "tools/coxctl/host_commands.h"
+
+namespace tools {
+
+namespace fs = std::filesystem;
+namespace {
+
+constexpr base::Millis kReadyTimeout{60'000};
+constexpr std::chrono::seconds kTokenLife = std::chrono::hours(1);
+// For a clock that is behind the snapshot: more than a cluster writes between two snapshots.
+constexpr std::int64_t kLostRevisions = 1'000'000'000;
+
+struct Flags {
+    HostOptions host;
+    bool force = false;
+    std::string file;
+    std::string cluster_key;
+    int masters = 3;
+} flags;
+
+std::string now_text() {
+    return fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(std::time(nullptr)));
+}
+
+// Clients have seen revisions that the snapshot lacks, perhaps those of an earlier restore. So the
+// new revision is the number of microseconds since 2025, which no cluster's writes catch up with.
+base::Result<std::int64_t> revision_bump(const std::string& snapshot) {
+    using namespace std::chrono;
+    TRY(const auto file, kvstore::SnapshotFile::open(snapshot));
+    TRY(const auto summary, file->summary());
+    const std::int64_t now = (system_clock::now() - sys_days(2025y / 1 / 1)) / 1us;
+    return now > summary.revision ? now - summary.revision : kLostRevisions;
+}
+
+// This host's data from a snapshot, as those of a cluster of its own: members of the one that was
+// are refused by it, and refuse it.
+base::Status make_data(const MasterHost& host, const std::string& file) {
+    RestoreRequest request;
+    request.file = file;
+    request.data_dir = host.data_dir();
+    request.name = host.name();
+    request.token = base::hex_encode(base::random_bytes(8));
+    request.advertise_peer = {host.peer_url()};
+    TRY(request.bump_revision, revision_bump(file));
+    request.mark_compacted = true;
+    TRY(const kvstore::Restored restored, restore_member(request));
+    say("{} keys are back, as of revision {}", restored.snapshot.keys, restored.snapshot.revision);
+    return {};
+}
+
+base::Status start_and_tell(const MasterHost& host) {
+    TRY_VOID(host.start());
+    TRY_VOID(host.wait_ready(kReadyTimeout));
+    say("ready: {}", host.api_url());
+    say("update the load balancers with coxctl haproxy-config --from haproxy.cfg: they then use "
+        "this host, and no member of the old cluster");
+    if (flags.masters < 2) return {};
+    TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
+    say("within an hour, on each of the {} other masters' hosts, after coxctl leave --force where "
+        "there was one:",
+        flags.masters - 1);
+    fmt::print("{}\n", line);
+    return {};
+}
+
+// --- recover
+
+const char* const kHasMajority =
+    "the cluster has a majority, and needs no recovery: a master that is lost is replaced by "
+    "coxctl token create --replace NAME, and the line that it prints, run on another host";
+
+base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host) {
+    TRY(const std::string text, base::read_file(host.data_dir() + "/identity"));
+    TRY(const Identity identity, decode_identity(text));
+    TRY(const auto ours, base::PlaceInUse::claim(host.data_dir()));
+    kvstore::SalvageOptions options;
+    options.directory = host.data_dir();
+    options.cluster_id = identity.cluster;
+    options.id = raft::NodeId(identity.id);
+    options.snapshots = {host.state(), "recovered", 0};
+    return kvstore::salvage(options);
+}
+
+// Asked at the others, for this host's master did not run.
+bool others_have_majority(const MasterHost& host, const std::vector<kvstore::Member>& members) {
+    std::vector<std::string> urls;
+    for (const auto& m : members)
+        if (m.name != host.name() && !m.learner)
+            urls.insert(urls.end(), m.client_urls.begin(), m.client_urls.end());
+    if (urls.empty()) return false;
+    const auto others = host_target(host, std::move(urls));
+    return others && members_of(*others);
+}
+
+base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept) {
+    const std::string old = host.data_dir() + "-" + now_text();
+    if (::rename(host.data_dir().c_str(), old.c_str()) != 0)
+        return base::errno_error(errno, "rename " + host.data_dir());
+    if (auto made = make_data(host, kept.file); !made) {
+        (void)::rename(old.c_str(), host.data_dir().c_str());
+        return made;
+    }
+    say("the old data are in {}: remove them when all is well", old);
+    return {};
+}
+
+base::Status recover() {
+    TRY(MasterHost host, MasterHost::open(flags.host.directory));
+    TRY(const Target store, host_target(host));
+    // It waits as long as an election may take.
+    if (!flags.force && members_of(store))
+        return base::Error(base::Code::kFailedPrecondition, kHasMajority);
+    const bool ran = host.runs();
+    TRY_VOID(host.stop());
+    auto kept = salvage_data(host);
+    // A standby's configuration says who the masters were when it began; its data, who they are.
+    const bool asks = !ran || host.is_standby();
+    if (kept && !flags.force && asks && others_have_majority(host, kept->members))
+        kept = base::Error(base::Code::kFailedPrecondition, kHasMajority);
+    base::Status done = kept ? replace_data(host, *kept) : base::Status(kept.error());
+    if (!done) {
+        if (ran) (void)host.start();
+        return done.error().with_context("nothing is changed");
+    }
+    say("what this host had, up to revision {}, is in {}", kept->revision, kept->file);
+    for (const auto& m : kept->members)
+        if (m.name != host.name() && !m.peer_urls.empty())
+            say("{} at {} belongs to the old cluster: run coxctl leave --force there before it "
+                "runs again. Old members that regain a quorum accept writes, which the new cluster "
+                "never sees",
+                m.name, m.peer_urls.front());
+    if (host.is_standby()) TRY_VOID(host.end_standby());
+    return start_and_tell(host);
+}
+
+base::Status promote() {
+    TRY(const MasterHost host, MasterHost::open(flags.host.directory));
+    if (!host.is_standby())
+        return base::Error(base::Code::kFailedPrecondition,
+                           "this host is no standby (coxctl recover is for a master that is left)");
+    return recover();
+}
+
+// --- restore
+
+base::Result<std::string> given_key() {
+    std::string text = flags.cluster_key;
+    std::error_code ignored;
+    if (fs::exists(text, ignored)) {
+        TRY(text, base::read_file(text));
+    }
+    while (!text.empty() && text.back() == '\n')
+        text.pop_back();
+    const auto key = base::base64_decode(text);
+    if (!key || key->size() != base::kSealKeyBytes)
+        return base::invalid_argument(
+            "--cluster-key is neither a master's cluster.key nor what stands in it");
+    return *key;
+}
+
+// The newest that the snapshot has.
+base::Result<std::string> keyring_in(const std::string& path) {
+    TRY(const auto file, kvstore::SnapshotFile::open(path));
+    std::string out;
+    TRY_VOID(file->for_each_version([&out](const kvstore::SnapshotFile::Version& version) {
+        if (version.record.key == hosts::kKeyringKey)
+            out = version.is_deletion ? std::string() : std::string(version.record.value);
+        return base::Status();
+    }));
+    if (out.empty())
+        return base::invalid_argument(
+            path +
+            " has no keys of masters in it: it is of a cluster that coxctl "
+            "init did not make (see coxctl snapshot restore)");
+    return out;
+}
+
+base::Status restore() {
+    TRY(const std::string key, given_key());
+    TRY(const std::string sealed, keyring_in(flags.file));
+    auto keyring = hosts::open_keyring(sealed, key);
+    if (!keyring) return keyring.error().with_context("--cluster-key");
+    TRY(const MasterHost host, MasterHost::plan(flags.host, keyring->settings, ""));
+    auto written = host.write(
+        *keyring, key, fmt::format("initial-cluster: {}={}\n", host.name(), host.peer_url()));
+    if (written) written = make_data(host, flags.file);
+    if (!written) {
+        (void)host.forget();
+        return written;
+    }
+    return start_and_tell(host);
+}
+
+CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* help,
+                  base::Status (*run)()) {
+    auto* sub = host_command(app, exit_code, name, help, run, &flags.host.directory);
+    sub->add_option("--masters", flags.masters, "how many there will be: so many hosts may join")
+        ->check(CLI::Range(1, 99))
+        ->capture_default_str();
+    return sub;
+}
+
+void add_force(CLI::App* sub) {
+    sub->add_flag("--force", flags.force, "even if there seems to be a majority");
+}
+
+}  // namespace
+
+void add_promote_command(CLI::App& standby, int* exit_code) {
+    add_force(command(standby, exit_code, "promote",
+                      "make this standby the master, when the cluster is gone for good", promote));
+}
+
+void add_recovery_commands(CLI::App& app, int* exit_code) {
+    add_force(command(app, exit_code, "recover",
+                      "go on with this host's master alone when the majority is lost for good",
+                      recover));
+    auto* again =
+        command(app, exit_code, "restore",
+                "make this host the first master of a lost cluster, from a snapshot", restore);
+    again->add_option("file", flags.file, "the snapshot")->required();
+    again
+        ->add_option("--cluster-key", flags.cluster_key,
+                     "cluster.key of any master that was, or what stands in it")
+        ->required();
+    add_host_options(again, &flags.host);
+}
+
+}  // namespace tools

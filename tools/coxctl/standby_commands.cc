@@ -1,0 +1,78 @@
+// `coxctl standby`: a spare host that follows the cluster, and takes its place when it is gone.
+
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+#include <boost/json.hpp>
+
+#include "hosts/lifecycle/join_host.h"
+#include "hosts/lifecycle/standby.h"
+#include "tools/coxctl/host_commands.h"
+#include "tools/coxctl/store_client.h"
+
+namespace tools {
+
+namespace json = boost::json;
+
+namespace {
+
+constexpr base::Millis kPatience{10'000};
+
+JoinOptions flags;
+
+base::Status follow() {
+    if (flags.api.empty())
+        return base::invalid_argument(
+            "say which cluster to follow: coxctl token create --standby on a master prints the "
+            "whole line. On a standby's host, coxctl standby status tells how it is");
+    flags.standby = true;
+    TRY_VOID(join_host(flags));
+    if (flags.dry_run) return {};
+    fmt::print("{} follows the cluster\n", flags.host.name.empty() ? "this host" : flags.host.name);
+    return {};
+}
+
+base::Status status() {
+    TRY(const MasterHost host, MasterHost::open(flags.host.directory));
+    if (!host.is_standby())
+        return base::Error(base::Code::kFailedPrecondition, "this host is no standby");
+    TRY(const Lag lag, measure_lag(host, kPatience));
+    if (lag.is_orphaned)
+        return base::Error(base::Code::kFailedPrecondition,
+                           "the cluster was recovered or restored, and this standby still follows "
+                           "the old one. Do not promote it: run coxctl leave --force here, then "
+                           "the line that coxctl token create --standby prints");
+    if (as_json()) {
+        json::object out{{"revision", lag.revision}, {"cluster_answers", lag.ahead.has_value()}};
+        if (lag.ahead) out["revisions_behind"] = *lag.ahead;
+        if (lag.delay) out["milliseconds_behind"] = lag.delay->count();
+        return print_json(out), base::Status();
+    }
+    if (!lag.ahead)
+        fmt::print("no master answers; this host has everything up to revision {}\n", lag.revision);
+    else if (!lag.delay)
+        fmt::print("{} revisions behind, more than {} s; at revision {}\n", *lag.ahead,
+                   kPatience.count() / 1000, lag.revision);
+    else
+        fmt::print("{} revisions behind, {:.1f} s; at revision {}\n", *lag.ahead,
+                   static_cast<double>(lag.delay->count()) / 1000, lag.revision);
+    return {};
+}
+
+}  // namespace
+
+void add_standby_commands(CLI::App& app, int* exit_code) {
+    std::string* directory = &flags.host.directory;
+    auto* standby = host_command(app, exit_code, "standby",
+                                 "make this host a standby, which follows the cluster without a "
+                                 "vote; token create --standby tells the line",
+                                 follow, directory);
+    add_join_options(standby, &flags);
+    add_host_options(standby, &flags.host);
+    standby->add_flag("--dry-run", flags.dry_run, "say what would be done, and do nothing");
+    host_command(*standby, exit_code, "status", "how far this standby is behind", status,
+                 directory);
+    add_promote_command(*standby, exit_code);
+}
+
+}  // namespace tools

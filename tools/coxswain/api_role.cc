@@ -1,0 +1,215 @@
+#include "tools/coxswain/api_role.h"
+
+#include <fmt/format.h>
+
+#include "api/codec/scalars.h"
+#include "apiserver/server.h"
+#include "base/blocking.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "hosts/join_service.h"
+#include "kvstore/history_compactor.h"
+#include "kvstore/remote_client.h"
+#include "tools/coxswain/role_listener.h"
+
+namespace tools {
+
+namespace {
+
+constexpr base::Millis kDrain{2000};
+constexpr base::Millis kPatience{1000};
+// As kube-apiserver: `kubectl get -l 'app in (…)'` names thousands of values in a URL.
+constexpr std::size_t kMaxHeaderBytes = 1 << 20;
+
+// In seconds; 0: no limit. The bounds are kube-apiserver's.
+base::Result<std::int64_t> max_expiration(const std::string& text) {
+    constexpr std::int64_t kSecond = 1'000'000'000;
+    const auto parsed = api::codec::parse_go_duration(text);
+    const std::int64_t seconds = parsed ? *parsed / kSecond : -1;
+    if (seconds != 0 && (seconds < 3600 || seconds > std::int64_t{1} << 32))
+        return base::invalid_argument("--service-account-max-token-expiration: " + text +
+                                      " is neither 0s nor a time like 24h, from 1h to 2^32 s");
+    return seconds;
+}
+
+base::Result<apiserver::TokenSettings> token_settings(const Config& config) {
+    apiserver::TokenSettings out;
+    out.issuers = config.api.service_account_issuers;
+    out.audiences = config.api.api_audiences;
+    out.jwks_uri = config.api.service_account_jwks_uri;
+    out.extend_expiration = config.api.service_account_extend_expiration;
+    TRY(out.max_expiration_seconds, max_expiration(config.api.service_account_max_expiration));
+    if (!config.api.service_account_signing_key.empty()) {
+        TRY(out.signing_key, base::read_file(config.api.service_account_signing_key));
+    } else {
+        LOG_WARN("api",
+                 "service accounts get no tokens, and pods none mounted: "
+                 "--service-account-signing-key-file and --service-account-issuer are not set");
+    }
+    for (const auto& file : config.api.service_account_keys) {
+        TRY(std::string pem, base::read_file(file));
+        out.keys.push_back(std::move(pem));
+    }
+    return out;
+}
+
+apiserver::KubeletOptions kubelet_options(const Config& config) {
+    apiserver::KubeletOptions out;
+    if (!config.api.kubelet_certificate.empty()) {
+        out.certificate = net::PemSource::from_file(config.api.kubelet_certificate);
+        out.key = net::PemSource::from_file(config.api.kubelet_key);
+    } else if (!config.insecure) {
+        LOG_WARN("api",
+                 "--kubelet-client-certificate is not set, so requests to kubelets present the "
+                 "certificate that also opens the store. A node that names the store's address as "
+                 "its own exposes the store to every user with the nodes/proxy permission");
+        const net::ClientTls own = config.tls.client();
+        out.certificate = own.certificate;
+        out.key = own.key;
+    }
+    out.authority.file = config.api.kubelet_ca;
+    if (!config.api.kubelet_address_types.empty())
+        out.address_types = config.api.kubelet_address_types;
+    return out;
+}
+
+}  // namespace
+
+struct ApiRole::Impl {
+    explicit Impl(const Config& c) : config(c), loop("api"), tasks(loop) {}
+
+    base::Status open(StoreRole* local) {
+        if (local != nullptr) {
+            store = local->client(loop);
+        } else {
+            kvstore::RemoteClientOptions options;
+            bool secure = true;
+            for (const auto& text : config.store_endpoints) {
+                TRY(net::Endpoint endpoint, net::Endpoint::parse(text, &secure));
+                options.endpoints.push_back(std::move(endpoint));
+            }
+            if (!config.insecure && secure) options.tls = config.tls.client();
+            store = kvstore::make_remote_client(loop, std::move(options));
+        }
+        TRY(const base::Millis interval,
+            base::parse_duration("--etcd-compaction-interval", config.api.compaction_interval));
+        if (interval > interval.zero())
+            tasks.spawn("compaction", kvstore::compact_history(store, interval));
+        TRY(const net::Endpoint listen, net::Endpoint::parse(config.api.listen_api));
+        apiserver::ApiServerOptions options;
+        options.http.name = "api";
+        options.http.address = listen.host;
+        options.http.port = listen.port;
+        options.http.max_header_bytes = kMaxHeaderBytes;
+        if (!config.insecure)
+            options.http.tls = config.tls.server(net::ClientAuth::kRequest, config.api.client_ca);
+        options.insecure = config.insecure;
+        options.kubelets = kubelet_options(config);
+        options.audit = config.api.audit;
+        options.anonymous = config.api.anonymous;
+        options.advertise_address =
+            config.api.advertise_address.empty() ? listen.host : config.api.advertise_address;
+        if (!config.api.token_file.empty()) {
+            TRY(options.tokens_csv, base::read_file(config.api.token_file));
+            // Here, where the error can name the file.
+            if (auto valid = apiserver::Authenticator().load_tokens(options.tokens_csv); !valid)
+                return valid.error().with_context(config.api.token_file);
+        }
+        TRY(options.service_accounts, token_settings(config));
+        options.enabled_admission = config.api.enabled_admission;
+        options.disabled_admission = config.api.disabled_admission;
+        TRY(options.service_range, api::parse_range(config.api.service_range));
+        if (!config.host_dir.empty()) {
+            TRY_VOID(admit_hosts(&options));
+        }
+        server = std::make_unique<apiserver::ApiServer>(loop, store, std::move(options));
+        TRY(const auto port, server->start());
+        LOG_INFO("api", "serving the Kubernetes API on {}{}:{}",
+                 config.insecure ? "http://" : "https://", listen.host, port);
+        if (local == nullptr || !config.isolates_roles()) return {};
+        roles = std::make_unique<RoleListener>(*server, store);
+        return roles->listen();
+    }
+
+    // Those that want to become masters, too, ask here.
+    base::Status admit_hosts(apiserver::ApiServerOptions* options) {
+        TRY(const hosts::Lifetimes lives, lifetimes(config));
+        hosts::JoinService::Options join{host_files(config), lives, {client_url(config)}};
+        joins = std::make_unique<hosts::JoinService>(store, std::move(join));
+        options->other_paths = hosts::kPathPrefix;
+        options->serve_other_path = [this](std::shared_ptr<net::Exchange> exchange) {
+            return joins->serve(std::move(exchange));
+        };
+        return {};
+    }
+
+    base::Awaitable<void> close() {
+        // Where the store has no leader, nobody would answer.
+        base::Timer patience(loop);
+        if (store) patience.every(kPatience, [this] { store->give_up(); });
+        co_await tasks.stop();
+        if (roles) co_await roles->stop();
+        if (server) co_await server->stop(kDrain);
+        roles.reset();
+        server.reset();
+        joins.reset();
+        store.reset();
+    }
+
+    Config config;
+    base::Loop loop;
+    base::TaskGroup tasks;
+    std::shared_ptr<kvstore::Client> store;
+    std::unique_ptr<hosts::JoinService> joins;
+    std::unique_ptr<apiserver::ApiServer> server;
+    std::unique_ptr<RoleListener> roles;
+    bool started = false;
+};
+
+ApiRole::ApiRole(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+ApiRole::~ApiRole() {
+    stop();
+}
+
+base::Result<std::unique_ptr<ApiRole>> ApiRole::start(const Config& config, StoreRole* store) {
+    auto impl = std::make_unique<Impl>(config);
+    impl->loop.start();
+    base::Status opened;
+    impl->loop.run_and_wait([&] { opened = impl->open(store); });
+    impl->started = true;
+    std::unique_ptr<ApiRole> role(new ApiRole(std::move(impl)));
+    if (!opened) return opened.error();
+    return role;
+}
+
+std::shared_ptr<api::Client> ApiRole::client(const ElectedRole& role, std::string_view account) {
+    return impl_->server->make_client(role_user(role, account), role.component);
+}
+
+std::shared_ptr<api::Client> ApiRole::admin_client(const std::string& component) {
+    return impl_->server->make_client(apiserver::User::internal(component));
+}
+
+RoleAccess ApiRole::role_access(const ElectedRole& role) const {
+    CHECK(impl_->roles != nullptr);
+    return impl_->roles->access(role);
+}
+
+bool ApiRole::ready() {
+    bool out = false;
+    impl_->loop.run_and_wait([&] { out = impl_->server->ready(); });
+    return out;
+}
+
+void ApiRole::leave() {
+    impl_->loop.run_and_wait([this] { impl_->server->leave(); });
+}
+
+void ApiRole::stop() {
+    if (!std::exchange(impl_->started, false)) return;
+    base::run_on(impl_->loop, [this] { return impl_->close(); });
+    impl_->loop.stop();
+    impl_->loop.join();
+}
+
+}  // namespace tools

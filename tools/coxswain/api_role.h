@@ -1,0 +1,38 @@
+#pragma once
+// ApiRole: an API server as an object that a process starts and stops; it has a loop of its own.
+// Used from the main thread.
+
+#include <memory>
+#include <string>
+
+#include "client/client.h"
+#include "hosts/lifecycle/role_channel.h"
+#include "tools/coxswain/config.h"
+#include "tools/coxswain/store_role.h"
+
+namespace tools {
+
+class ApiRole {
+  public:
+    // `store`: the one of this process, or null for the one at --store.
+    static base::Result<std::unique_ptr<ApiRole>> start(const Config& config, StoreRole* store);
+    ~ApiRole();
+    // In process, acting as `role`, or as its service account `account`. This outlives it.
+    std::shared_ptr<api::Client> client(const ElectedRole& role, std::string_view account = {});
+    // The same as system:<component> in system:masters.
+    std::shared_ptr<api::Client> admin_client(const std::string& component);
+    // For the process of `role`; only where roles are isolated.
+    RoleAccess role_access(const ElectedRole& role) const;
+    // Whether it has loaded its caches and the bootstrap policy. Any thread but its own loop's.
+    bool ready();
+    // Its health checks send clients elsewhere from here on; requests are served as before.
+    void leave();
+    void stop();
+
+  private:
+    struct Impl;
+    explicit ApiRole(std::unique_ptr<Impl> impl);
+    std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace tools

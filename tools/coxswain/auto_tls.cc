@@ -1,0 +1,64 @@
+#include "tools/coxswain/auto_tls.h"
+
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "base/file.h"
+#include "hosts/lifecycle/own_address.h"
+#include "net/pki.h"
+
+namespace tools {
+
+namespace {
+
+bool lasts(const std::string& file) {
+    const auto text = base::read_file(file);
+    if (!text) return false;
+    const auto info = net::parse_certificate(*text);
+    return info && info->not_after > std::chrono::system_clock::now() + std::chrono::days(30);
+}
+
+net::CertificateSpec spec_of(const Config& config) {
+    net::CertificateSpec spec;
+    spec.common_name = config.name;
+    spec.server = spec.client = true;
+    spec.dns_names = {"localhost", config.name};
+    spec.ip_addresses = {"127.0.0.1", "::1"};
+    char host[256] = {};
+    if (::gethostname(host, sizeof host - 1) == 0) spec.dns_names.emplace_back(host);
+    if (auto own = own_address()) spec.ip_addresses.push_back(std::move(*own));
+    return spec;
+}
+
+}  // namespace
+
+base::Status use_auto_tls(Config* config) {
+    net::TlsFiles& tls = config->tls;
+    if (!tls.ca.empty() || !tls.certificate.empty() || !tls.key.empty())
+        return base::invalid_argument(
+            "--auto-tls makes what --ca-file, --cert-file and --key-file "
+            "would name: give one or the other");
+    if (config->store.initial_cluster.size() > 1 || !config->store.join.empty())
+        return base::invalid_argument(
+            "--auto-tls is for a member alone: others would not know its authority");
+    const std::string directory = config->store.data_dir + "/auto-tls";
+    TRY_VOID(base::make_directories(directory, 0700));
+    const std::string ca = directory + "/ca", own = directory + "/member";
+    if (!std::filesystem::exists(ca + ".crt")) {
+        TRY(const net::KeyPair pair, net::make_ca(config->name + "-ca"));
+        TRY_VOID(net::write_key_pair(pair, ca));
+    }
+    if (!lasts(own + ".crt")) {
+        TRY(const net::KeyPair authority, net::read_key_pair(ca));
+        TRY(const net::KeyPair pair, net::issue_certificate(authority, spec_of(*config)));
+        TRY_VOID(net::write_key_pair(pair, own));
+    }
+    tls.ca = ca + ".crt";
+    tls.certificate = own + ".crt";
+    tls.key = own + ".key";
+    config->store.client_cert_auth = false;
+    return {};
+}
+
+}  // namespace tools

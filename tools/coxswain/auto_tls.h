@@ -1,0 +1,15 @@
+#pragma once
+// Certificates for a member alone that was given none (--auto-tls): an authority of its own and
+// what that signed, in `auto-tls` of the data directory. Made at the first start, and anew when
+// they end within a month; the authority stays.
+
+#include "base/result.h"
+#include "tools/coxswain/config.h"
+
+namespace tools {
+
+// Has the configuration name them, and lets clients in without a certificate, as etcd does.
+// InvalidArgument where there are other members, or other certificates.
+base::Status use_auto_tls(Config* config);
+
+}  // namespace tools

@@ -1,0 +1,116 @@
+#include "tools/coxswain/config.h"
+
+#include <fmt/format.h>
+
+#include "base/log.h"
+#include "hosts/lifecycle/own_address.h"
+#include "net/http.h"
+#include "tools/coxswain/auto_tls.h"
+
+namespace tools {
+
+namespace {
+
+// What the host's directory holds is used where nothing else is said.
+void use_host_files(Config* c) {
+    if (c->host_dir.empty()) return;
+    const hosts::HostFiles files = host_files(*c);
+    const auto use = [](std::string* value, const std::string& file) {
+        if (value->empty()) *value = file;
+    };
+    use(&c->tls.ca, files.authority());
+    use(&c->tls.certificate, files.master());
+    use(&c->tls.key, files.master());
+    use(&c->api.client_ca, files.users_authority());
+    if (c->api.kubelet_certificate.empty() && c->api.kubelet_key.empty())
+        c->api.kubelet_certificate = c->api.kubelet_key = files.kubelet_client();
+    use(&c->api.service_account_signing_key, files.accounts());
+}
+
+}  // namespace
+
+net::TlsFiles Config::peer_files() const {
+    const net::TlsFiles& peer_tls = store.peer_tls;
+    net::TlsFiles out = tls;
+    if (!peer_tls.ca.empty()) out.ca = peer_tls.ca;
+    if (!peer_tls.certificate.empty()) {
+        out.certificate = peer_tls.certificate;
+        out.key = peer_tls.key;
+        out.client_certificate = out.client_key = "";
+    }
+    if (!peer_tls.client_certificate.empty()) {
+        out.client_certificate = peer_tls.client_certificate;
+        out.client_key = peer_tls.client_key;
+    }
+    return out;
+}
+
+std::string client_url(const Config& c) {
+    if (!c.store.advertise_client.empty()) return c.store.advertise_client;
+    return (c.insecure ? "http://" : "https://") + c.store.listen_client.front();
+}
+
+hosts::HostFiles host_files(const Config& c) {
+    return hosts::HostFiles(c.host_dir);
+}
+
+base::Result<hosts::Lifetimes> lifetimes(const Config& c) {
+    return hosts::parse_lifetimes(c.certificate_lifetime, c.authority_lifetime);
+}
+
+base::Status complete(Config* c, FlagGroups groups) {
+    use_host_files(c);
+    c->tls.limits.only_tls13 = c->tls_min_version == "TLS1.3";
+    c->tls.limits.cipher_suites = c->cipher_suites;
+    if (c->store.auto_tls && !c->insecure) TRY_VOID(use_auto_tls(c));
+    const std::string scheme = c->insecure ? "http://" : "https://";
+    // What others are told of an address to listen on, where nothing else is said.
+    const auto advertise = [](const std::string& listen, const char* flag,
+                              const std::string& before, bool with_port,
+                              std::string* out) -> base::Status {
+        const auto endpoint = net::Endpoint::parse(listen);
+        if (!out->empty() || !endpoint || !is_everywhere(endpoint->host)) return {};
+        const auto own = own_address();
+        if (!own)
+            return base::invalid_argument(
+                fmt::format("{} is needed: {} is every address of this host, and none of them is "
+                            "the one by which others reach it",
+                            flag, listen));
+        *out = with_port ? before + net::Endpoint{*own, endpoint->port}.to_string() : *own;
+        LOG_INFO("main", "{} is {}, by this host's default route", flag, *out);
+        return {};
+    };
+    if (groups.store) {
+        TRY_VOID(advertise(c->store.listen_peer, "--advertise-peer", scheme, true,
+                           &c->store.advertise_peer));
+        TRY_VOID(advertise(c->store.listen_client.front(), "--advertise-client", scheme, true,
+                           &c->store.advertise_client));
+    }
+    if (groups.api)
+        TRY_VOID(advertise(c->api.listen_api, "--advertise-address", "", false,
+                           &c->api.advertise_address));
+    return {};
+}
+
+base::Status validate(const Config& c, FlagGroups groups) {
+    if (c.name.empty()) return base::invalid_argument("--name must not be empty");
+    if (!c.insecure) {
+        TRY_VOID(check_file(c.tls.ca, "--ca-file"));
+        TRY_VOID(check_file(c.tls.certificate, "--cert-file"));
+        TRY_VOID(check_file(c.tls.key, "--key-file"));
+        TRY_VOID(check_pair(c.tls.client_certificate, c.tls.client_key, "--client"));
+    }
+    TRY_VOID(lifetimes(c));
+    TRY_VOID(base::parse_duration("--shutdown-delay-duration", c.shutdown_delay));
+    for (const auto& endpoint : c.store_endpoints)
+        TRY_VOID(check_address(endpoint, "--store"));
+    if (groups.api_client) TRY_VOID(check_address(c.api_endpoint, "--server"));
+    if (groups.store) TRY_VOID(check(c.store, c.name, c.insecure));
+    if (groups.api) TRY_VOID(check(c.api, c.insecure));
+    if (groups.controllers) TRY_VOID(check(c.controllers));
+    if (groups.election) TRY_VOID(check(c.election));
+    if (groups.hollow) TRY_VOID(check(c.hollow));
+    return {};
+}
+
+}  // namespace tools

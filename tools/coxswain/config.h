@@ -1,0 +1,81 @@
+#pragma once
+// What `coxswain` is told: by flags, by environment variables (COXSWAIN_DATA_DIR for --data-dir),
+// and by a YAML file (--config), in this order of precedence. An unknown key or a bad value stops
+// the start and is named. What one role alone is told stands in a file of its own, with its flags
+// and checks.
+
+#include <string>
+#include <vector>
+
+#include "hosts/host_files.h"
+#include "tools/coxswain/api_config.h"
+#include "tools/coxswain/control_config.h"
+#include "tools/coxswain/flag_values.h"
+#include "tools/coxswain/hollow_config.h"
+#include "tools/coxswain/store_config.h"
+
+namespace tools {
+
+struct Config {
+    std::string name = "default";
+    std::string log_level = "info";
+    bool insecure = false;
+    net::TlsFiles tls;
+    std::string tls_min_version = "TLS1.2";
+    std::vector<std::string> cipher_suites;
+    // What `coxctl init` and `join` made on this host (hosts/host_files.h); "": nothing.
+    std::string host_dir;
+    std::string certificate_lifetime = hosts::kDefaultCertificateLifetime;
+    std::string authority_lifetime = hosts::kDefaultAuthorityLifetime;
+    // How long a process that was told to stop still serves, while it says that it is not ready.
+    std::string shutdown_delay = "0s";
+    // Only the store runs, and follows without a vote.
+    bool standby = false;
+    std::string role_isolation = "auto";  // or "process", "none"
+    // Where the store and the API are when they are not in this process.
+    std::vector<std::string> store_endpoints;
+    std::string api_endpoint;
+
+    StoreConfig store;
+    ApiConfig api;
+    ControllersConfig controllers;
+    ElectionConfig election;
+    HollowConfig hollow;
+
+    // What the members' port shows and wants, and what a member shows there.
+    net::TlsFiles peer_files() const;
+    // Whether `server` runs the controllers and the scheduler in processes of their own.
+    bool isolates_roles() const {
+        return role_isolation == "process" || (role_isolation == "auto" && !host_dir.empty());
+    }
+};
+
+// Which groups of flags a command has.
+struct FlagGroups {
+    bool store = false;
+    bool store_client = false;
+    bool api = false;
+    bool api_client = false;
+    bool election = false;
+    bool controllers = false;
+    bool hollow = false;
+};
+void add_flags(CLI::App& app, Config& config, FlagGroups groups);
+
+// Checks that need more than one flag: addresses, files, that --insecure stays on loopback. Names
+// the flag.
+base::Status validate(const Config& config, FlagGroups groups);
+
+// What follows from other flags: the limits of TLS, certificates of its own, and the address that
+// others are told where the one to listen on is all of them. To be called once, before validate().
+// Unavailable when this host has no address but loopback's, or files cannot be written.
+base::Status complete(Config* config, FlagGroups groups);
+
+// By which others reach the etcd v3 API.
+std::string client_url(const Config& config);
+
+// --host-dir, and how long what is made there lasts; InvalidArgument names the flag.
+hosts::HostFiles host_files(const Config& config);
+base::Result<hosts::Lifetimes> lifetimes(const Config& config);
+
+}  // namespace tools

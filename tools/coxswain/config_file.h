@@ -1,0 +1,21 @@
+#pragma once
+// The file of --config: one YAML mapping whose keys are the long flags without their dashes.
+
+#include <string>
+
+#include "base/result.h"
+
+namespace CLI {
+class App;
+}
+
+namespace tools {
+
+// Adds --config to `app`. Parsing throws CLI::ConfigError, with file and line, for anything that
+// would otherwise be dropped: an unknown key, a key with two different values, a second document.
+void add_config_file_flag(CLI::App& app);
+
+// Whether `coxswain server` can read `file`; InvalidArgument with its message.
+base::Status check_server_config_file(const std::string& file);
+
+}  // namespace tools

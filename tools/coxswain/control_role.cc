@@ -1,0 +1,347 @@
+#include "tools/coxswain/control_role.h"
+
+#include <charconv>
+#include <map>
+#include <vector>
+
+#include "base/blocking.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "client/http_client.h"
+#include "controllers/manager.h"
+#include "hollow/hollow_nodes.h"
+#include "hollow/hollow_volumes.h"
+#include "hollow/stages/player.h"
+#include "hosts/presence.h"
+#include "scheduler/scheduler.h"
+#include "tools/coxswain/certificate_signer.h"
+#include "tools/coxswain/role_listener.h"
+
+namespace tools {
+namespace {
+
+// How long the lease and what is under way may take to end, where nobody may be there to answer.
+constexpr base::Millis kPatience{1000};
+constexpr base::Millis kLookAtAuthority{10'000};
+constexpr base::Millis kRemoteCallTimeout{10'000};
+// A webhook may take 30 s.
+constexpr base::Millis kMemberCallTimeout{60'000};
+
+base::Task<bool> ask_whether_gone(std::shared_ptr<api::Client> client, std::string member) {
+    std::string path = std::string(kMemberGonePath) + net::percent_encode(member);
+    CO_TRY(const auto gone, co_await client->get_json(std::move(path)));
+    co_return gone == true;
+}
+
+}  // namespace
+
+struct ControlRole::Impl {
+    Impl(const Config& c, Member m)
+        : config(c), member(m), loop("control"), authority_timer(loop), member_timer(loop) {}
+
+    // `agent`: what it writes is its own, and managedFields say so.
+    net::ClientOptions remote_options(const char* agent) const {
+        net::ClientOptions out;
+        const auto endpoint = net::Endpoint::parse(config.api_endpoint);
+        CHECK(endpoint.has_value(), "--server was validated");
+        out.endpoint = *endpoint;
+        if (!config.insecure) out.tls = config.tls.client();
+        out.user_agent = agent;
+        return out;
+    }
+
+    std::shared_ptr<api::Client> connect(const ElectedRole& role, std::string_view account) {
+        if (member.api != nullptr) return member.api->client(role, account);
+        if (member.supervisor != nullptr) {
+            const RoleAccess access = member.supervisor->access();
+            net::ClientOptions options;
+            options.endpoint = {"127.0.0.1", access.port};
+            options.protocol = net::Protocol::kHttp2;
+            options.bearer_token = role_token(access, account);
+            options.user_agent = role.component;
+            options.max_response_bytes = SIZE_MAX;
+            return api::make_http_client(loop, std::move(options), kMemberCallTimeout);
+        }
+        net::ClientOptions options = remote_options(role.component);
+        if (account.empty()) return api::make_http_client(loop, std::move(options));
+        // A certificate would take precedence over the token.
+        if (options.tls) options.tls->certificate = options.tls->key = {};
+        api::Credentials credentials;
+        credentials.tokens =
+            api::service_account_tokens(client(role), "kube-system", std::string(account));
+        return api::make_http_client(loop, std::move(options), kRemoteCallTimeout,
+                                     std::move(credentials));
+    }
+
+    // One for each identity.
+    std::shared_ptr<api::Client> client(const ElectedRole& role, std::string_view account = {}) {
+        auto& known = clients[fmt::format("{}/{}", role.name, account)];
+        if (known == nullptr) known = connect(role, account);
+        return known;
+    }
+
+    const std::string& authority_file() const {
+        return config.controllers.root_ca.empty() ? config.tls.ca : config.controllers.root_ca;
+    }
+    // It is replaced without a restart, as certificates are.
+    void follow_authority() {
+        if (authority_file().empty()) return;
+        authority_timer.every(kLookAtAuthority, [this] {
+            auto pem = base::read_file(authority_file());
+            if (pem && !pem->empty()) manager->set_root_ca(std::move(*pem));
+        });
+    }
+
+    // What pods are told of the API server, and what signs the tokens in secrets.
+    base::Status read_keys(controllers::ManagerOptions* options) const {
+        if (!authority_file().empty()) {
+            TRY(options->root_ca, base::read_file(authority_file()));
+        }
+        const std::string& file = config.controllers.service_account_private_key.empty()
+                                      ? config.api.service_account_signing_key
+                                      : config.controllers.service_account_private_key;
+        if (file.empty()) return {};
+        TRY(const std::string pem, base::read_file(file));
+        auto keys = base::JwsKey::read_all(pem);
+        if (!keys) return keys.error().with_context(file);
+        if (!keys->front().can_sign())
+            return base::invalid_argument(file + " holds no private key");
+        options->token_key = keys->front();
+        return {};
+    }
+
+    base::Status read_autoscaler(controllers::AutoscalerOptions* out) const {
+        const auto read = [](const char* name, const std::string& text,
+                             auto* into) -> base::Status {
+            const std::string flag = std::string("--horizontal-pod-autoscaler-") + name;
+            TRY(const base::Millis duration, base::parse_duration(flag.c_str(), text));
+            *into = std::chrono::duration_cast<std::remove_pointer_t<decltype(into)>>(duration);
+            return {};
+        };
+        TRY_VOID(read("sync-period", config.controllers.autoscaler_sync_period, &out->sync_period));
+        TRY_VOID(read("downscale-stabilization",
+                      config.controllers.autoscaler_downscale_stabilization,
+                      &out->downscale_stabilization));
+        TRY_VOID(read("cpu-initialization-period",
+                      config.controllers.autoscaler_cpu_initialization_period,
+                      &out->cpu_initialization_period));
+        TRY_VOID(read("initial-readiness-delay",
+                      config.controllers.autoscaler_initial_readiness_delay,
+                      &out->initial_readiness_delay));
+        out->tolerance = config.controllers.autoscaler_tolerance;
+        if (out->sync_period > base::Millis(0)) return {};
+        return base::invalid_argument("--horizontal-pod-autoscaler-sync-period is not above 0");
+    }
+
+    base::Result<scheduler::Configuration> scheduler_configuration() const {
+        if (config.election.scheduler_config.empty()) return scheduler::default_configuration();
+        TRY(const std::string text, base::read_file(config.election.scheduler_config));
+        auto read = scheduler::read_configuration(text);
+        if (!read) return read.error().with_context(config.election.scheduler_config);
+        return read;
+    }
+
+    void start_elections() {
+        if (manager) manager->start();
+        if (scheduler) scheduler->start();
+    }
+
+    // In a member's process, the elections begin when the store knows of the member and the API
+    // server has the roles that they need.
+    void elect() {
+        if (member.api == nullptr) return start_elections();
+        const auto wait_for_api = [this] {
+            if (closing) return;
+            member_timer.every(base::Millis(10), [this] {
+                if (!member.api->ready()) return;
+                start_elections();
+                member_timer.cancel();
+            });
+        };
+        if (member.store == nullptr) return wait_for_api();
+        presence = std::make_unique<hosts::Presence>(loop, member.store->client(loop), config.name,
+                                                     wait_for_api);
+        presence->start();
+    }
+
+    base::Status open_hollow_nodes() {
+        stages::StagePlayerOptions play;
+        for (const auto& file : config.hollow.stages) {
+            TRY(const std::string text, base::read_file(file));
+            auto read = stages::read_stages(text);
+            if (!read) return read.error().with_context(file);
+            if (read->empty()) LOG_WARN("hollow", "--stages {} has no stage to play", file);
+            std::move(read->begin(), read->end(), std::back_inserter(play.stages));
+        }
+        HollowNodesOptions options;
+        options.count = config.hollow.count;
+        options.prefix = config.hollow.node_prefix;
+        options.start_delay = base::Millis(config.hollow.start_delay_ms);
+        if (!config.insecure) options.kubelets.authority.file = config.tls.ca;
+        options.kubelets.address = config.hollow.kubelet_address;
+        options.kubelets.logs_file = config.hollow.logs_file;
+        options.kubelets.exec_file = config.hollow.exec_file;
+        options.kubelets.port_forward_to = config.hollow.port_forward_to;
+        for (const auto& stage : play.stages) {
+            options.leave_pods |= stage.resource->kind == "Pod";
+            options.leave_status |= stage.resource->kind == "Node";
+        }
+        auto c = clients["hollow-nodes"] =
+            member.api != nullptr ? member.api->admin_client("hollow-nodes")
+                                  : api::make_http_client(loop, remote_options("hollow-nodes"));
+        nodes = std::make_unique<HollowNodes>(loop, c, std::move(options));
+        TRY_VOID(nodes->start());
+        volumes = std::make_unique<HollowVolumes>(loop, c);
+        volumes->start();
+        if (play.stages.empty()) return {};
+        play.number_of = [prefix = config.hollow.node_prefix,
+                          count = config.hollow.count](const std::string& node) {
+            int number = -1;
+            if (node.starts_with(prefix))
+                std::from_chars(node.data() + prefix.size(), node.data() + node.size(), number);
+            const bool is_ours =
+                number >= 0 && number < count && node == prefix + std::to_string(number);
+            return is_ours ? std::optional(number) : std::nullopt;
+        };
+        player = std::make_unique<stages::StagePlayer>(loop, std::move(c), std::move(play));
+        player->start();
+        return {};
+    }
+
+    base::Result<controllers::ManagerOptions> manager_options() const {
+        controllers::ManagerOptions options;
+        options.node_grace = std::chrono::seconds(config.election.node_grace_seconds);
+        TRY_VOID(read_keys(&options));
+        options.sign_certificate = certificate_signer(config);
+        TRY_VOID(read_autoscaler(&options.autoscaler));
+        if (config.controllers.allocate_node_cidrs) {
+            TRY(options.node_ranges,
+                controllers::node_blocks(
+                    {config.controllers.cluster_cidrs, config.controllers.node_mask_v4,
+                     config.controllers.node_mask_v6, config.api.service_range}));
+        }
+        return options;
+    }
+
+    template <class Options>
+    void set_election(const ElectedRole& role, Options* options) {
+        options->identity = config.name;
+        options->lease = std::chrono::seconds(config.election.lease_seconds);
+        options->renew_deadline = std::chrono::seconds(config.election.renew_seconds);
+        options->retry = std::chrono::seconds(config.election.retry_seconds);
+        if (member.store != nullptr)
+            options->is_gone = [this](std::string who) {
+                return presence->is_gone(std::move(who));
+            };
+        if (member.supervisor != nullptr)
+            options->is_gone = std::bind_front(ask_whether_gone, client(role));
+    }
+
+    base::Status open_controllers() {
+        TRY(auto options, manager_options());
+        set_election(kControllersRole, &options);
+        if (!options.token_key)
+            LOG_WARN("controllers",
+                     "secrets of type kubernetes.io/service-account-token stay without a token: "
+                     "--service-account-private-key-file is not set");
+        if (member.api != nullptr || member.supervisor != nullptr ||
+            config.controllers.use_service_accounts)
+            options.service_account_client = [this](std::string_view account) {
+                return client(kControllersRole, account);
+            };
+        manager = std::make_unique<controllers::Manager>(loop, client(kControllersRole),
+                                                         std::move(options));
+        follow_authority();
+        return {};
+    }
+
+    base::Status open(Parts parts) {
+        if (member.supervisor != nullptr) {
+            base::record_activity_in(&member.supervisor->activity());
+            member_timer.every(base::Millis(1000), [this] { ++member.supervisor->heartbeats(); });
+        }
+        if (parts.controllers) TRY_VOID(open_controllers());
+        if (parts.scheduler) {
+            scheduler::SchedulerOptions options;
+            TRY(options.configuration, scheduler_configuration());
+            set_election(kSchedulerRole, &options);
+            scheduler = std::make_unique<scheduler::Scheduler>(loop, client(kSchedulerRole),
+                                                               std::move(options));
+        }
+        if (parts.hollow_nodes) TRY_VOID(open_hollow_nodes());
+        elect();
+        return {};
+    }
+
+    base::Awaitable<void> close() {
+        closing = true;
+        authority_timer.cancel();
+        member_timer.cancel();
+        base::Timer patience(loop);
+        patience.after(kPatience, [this] {
+            for (const auto& [identity, one] : clients)
+                one->give_up();
+            if (presence) presence->give_up();
+        });
+        if (player) co_await player->stop();
+        if (volumes) co_await volumes->stop();
+        if (nodes) co_await nodes->stop();
+        if (scheduler) co_await scheduler->stop();
+        if (manager) co_await manager->stop();
+        if (presence) co_await presence->stop();
+        player.reset();
+        volumes.reset();
+        nodes.reset();
+        scheduler.reset();
+        manager.reset();
+        clients.clear();
+    }
+
+    Config config;
+    Member member;
+    base::Loop loop;
+    base::Timer authority_timer;
+    base::Timer member_timer;  // waits for the member's API server, or beats for its supervisor
+    std::map<std::string, std::shared_ptr<api::Client>> clients;
+    std::unique_ptr<hosts::Presence> presence;
+    std::unique_ptr<controllers::Manager> manager;
+    std::unique_ptr<scheduler::Scheduler> scheduler;
+    std::unique_ptr<HollowNodes> nodes;
+    std::unique_ptr<HollowVolumes> volumes;
+    std::unique_ptr<stages::StagePlayer> player;
+    bool started = false;
+    bool closing = false;
+};
+
+ControlRole::ControlRole(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+ControlRole::~ControlRole() {
+    stop();
+}
+
+base::Status ControlRole::check(const Config& config) {
+    const Impl unstarted(config, {});
+    TRY_VOID(unstarted.manager_options());
+    TRY_VOID(unstarted.scheduler_configuration());
+    return {};
+}
+
+base::Result<std::unique_ptr<ControlRole>> ControlRole::start(const Config& config, Parts parts,
+                                                              Member member) {
+    auto impl = std::make_unique<Impl>(config, member);
+    impl->loop.start();
+    base::Status opened;
+    impl->loop.run_and_wait([&] { opened = impl->open(parts); });
+    impl->started = true;
+    std::unique_ptr<ControlRole> role(new ControlRole(std::move(impl)));
+    if (!opened) return opened.error();
+    return role;
+}
+
+void ControlRole::stop() {
+    if (!std::exchange(impl_->started, false)) return;
+    base::run_on(impl_->loop, [this] { return impl_->close(); });
+    impl_->loop.stop();
+    impl_->loop.join();
+}
+
+}  // namespace tools

@@ -1,0 +1,40 @@
+#pragma once
+// ControlRole: the controllers, the scheduler and hollow nodes as objects that a process starts and
+// stops; they share a loop. Used from the main thread.
+
+#include <memory>
+
+#include "tools/coxswain/api_role.h"
+#include "tools/coxswain/config.h"
+
+namespace tools {
+
+class ControlRole {
+  public:
+    struct Parts {
+        bool controllers = false;
+        bool scheduler = false;
+        bool hollow_nodes = false;
+    };
+    // Where the API server is. Without any of these, at --server.
+    struct Member {
+        ApiRole* api = nullptr;  // of this process
+        // Of this process, with `api`; by it members see sooner that one of them has ended.
+        StoreRole* store = nullptr;
+        RoleChannel* supervisor = nullptr;  // this process is a supervised role
+    };
+    // What `member` refers to outlives it.
+    static base::Result<std::unique_ptr<ControlRole>> start(const Config& config, Parts parts,
+                                                            Member member);
+    // The errors that start() would return for the controllers' and the scheduler's settings.
+    static base::Status check(const Config& config);
+    ~ControlRole();
+    void stop();
+
+  private:
+    struct Impl;
+    explicit ControlRole(std::unique_ptr<Impl> impl);
+    std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace tools

@@ -1,0 +1,274 @@
+// coxswain: a Kubernetes master. Command line, wiring and signals; everything else stands in the
+// rooms.
+
+#include <fmt/format.h>
+#include <malloc.h>
+#include <pthread.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <csignal>
+#include <cstdio>
+#include <fstream>
+
+#include "base/log.h"
+#include "hosts/lifecycle/systemd_notify.h"
+#include "tools/coxswain/api_role.h"
+#include "tools/coxswain/config.h"
+#include "tools/coxswain/config_file.h"
+#include "tools/coxswain/control_role.h"
+#include "tools/coxswain/envtest_programs.h"
+#include "tools/coxswain/host_role.h"
+#include "tools/coxswain/role_supervisor.h"
+#include "tools/coxswain/store_role.h"
+#include "tools/describe.h"
+#include "tools/version.h"
+
+namespace {
+
+using tools::Config;
+using tools::FlagGroups;
+
+// For the processes of supervised roles.
+std::vector<std::string> g_command_line;
+
+int fail(const base::Error& error) {
+    fmt::print(stderr, "coxswain: {}\n", error.message);
+    return 1;
+}
+
+void block_signals(sigset_t* set) {
+    sigemptyset(set);
+    sigaddset(set, SIGINT);
+    sigaddset(set, SIGTERM);
+    // Before any thread is made, so that all of them have it.
+    pthread_sigmask(SIG_BLOCK, set, nullptr);
+    std::signal(SIGPIPE, SIG_IGN);
+}
+
+void wait_for_signal(const sigset_t& set) {
+    int signal = 0;
+    sigwait(&set, &signal);
+    LOG_INFO("main", "stopping on signal {}", signal);
+}
+
+// The process ends as on a signal: everything is stopped in order.
+void stop_when_removed(tools::StoreRole& store) {
+    store.on_removed([] { kill(getpid(), SIGTERM); });
+}
+
+// For --shutdown-delay-duration, or until the next signal.
+void serve_on(const Config& config, const sigset_t& signals) {
+    const auto delay = tools::parse_duration("--shutdown-delay-duration", config.shutdown_delay);
+    if (!delay || *delay <= delay->zero()) return;
+    LOG_INFO("main", "not ready any more; serving for another {}", config.shutdown_delay);
+    timespec time{};
+    time.tv_sec = delay->count() / 1000;
+    time.tv_nsec = delay->count() % 1000 * 1'000'000;
+    sigtimedwait(&signals, nullptr, &time);
+}
+
+int run_store(const Config& config, const sigset_t& signals) {
+    auto store = tools::StoreRole::start(config);
+    if (!store) return fail(store.error());
+    stop_when_removed(**store);
+    wait_for_signal(signals);
+    (*store)->leave();
+    serve_on(config, signals);
+    return 0;
+}
+
+int run_apiserver(const Config& config, const sigset_t& signals) {
+    auto api = tools::ApiRole::start(config, nullptr);
+    if (!api) return fail(api.error());
+    wait_for_signal(signals);
+    (*api)->leave();
+    serve_on(config, signals);
+    return 0;
+}
+
+// With what a master needs once it is promoted kept up to date.
+int run_standby(const sigset_t& signals, tools::StoreRole& store, tools::HostRole* keys) {
+    tools::notify_service_manager("READY=1");
+    wait_for_signal(signals);
+    store.leave();
+    if (keys != nullptr) keys->stop();
+    store.stop();
+    return 0;
+}
+
+// Returns early when a signal is pending.
+void notify_when_ready(tools::ApiRole& api) {
+    if (!tools::has_service_manager()) return;
+    while (!api.ready()) {
+        sigset_t pending;
+        sigpending(&pending);
+        if (sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1) return;
+        ::usleep(50'000);
+    }
+    tools::notify_service_manager("READY=1");
+}
+
+int run_server(const Config& config, const sigset_t& signals) {
+    auto store = tools::StoreRole::start(config);
+    if (!store) return fail(store.error());
+    stop_when_removed(**store);
+    base::Result<std::unique_ptr<tools::HostRole>> keys = nullptr;
+    if (!config.host_dir.empty()) keys = tools::HostRole::start(config, **store);
+    if (!keys) return fail(keys.error());
+    if (config.standby) return run_standby(signals, **store, keys->get());
+    auto api = tools::ApiRole::start(config, store->get());
+    if (!api) return fail(api.error());
+    base::Result<std::unique_ptr<tools::RoleSupervisor>> supervisor = nullptr;
+    base::Result<std::unique_ptr<tools::ControlRole>> control = nullptr;
+    if (config.isolates_roles())
+        supervisor = tools::RoleSupervisor::start(config, g_command_line, **api, **store);
+    else
+        control = tools::ControlRole::start(config, {.controllers = true, .scheduler = true},
+                                            {.api = api->get(), .store = store->get()});
+    if (!supervisor) return fail(supervisor.error());
+    if (!control) return fail(control.error());
+    notify_when_ready(**api);
+    wait_for_signal(signals);
+    tools::notify_service_manager("STOPPING=1");
+    // Leases are given back first, so that another master takes over at once.
+    if (*supervisor) (*supervisor)->stop();
+    if (*control) (*control)->stop();
+    (*api)->leave();
+    (*store)->leave();
+    serve_on(config, signals);
+    (*api)->stop();
+    if (*keys) (*keys)->stop();
+    (*store)->stop();
+    return 0;
+}
+
+int run_control(const Config& config, const sigset_t& signals, tools::ControlRole::Parts parts) {
+    auto control = tools::ControlRole::start(config, parts, {});
+    if (!control) return fail(control.error());
+    wait_for_signal(signals);
+    return 0;
+}
+int run_controllers(const Config& c, const sigset_t& s) {
+    return run_control(c, s, {.controllers = true});
+}
+int run_scheduler(const Config& c, const sigset_t& s) {
+    return run_control(c, s, {.scheduler = true});
+}
+int run_hollow_nodes(const Config& c, const sigset_t& s) {
+    return run_control(c, s, {.hollow_nodes = true});
+}
+
+// `coxswain __controllers` or `__scheduler`, with the flags of the server that started it.
+int run_supervised(Config config, const sigset_t& signals, bool is_scheduler) {
+    auto channel = tools::RoleChannel::inherit();
+    if (!channel) return fail(channel.error());
+    pthread_setname_np(pthread_self(), is_scheduler ? "coxswain-sched" : "coxswain-ctrl");
+    // When memory runs out, the kernel kills this process before the store's.
+    std::ofstream("/proc/self/oom_score_adj") << 1000;
+    if (auto completed = tools::complete(&config, FlagGroups()); !completed)
+        return fail(completed.error());
+    auto control =
+        tools::ControlRole::start(config, {.controllers = !is_scheduler, .scheduler = is_scheduler},
+                                  {.supervisor = channel->get()});
+    if (!control) return fail(control.error());
+    int signal = 0;
+    sigwait(&signals, &signal);
+    return 0;
+}
+
+struct Command {
+    const char* name;
+    const char* help;
+    FlagGroups groups;
+    int (*run)(const Config&, const sigset_t&);
+};
+
+const Command kCommands[] = {
+    {"server",
+     "a whole master member: store, API server, scheduler and controllers",
+     {.store = true, .api = true, .election = true, .controllers = true},
+     run_server},
+    {"store",
+     "a member of the replicated store alone, with the etcd v3 API",
+     {.store = true},
+     run_store},
+    {"apiserver",
+     "the Kubernetes API alone, on a store elsewhere",
+     {.store_client = true, .api = true},
+     run_apiserver},
+    {"controllers",
+     "the controllers alone, on an API elsewhere",
+     {.api_client = true, .election = true, .controllers = true},
+     run_controllers},
+    {"scheduler",
+     "the scheduler alone, on an API elsewhere",
+     {.api_client = true, .election = true},
+     run_scheduler},
+    {"hollow-nodes",
+     "simulated nodes: they register and run pods as state changes",
+     {.api_client = true, .hollow = true},
+     run_hollow_nodes},
+};
+
+int usage(std::FILE* out) {
+    fmt::print(out,
+               "Coxswain: a Kubernetes master in one binary, its store included\n\nusage: coxswain "
+               "COMMAND [flags]; coxswain COMMAND --help tells the flags\n\n");
+    for (const auto& command : kCommands)
+        fmt::print(out, "  {:<14} {}\n", command.name, command.help);
+    return out == stdout ? 0 : 2;
+}
+
+constexpr const char* kVersion = "coxswain " COXSWAIN_VERSION;
+
+// All commands in one App.
+int describe_all(int argc, char** argv) {
+    CLI::App app{"a Kubernetes master in one binary, its store included", "coxswain"};
+    Config config;
+    for (const auto& command : kCommands)
+        tools::add_flags(*app.add_subcommand(command.name, command.help), config, command.groups);
+    return tools::describe(app, 8, kVersion, argc, argv);
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+    // Few arenas: memory that one loop frees is there for the others, and an idle member stays
+    // small.
+    mallopt(M_ARENA_MAX, 2);
+    if (tools::is_envtest_program(argv[0])) return tools::run_envtest_program(argc, argv);
+    const std::string_view first = argc > 1 ? argv[1] : "";
+    if (first == "--version") return fmt::print("{}\n", kVersion), 0;
+    if (tools::asks_for_description(argc, argv)) return describe_all(argc, argv);
+    if (first == "--help" || first == "-h" || first == "help") return usage(stdout);
+    if (first == "__check-config" && argc == 3) {
+        const auto valid = tools::check_server_config_file(argv[2]);
+        return valid ? 0 : fail(valid.error());
+    }
+    g_command_line.assign(argv, argv + argc);
+    const bool is_supervised = first == "__controllers" || first == "__scheduler";
+    for (const auto& command : kCommands) {
+        if (command.name != (is_supervised ? "server" : first)) continue;
+        // An App of its own: only the outermost one reads a configuration file.
+        CLI::App app{command.help, std::string("coxswain ") + command.name};
+        Config config;
+        tools::add_flags(app, config, command.groups);
+        CLI11_PARSE(app, argc - 1, argv + 1);
+        base::LogLevel level = base::LogLevel::kInfo;
+        base::parse_log_level(config.log_level, &level);
+        base::set_log_level(level);
+        base::set_log_name(config.name);
+        sigset_t signals;
+        block_signals(&signals);
+        if (is_supervised) return run_supervised(config, signals, first == "__scheduler");
+        if (auto completed = tools::complete(&config, command.groups); !completed)
+            return fail(completed.error());
+        if (auto ready = tools::HostRole::prepare(config); !ready) return fail(ready.error());
+        if (auto valid = tools::validate(config, command.groups); !valid)
+            return fail(valid.error());
+        return command.run(config, signals);
+    }
+    if (!first.empty()) fmt::print(stderr, "coxswain: there is no command {}\n\n", first);
+    return usage(stderr);
+}

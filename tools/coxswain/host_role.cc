@@ -1,0 +1,84 @@
+#include "tools/coxswain/host_role.h"
+
+#include "api/address_range.h"
+#include "base/blocking.h"
+#include "hosts/keeper.h"
+#include "hosts/lifecycle/own_address.h"
+
+namespace tools {
+
+namespace {
+
+// Where others find this host: in its certificate.
+std::vector<std::string> own_hosts(const Config& c) {
+    std::vector<std::string> urls = c.store.listen_client;
+    urls.insert(urls.end(), {c.store.advertise_peer, c.store.advertise_client, c.store.listen_peer,
+                             c.api.listen_api});
+    std::vector<std::string> out;
+    for (const auto& url : urls) {
+        const auto endpoint = net::Endpoint::parse(url);
+        if (endpoint && !is_everywhere(endpoint->host)) out.push_back(endpoint->host);
+    }
+    if (!c.api.advertise_address.empty()) out.push_back(c.api.advertise_address);
+    // The service `kubernetes`.
+    if (const auto range = api::parse_range(c.api.service_range))
+        out.push_back(api::address_at(*range, 0));
+    return out;
+}
+
+// Of this host alone: by the address that it tells of its store, and the port of its API.
+std::string own_api_url(const Config& c) {
+    const auto known = net::Endpoint::parse(client_url(c));
+    const auto api = net::Endpoint::parse(c.api.listen_api);
+    if (!known || !api) return {};
+    return "https://" + net::Endpoint{known->host, api->port}.to_string();
+}
+
+base::Result<hosts::KeeperOptions> keeper_options(const Config& c) {
+    hosts::KeeperOptions out{host_files(c), {}, c.name, own_hosts(c), own_api_url(c)};
+    TRY(out.lifetimes, lifetimes(c));
+    return out;
+}
+
+}  // namespace
+
+struct HostRole::Impl {
+    base::Loop loop{"keys"};
+    std::unique_ptr<hosts::Keeper> keeper;
+    bool started = false;
+};
+
+HostRole::HostRole(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+HostRole::~HostRole() {
+    stop();
+}
+
+base::Status HostRole::prepare(const Config& config) {
+    if (config.host_dir.empty()) return {};
+    TRY(const auto options, keeper_options(config));
+    const auto refreshed = hosts::refresh(options);
+    return refreshed ? refreshed : refreshed.error().with_context("--host-dir");
+}
+
+base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, StoreRole& store) {
+    TRY(auto options, keeper_options(config));
+    auto impl = std::make_unique<Impl>();
+    impl->loop.start();
+    impl->loop.run_and_wait([&] {
+        impl->keeper = std::make_unique<hosts::Keeper>(impl->loop, store.client(impl->loop),
+                                                       std::move(options));
+        impl->keeper->start();
+    });
+    impl->started = true;
+    return std::unique_ptr<HostRole>(new HostRole(std::move(impl)));
+}
+
+void HostRole::stop() {
+    if (!std::exchange(impl_->started, false)) return;
+    base::run_on(impl_->loop, [this] { return impl_->keeper->stop(); });
+    impl_->loop.run_and_wait([this] { impl_->keeper.reset(); });
+    impl_->loop.stop();
+    impl_->loop.join();
+}
+
+}  // namespace tools

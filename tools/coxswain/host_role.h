@@ -1,0 +1,28 @@
+#pragma once
+// HostRole: keeps the certificates and keys in --host-dir up to date (hosts/keeper.h), as an object
+// that a process starts and stops; it has a loop of its own. Used from the main thread.
+
+#include <memory>
+
+#include "base/result.h"
+#include "tools/coxswain/config.h"
+#include "tools/coxswain/store_role.h"
+
+namespace tools {
+
+class HostRole {
+  public:
+    // Writes the files that the configuration refers to: call it before validate().
+    static base::Status prepare(const Config& config);
+    // `store` outlives it.
+    static base::Result<std::unique_ptr<HostRole>> start(const Config& config, StoreRole& store);
+    ~HostRole();
+    void stop();
+
+  private:
+    struct Impl;
+    explicit HostRole(std::unique_ptr<Impl> impl);
+    std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace tools

@@ -1,0 +1,84 @@
+#include "tools/coxswain/role_listener.h"
+
+#include <openssl/crypto.h>
+
+#include "base/bytes.h"
+#include "base/random.h"
+#include "hosts/presence.h"
+
+namespace tools {
+namespace {
+
+std::string new_role_secret() {
+    return base::hex_encode(base::random_bytes(kRoleSecretChars / 2));
+}
+
+bool begins_with_secret(std::string_view token, const std::string& secret) {
+    return token.size() >= secret.size() &&
+           CRYPTO_memcmp(token.data(), secret.data(), secret.size()) == 0;
+}
+
+}  // namespace
+
+std::string role_token(const RoleAccess& access, std::string_view account) {
+    return access.secret + std::string(account);
+}
+
+apiserver::User role_user(const ElectedRole& role, std::string_view account) {
+    const std::string authenticated(apiserver::kAuthenticatedGroup);
+    if (account.empty()) return {std::string("system:") + role.component, "", {authenticated}};
+    return {"system:serviceaccount:kube-system:" + std::string(account),
+            "",
+            {"system:serviceaccounts", "system:serviceaccounts:kube-system", authenticated}};
+}
+
+RoleListener::RoleListener(apiserver::ApiServer& server, std::shared_ptr<kvstore::Client> store)
+    : server_(server),
+      store_(std::move(store)),
+      controllers_secret_(new_role_secret()),
+      scheduler_secret_(new_role_secret()) {}
+
+base::Status RoleListener::listen() {
+    net::ServerOptions options;
+    options.name = "roles";
+    // The garbage collector watches every CRD's objects over one connection.
+    options.max_concurrent_streams = 100'000;
+    net::ServerHandlers handlers;
+    handlers.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
+        return serve(std::move(exchange));
+    };
+    auto http = std::make_unique<net::Server>(server_.loop(), options, std::move(handlers));
+    TRY(port_, http->listen());
+    http_ = std::move(http);
+    return {};
+}
+
+base::Awaitable<void> RoleListener::stop() {
+    if (http_) co_await http_->stop(base::Millis(0));
+}
+
+RoleAccess RoleListener::access(const ElectedRole& role) const {
+    const bool is_scheduler = std::string_view(role.name) == kSchedulerRole.name;
+    return {port_, is_scheduler ? scheduler_secret_ : controllers_secret_};
+}
+
+std::optional<apiserver::User> RoleListener::authenticate(std::string_view token) const {
+    if (begins_with_secret(token, controllers_secret_))
+        return role_user(kControllersRole, token.substr(kRoleSecretChars));
+    if (begins_with_secret(token, scheduler_secret_) && token.size() == kRoleSecretChars)
+        return role_user(kSchedulerRole, "");
+    return std::nullopt;
+}
+
+base::Awaitable<void> RoleListener::serve(std::shared_ptr<net::Exchange> exchange) {
+    auto user = authenticate(apiserver::bearer_token(exchange->header("authorization")));
+    if (!user) co_return exchange->respond(net::Response::of(401, "Unauthorized"));
+    if (!exchange->target().starts_with(kMemberGonePath))
+        co_return co_await server_.serve(std::move(exchange), std::move(*user));
+    std::string member =
+        net::percent_decode(exchange->target().substr(kMemberGonePath.size())).value_or("");
+    const auto gone = co_await hosts::Presence::is_gone(store_, std::move(member));
+    exchange->respond(net::Response::of(200, gone && *gone ? "true" : "false", "application/json"));
+}
+
+}  // namespace tools

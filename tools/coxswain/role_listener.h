@@ -1,0 +1,47 @@
+#pragma once
+// RoleListener: the API server's private port for the role processes of its own member. It is on
+// 127.0.0.1, in clear text, and accepts only bearer tokens made of secrets that exist in this
+// process and in its role channels. So the roles need no certificate, do not depend on the clock or
+// the load balancer, and share no connection limit with other clients. API loop.
+
+#include <memory>
+#include <string>
+
+#include "apiserver/server.h"
+#include "hosts/lifecycle/role_channel.h"
+
+namespace tools {
+
+// GET of this and a member's name returns true when that member has ended (hosts/presence.h).
+inline constexpr std::string_view kMemberGonePath = "/coxswain/v1/gone/";
+
+// The bearer token of a role, or with `account` that of a service account in kube-system, which
+// only the controllers may use.
+std::string role_token(const RoleAccess& access, std::string_view account);
+// The user that such a token stands for.
+apiserver::User role_user(const ElectedRole& role, std::string_view account);
+
+class RoleListener {
+  public:
+    // `server` outlives it.
+    RoleListener(apiserver::ApiServer& server, std::shared_ptr<kvstore::Client> store);
+
+    base::Status listen();
+    // Await it before destruction.
+    base::Awaitable<void> stop();
+    // Any thread, after listen().
+    RoleAccess access(const ElectedRole& role) const;
+
+  private:
+    std::optional<apiserver::User> authenticate(std::string_view token) const;
+    base::Awaitable<void> serve(std::shared_ptr<net::Exchange> exchange);
+
+    apiserver::ApiServer& server_;
+    std::shared_ptr<kvstore::Client> store_;
+    const std::string controllers_secret_;
+    const std::string scheduler_secret_;
+    std::uint16_t port_ = 0;
+    std::unique_ptr<net::Server> http_;
+};
+
+}  // namespace tools

@@ -1,0 +1,180 @@
+#include "tools/coxswain/role_supervisor.h"
+
+#include <fmt/format.h>
+
+#include <csignal>
+
+#include "api/proto/coordination_v1.pb.h"
+#include "base/blocking.h"
+#include "base/log.h"
+#include "base/metrics.h"
+#include "hosts/lifecycle/child_process.h"
+#include "hosts/presence.h"
+#include "tools/coxswain/control_role.h"
+
+namespace tools {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr base::Millis kPollPeriod = 200ms;
+constexpr base::Millis kFirstBackoff = 1s;
+constexpr base::Millis kMaxBackoff = 30s;
+// A role that ran for this long starts over with the first back-off.
+constexpr base::Millis kStableRun = 2min;
+constexpr base::Millis kMinHangTimeout = 10s;
+constexpr base::Millis kExitTimeout = 3s;
+
+struct Supervised {
+    ElectedRole role;
+    std::shared_ptr<api::Client> client;
+    std::unique_ptr<RoleChannel> channel = nullptr;
+    std::unique_ptr<ChildProcess> process = nullptr;  // null between runs
+};
+
+base::Task<void> release_lease(std::shared_ptr<api::Client> client, std::string name,
+                               std::string holder) {
+    using api::coordination::Lease;
+    CO_TRY(const auto lease, co_await client->get<Lease>("kube-system", std::move(name)));
+    if (lease->spec().holderidentity() != holder) co_return base::Status();
+    auto released = api::copy(*lease);
+    released->mutable_spec()->set_holderidentity("");
+    CO_TRY_VOID(co_await client->update<Lease>(std::move(released)));
+    co_return base::Status();
+}
+
+}  // namespace
+
+struct RoleSupervisor::Impl {
+    Impl(const Config& config, std::vector<std::string> command_line, ApiRole& api_role)
+        : member(config.name),
+          // By then another member has taken over, and a merely slow role has had its chance.
+          hang_timeout(std::max<base::Millis>(kMinHangTimeout, 2s * config.election.lease_seconds)),
+          argv(std::move(command_line)),
+          api(api_role),
+          roles{{kControllersRole, api.client(kControllersRole)},
+                {kSchedulerRole, api.client(kSchedulerRole)}} {}
+
+    base::Status spawn(Supervised* s) {
+        TRY(s->channel, RoleChannel::create(api.role_access(s->role)));
+        std::vector<std::string> words = argv;
+        words[1] = std::string("__") + s->role.name;
+        TRY(s->process,
+            ChildProcess::spawn(std::move(words), s->channel->fd(), RoleChannel::kInheritedFd));
+        LOG_INFO("supervisor", "started the {} process (pid {})", s->role.name, s->process->pid());
+        return {};
+    }
+
+    // Returns how the role's process failed; Cancelled when the supervisor stops first.
+    base::Task<std::string> run_once(Supervised* s) {
+        if (const auto spawned = spawn(s); !spawned)
+            co_return "did not start: " + spawned.error().message;
+        std::uint64_t heartbeats = 0;
+        // Counted in polls, not read from the clock: a suspended machine has not hung.
+        base::Millis silence{0};
+        bool hung = false;
+        while (!s->process->poll()) {
+            CO_TRY_VOID(co_await base::sleep_for(kPollPeriod));
+            const std::uint64_t before = std::exchange(heartbeats, s->channel->heartbeats().load());
+            silence = heartbeats == before ? silence + kPollPeriod : 0ms;
+            hung = hung || silence >= hang_timeout;
+            if (hung) s->process->send(SIGKILL);
+        }
+        std::string failure = hung ? fmt::format("hung for {} s and was killed", hang_timeout / 1s)
+                                   : *s->process->poll();
+        if (const std::string activity = s->channel->activity().text(); !activity.empty())
+            failure += fmt::format(" during \"{}\"", activity);
+        s->process.reset();
+        co_return failure;
+    }
+
+    base::Awaitable<void> supervise(Supervised* s) {
+        auto& restarts = restart_counter(s->role);
+        while (!is_present || !api.ready())
+            if (const auto slept = co_await base::sleep_for(10ms); !slept) co_return;
+        for (base::Millis backoff = kFirstBackoff; !tasks.stopping();
+             backoff = std::min(2 * backoff, kMaxBackoff)) {
+            const auto began = std::chrono::steady_clock::now();
+            const auto failure = co_await run_once(s);
+            if (!failure) co_return;
+            if (std::chrono::steady_clock::now() - began >= kStableRun) backoff = kFirstBackoff;
+            restarts.add();
+            LOG_ERROR("supervisor", "the {} process {}; restarting it in {} s", s->role.name,
+                      *failure, backoff / 1s);
+            // If this fails, the Lease expires instead.
+            (void)co_await release_lease(s->client, s->role.component, member);
+            if (tasks.stopping()) co_return;
+            if (const auto slept = co_await base::sleep_for(backoff); !slept) co_return;
+        }
+    }
+
+    static base::Counter& restart_counter(const ElectedRole& role) {
+        return base::metrics().counter(
+            "coxswain_role_restarts_total",
+            "Crashes and hangs of the controllers' and the scheduler's processes.",
+            {{"role", role.name}});
+    }
+
+    base::Awaitable<void> close() {
+        for (const auto& s : roles)
+            s.client->give_up();
+        co_await tasks.stop();
+        const auto deadline = std::chrono::steady_clock::now() + kExitTimeout;
+        for (const auto& s : roles)
+            if (s.process) s.process->send(SIGTERM);
+        for (auto& s : roles) {
+            while (s.process && !s.process->poll() && std::chrono::steady_clock::now() < deadline)
+                (void)co_await base::sleep_for(2ms);
+            s.process.reset();
+        }
+        base::Timer patience(loop);
+        patience.after(1s, [this] { presence->give_up(); });
+        co_await presence->stop();
+        presence.reset();
+    }
+
+    const std::string member;
+    const base::Millis hang_timeout;
+    const std::vector<std::string> argv;
+    ApiRole& api;
+    base::Loop loop{"supervisor"};
+    base::TaskGroup tasks{loop};
+    Supervised roles[2];
+    std::unique_ptr<hosts::Presence> presence;
+    bool is_present = false;  // the roles stand for election once the store knows of this member
+    bool started = false;
+};
+
+RoleSupervisor::RoleSupervisor(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+RoleSupervisor::~RoleSupervisor() {
+    stop();
+}
+
+base::Result<std::unique_ptr<RoleSupervisor>> RoleSupervisor::start(const Config& config,
+                                                                    std::vector<std::string> argv,
+                                                                    ApiRole& api,
+                                                                    StoreRole& store) {
+    CHECK(argv.size() >= 2, "the command line names the program and its command");
+    TRY_VOID(ControlRole::check(config));
+    auto impl = std::make_unique<Impl>(config, std::move(argv), api);
+    impl->loop.start();
+    impl->loop.run_and_wait([self = impl.get(), &store] {
+        self->presence =
+            std::make_unique<hosts::Presence>(self->loop, store.client(self->loop), self->member,
+                                              [self] { self->is_present = true; });
+        self->presence->start();
+        for (auto& s : self->roles)
+            self->tasks.spawn(s.role.name, self->supervise(&s));
+    });
+    impl->started = true;
+    return std::unique_ptr<RoleSupervisor>(new RoleSupervisor(std::move(impl)));
+}
+
+void RoleSupervisor::stop() {
+    if (!std::exchange(impl_->started, false)) return;
+    base::run_on(impl_->loop, [this] { return impl_->close(); });
+    impl_->loop.stop();
+    impl_->loop.join();
+}
+
+}  // namespace tools

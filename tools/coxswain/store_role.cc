@@ -1,0 +1,368 @@
+#include "tools/coxswain/store_role.h"
+
+#include <fmt/format.h>
+#include <algorithm>
+#include <stop_token>
+#include <utility>
+
+#include "base/blocking.h"
+#include "base/bytes.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/metrics.h"
+#include "base/sync.h"
+#include "hosts/lifecycle/own_address.h"
+#include "kvstore/admin/member_id.h"
+#include "kvstore/backup/snapshot_series.h"
+#include "kvstore/lanes.h"
+#include "kvstore/local_client.h"
+#include "kvstore/node.h"
+#include "kvstore/replica/host.h"
+#include "kvstore/server/etcd_service.h"
+#include "kvstore/server/json_gateway.h"
+#include "kvstore/server/jwt.h"
+#include "kvstore/server/leader_calls.h"
+#include "kvstore/server/membership_watch.h"
+#include "kvstore/server/store_metrics.h"
+#include "net/client.h"
+#include "net/grpc.h"
+#include "tools/coxswain/find_identity.h"
+
+namespace tools {
+
+namespace {
+
+constexpr base::Millis kDrain{2000};
+// What a request's message may have beside the request, as for etcd: a little more is told so in
+// its words, and what is larger by gRPC.
+constexpr std::size_t kMessageOverhead = 512 << 10;
+constexpr base::Millis kSnapshotCheck{1000};
+using Clock = std::chrono::system_clock;
+
+std::vector<kvstore::Member> initial_members(const Config& c) {
+    std::vector<kvstore::Member> out;
+    auto add = [&](const std::string& name, const std::string& peer_url) {
+        kvstore::Member m;
+        m.id = raft::NodeId(member_id(c.store.cluster_token, name));
+        m.name = name;
+        m.peer_urls = {peer_url};
+        // Client URLs are published through the log later: what the log begins with must be the
+        // same on every member.
+        out.push_back(std::move(m));
+    };
+    for (const auto& text : c.store.initial_cluster)
+        add(text.substr(0, text.find('=')), text.substr(text.find('=') + 1));
+    if (out.empty()) add(c.name, advertised_peer(c));
+    return out;
+}
+
+net::ServerTls peer_port_tls(const Config& c) {
+    net::ServerTls out = c.peer_files().server(net::ClientAuth::kRequire);
+    out.revoked = net::PemSource::from_file(c.store.peer_crl);
+    out.allowed_names = c.store.peer_allowed_cn;
+    out.denied_names = {hosts::kKubeletClientUser};
+    return out;
+}
+
+net::ServerTls client_port_tls(const Config& c) {
+    net::ServerTls out = c.tls.server(
+        c.store.client_cert_auth ? net::ClientAuth::kRequire : net::ClientAuth::kRequest,
+        c.store.trusted_ca);
+    out.revoked = net::PemSource::from_file(c.store.client_crl);
+    out.denied_names = {hosts::kKubeletClientUser};
+    return out;
+}
+
+// What signs the tokens of users; null for simple ones.
+base::Result<std::shared_ptr<const kvstore::Jwt>> token_signer(const Config& c) {
+    if (c.store.auth_token == "simple") return std::shared_ptr<const kvstore::Jwt>();
+    if (!c.store.auth_token.starts_with("jwt,"))
+        return base::invalid_argument("--auth-token " + c.store.auth_token +
+                                      ": is neither simple nor jwt,…");
+    auto jwt = kvstore::Jwt::open(c.store.auth_token.substr(4));
+    if (!jwt) return jwt.error().with_context("--auth-token");
+    return jwt;
+}
+
+}  // namespace
+
+struct StoreRole::Impl {
+    Impl(const Config& c, Identity i) : config(c), identity(std::move(i)), loop("store") {}
+
+    base::Status open() {
+        kvstore::Machine::Options machine_options;
+        machine_options.directory = config.store.data_dir + "/db";
+        machine_options.now_ms = [] {
+            return std::chrono::duration_cast<base::Millis>(
+                       std::chrono::steady_clock::now().time_since_epoch())
+                .count();
+        };
+        machine_options.in_background = [this](kvstore::Lane lane,
+                                               base::UniqueFunction<void()> work,
+                                               base::UniqueFunction<void()> then) {
+            lanes.submit(lane, std::move(work), std::move(then));
+        };
+        TRY(machine, kvstore::Machine::open(std::move(machine_options)));
+
+        TRY(const net::Endpoint peer, net::Endpoint::parse(config.store.listen_peer));
+        kvstore::HostOptions host_options;
+        host_options.replica.id = raft::NodeId(identity.id);
+        host_options.replica.cluster_id = identity.cluster;
+        if (identity.joined)
+            host_options.replica.join_members = identity.others;
+        else
+            host_options.replica.initial_members = initial_members(config);
+        host_options.replica.heartbeat = base::Millis(config.store.settings.heartbeat_ms);
+        host_options.replica.election_min = base::Millis(config.store.settings.election_ms);
+        host_options.replica.leader_priority = config.store.leader_priority;
+        host_options.replica.lease_reads = config.store.read_mode == "lease";
+        host_options.log_directory = config.store.data_dir + "/log";
+        host_options.peers.cluster_id = host_options.replica.cluster_id;
+        host_options.peers.id = host_options.replica.id;
+        host_options.peers.listen_host = peer.host;
+        host_options.peers.listen_port = peer.port;
+        if (!config.insecure) {
+            host_options.peers.server_tls = peer_port_tls(config);
+            host_options.peers.client_tls = config.peer_files().client();
+        }
+        TRY(host, kvstore::ReplicaHost::open(loop, std::move(host_options), *machine));
+
+        kvstore::Node::Options node_options{config.store.settings};
+        node_options.min_lease_ttl_seconds =
+            (config.store.settings.election_ms * 3 / 2 + 999) / 1000;
+        node_options.max_request_bytes = max_request_bytes();
+        TRY(node_options.auto_compaction,
+            kvstore::AutoCompactor::parse(config.store.auto_compaction_mode,
+                                          config.store.auto_compaction_retention));
+        leader_calls.emplace(loop, host->replica(),
+                             config.insecure ? std::nullopt : std::optional(config.tls.client()));
+        node_options.ask_leader = [this](const kvstore::Member& leader, std::string path,
+                                         std::string message, std::string token,
+                                         kvstore::Done<std::string> done) {
+            leader_calls->ask(
+                leader, {std::move(path), std::move(message), std::move(token), std::move(done)});
+        };
+        if (!kvstore::own_member(host->replica()) && !host->replica().members().empty())
+            return base::Error(base::Code::kFailedPrecondition,
+                               "this member was removed from the cluster; a new one needs an empty "
+                               "--data-dir and coxctl member add");
+        host->replica().on_storage_state([](const base::Status& state) {
+            if (state)
+                LOG_INFO("store", "the disk takes writes again");
+            else
+                LOG_ERROR("store", "writes wait for the disk: {}", state.error().message);
+        });
+        machine->tokens().set_ttl(config.store.auth_token_ttl * 1000);
+        check_own_url();
+        node = std::make_unique<kvstore::Node>(loop, *machine, host->replica(),
+                                               std::move(node_options));
+        return listen();
+    }
+
+    std::size_t max_request_bytes() const {
+        return std::min<std::size_t>(config.store.settings.max_request_bytes, kMaxRequestBytes);
+    }
+
+    // The others dial what the membership says, not what this member's flags do.
+    void check_own_url() const {
+        const auto listen = net::Endpoint::parse(config.store.listen_peer);
+        for (const auto& m : host->replica().members()) {
+            if (m.id != host->replica().id() || m.peer_urls.empty() || !listen) continue;
+            const auto known = net::Endpoint::parse(m.peer_urls.front());
+            if (!known || (known->port == listen->port && may_be_own(known->host))) continue;
+            LOG_WARN("store",
+                     "the cluster knows this member at {}, and it listens on {}: if the others do "
+                     "not reach it, tell them by coxctl member update {:x} --peer-urls URL",
+                     m.peer_urls.front(), config.store.listen_peer, m.id);
+        }
+    }
+
+    base::Status listen() {
+        service = std::make_unique<net::GrpcService>(loop, max_request_bytes() + kMessageOverhead);
+        service->observe(kvstore::grpc_metrics());
+        metrics = std::make_unique<kvstore::StoreMetrics>(loop, *node);
+        kvstore::EtcdServiceOptions options;
+        options.spool_directory = config.store.data_dir;
+        options.bcrypt_cost = config.store.bcrypt_cost;
+        TRY(options.progress_interval, base::parse_duration("--watch-progress-notify-interval",
+                                                            config.store.progress_interval));
+        TRY(options.jwt, token_signer(config));
+        kvstore::add_etcd_services(loop, *service, *node, std::move(options));
+        auto aside = [this](base::UniqueFunction<void()> work, base::UniqueFunction<void()> then) {
+            machine->in_background(kvstore::Lane::kRead, std::move(work), std::move(then));
+        };
+        // Bytes are a third longer in JSON.
+        gateway = std::make_unique<kvstore::JsonGateway>(
+            *service, std::move(aside), std::max(std::size_t{4} << 20, 2 * max_request_bytes()));
+        for (const auto& where : config.store.listen_client) {
+            net::ServerHandlers others;
+            others.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
+                if (kvstore::JsonGateway::serves(exchange->request().path()))
+                    return gateway->serve(std::move(exchange));
+                return kvstore::serve_etcd_http(*node, *metrics, std::move(exchange));
+            };
+            std::optional<net::ServerTls> tls;
+            if (!config.insecure) tls = client_port_tls(config);
+            TRY_VOID(listen_on("--listen-client", where, std::move(tls),
+                               service->handlers(std::move(others))));
+        }
+        for (const auto& url : config.store.listen_metrics) {
+            net::ServerHandlers monitoring;
+            monitoring.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
+                return kvstore::serve_etcd_http(*node, *metrics, std::move(exchange));
+            };
+            std::optional<net::ServerTls> tls;
+            if (url.starts_with("https://")) tls = client_port_tls(config);
+            TRY_VOID(
+                listen_on("--listen-metrics-urls", url, std::move(tls), std::move(monitoring)));
+        }
+        membership.emplace(
+            loop, host->replica(),
+            kvstore::MembershipWatch::Options{config.name, client_url(config), [this] {
+                                                  if (on_removed) on_removed();
+                                              }});
+        return begin_snapshots();
+    }
+
+    base::Status begin_snapshots() {
+        if (config.store.snapshot_schedule.empty()) return {};
+        TRY(times, snapshot_times(config.store));
+        next_snapshot = times(Clock::now());
+        snapshots.emplace(loop);
+        // The clock may be set meanwhile.
+        snapshots->every(kSnapshotCheck, [this] {
+            if (next_snapshot && Clock::now() >= *next_snapshot) save_snapshot();
+        });
+        return {};
+    }
+
+    void save_snapshot() {
+        next_snapshot.reset();
+        const std::string beside = config.store.data_dir + "/../snapshots";
+        kvstore::SnapshotSeries series(
+            {config.store.snapshot_dir.empty() ? beside : config.store.snapshot_dir, config.name,
+             static_cast<std::size_t>(config.store.snapshot_keep)});
+        auto source = std::make_shared<kvstore::SnapshotExport>(machine->shared_database());
+        auto saved = std::make_shared<std::optional<base::Result<std::string>>>();
+        machine->in_background(
+            kvstore::Lane::kLong,
+            [series, source, saved, stop = stopping.get_token()] {
+                *saved = series.add(*source, Clock::now(), stop);
+            },
+            [this, saved] {
+                note_snapshot(**saved);
+                next_snapshot = times(Clock::now());
+            });
+    }
+
+    static void note_snapshot(const base::Result<std::string>& saved) {
+        static auto& last =
+            base::metrics().gauge("coxswain_snapshot_timestamp_seconds",
+                                  "When this member last saved a snapshot of itself.");
+        if (!saved) return LOG_ERROR("store", "no snapshot was saved: {}", saved.error().message);
+        last.set(Clock::to_time_t(Clock::now()));
+        LOG_INFO("store", "saved the snapshot {}", *saved);
+    }
+
+    base::Status listen_on(const char* flag, const std::string& where,
+                           std::optional<net::ServerTls> tls, net::ServerHandlers handlers) {
+        TRY(const net::Endpoint endpoint, net::Endpoint::parse(where));
+        net::ServerOptions options;
+        options.name = "etcd";
+        options.address = endpoint.host;
+        options.port = endpoint.port;
+        options.max_concurrent_streams = 100'000;
+        options.tls = std::move(tls);
+        auto server = std::make_unique<net::Server>(loop, std::move(options), std::move(handlers));
+        if (auto port = server->listen(); !port)
+            return port.error().with_context(std::string(flag) + " " + where);
+        servers.push_back(std::move(server));
+        return {};
+    }
+
+    base::Awaitable<void> close() {
+        snapshots.reset();
+        stopping.request_stop();  // a snapshot that is being saved
+        membership.reset();
+        if (leader_calls) leader_calls->stop_waiting();
+        for (const auto& server : servers)
+            co_await server->stop(kDrain);
+        if (leader_calls) leader_calls->hang_up();
+        if (host) {
+            auto start = [this](base::UniqueFunction<void(int)> resolve) {
+                host->replica().stop([r = std::move(resolve)]() mutable { r(0); });
+            };
+            co_await base::suspend<int>(std::move(start));
+        }
+        // The next start need not apply so much again.
+        if (machine) (void)machine->database().sync();
+        servers.clear();
+        gateway.reset();
+        service.reset();
+        metrics.reset();
+        node.reset();
+        leader_calls.reset();
+        host.reset();
+        machine.reset();
+    }
+
+    Config config;
+    Identity identity;
+    base::Loop loop;
+    kvstore::Lanes lanes{loop};
+    std::unique_ptr<kvstore::Machine> machine;
+    std::unique_ptr<kvstore::ReplicaHost> host;
+    std::unique_ptr<kvstore::Node> node;
+    std::unique_ptr<net::GrpcService> service;
+    std::unique_ptr<kvstore::StoreMetrics> metrics;
+    std::unique_ptr<kvstore::JsonGateway> gateway;
+    std::vector<std::unique_ptr<net::Server>> servers;
+    std::optional<kvstore::LeaderCalls> leader_calls;
+    std::optional<kvstore::MembershipWatch> membership;
+    std::optional<base::Timer> snapshots;
+    std::stop_source stopping;
+    Times times;
+    std::optional<Clock::time_point> next_snapshot;
+    std::function<void()> on_removed;
+    bool started = false;
+};
+
+StoreRole::StoreRole(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+StoreRole::~StoreRole() {
+    stop();
+}
+
+base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) {
+    if (config.store.without_fsync) base::do_without_syncs();
+    TRY_VOID(base::make_directories(config.store.data_dir, 0700));
+    TRY(Identity identity, find_identity(config));
+    auto impl = std::make_unique<Impl>(config, std::move(identity));
+    impl->loop.start();
+    base::Status opened;
+    impl->loop.run_and_wait([&] { opened = impl->open(); });
+    impl->started = true;
+    std::unique_ptr<StoreRole> role(new StoreRole(std::move(impl)));
+    if (!opened) return opened.error();
+    return role;
+}
+
+std::shared_ptr<kvstore::Client> StoreRole::client(base::Loop& home) {
+    return kvstore::make_local_client(home, impl_->loop, *impl_->node);
+}
+
+void StoreRole::on_removed(std::function<void()> f) {
+    impl_->loop.run_and_wait([&] { impl_->on_removed = std::move(f); });
+}
+
+void StoreRole::leave() {
+    impl_->loop.run_and_wait([&] { impl_->node->leave(); });
+}
+
+void StoreRole::stop() {
+    if (!std::exchange(impl_->started, false)) return;
+    base::run_on(impl_->loop, [this] { return impl_->close(); });
+    impl_->loop.stop();
+    impl_->loop.join();
+}
+
+}  // namespace tools
