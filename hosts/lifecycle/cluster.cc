@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/ports.h"
+#include "hosts/host_files.h"
 #include "hosts/kubeconfig.h"
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/haproxy.h"

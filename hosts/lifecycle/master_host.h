@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/loop.h"
 #include "hosts/host_files.h"
 #include "hosts/lifecycle/daemon.h"
 #include "net/tls_files.h"
