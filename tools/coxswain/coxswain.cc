@@ -59,7 +59,7 @@ void stop_when_removed(tools::StoreRole& store) {
 
 // For --shutdown-delay-duration, or until the next signal.
 void serve_on(const Config& config, const sigset_t& signals) {
-    const auto delay = tools::parse_duration("--shutdown-delay-duration", config.shutdown_delay);
+    const auto delay = base::parse_duration("--shutdown-delay-duration", config.shutdown_delay);
     if (!delay || *delay <= delay->zero()) return;
     LOG_INFO("main", "not ready any more; serving for another {}", config.shutdown_delay);
     timespec time{};
