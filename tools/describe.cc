@@ -80,7 +80,7 @@ void add_option(const CLI::Option& o, std::string* out) {
     *out += fmt::format("{}", fmt::join(names, ", "));
     if (o.nonpositional() && takes_value(o)) *out += " \\fI" + escaped(value_of(o)) + "\\fR";
     *out += "\n" + escaped(o.get_description());
-    if (o.get_required()) *out += " (needed)";
+    if (o.get_required()) *out += " (required)";
     if (const auto text = default_of(o); takes_value(o) && !text.empty())
         *out += "\n.br\nDefault: " + escaped(text);
     if (!o.get_envname().empty()) *out += "\n.br\nEnvironment: " + escaped(o.get_envname());
@@ -131,6 +131,29 @@ base::Status write_manual(const CLI::App& app, int section, const std::string& v
     for (const auto* sub : commands_of(app))
         TRY_VOID(write_manual(*sub, section, version, directory));
     return {};
+}
+
+// --- the flag listing
+
+void print_flags(const CLI::App& app) {
+    const auto print_line = [&](std::vector<std::string> fields) {
+        for (auto& field : fields)
+            std::ranges::replace_if(
+                field, [](char c) { return c == '\n' || c == '\t'; }, ' ');
+        fmt::print("{}\t{}\n", whole_name(app, ' '), fmt::join(fields, "\t"));
+    };
+    print_line({app.get_description()});
+    for (const bool positional : {true, false})
+        for (const auto* o : options_of(app, positional)) {
+            if (o == app.get_help_ptr()) continue;
+            print_line(
+                {positional ? o->get_name() : fmt::format("{}", fmt::join(names_of(*o), ", ")),
+                 takes_value(*o) && !positional ? value_of(*o) : "", default_of(*o),
+                 o->get_envname(),
+                 o->get_description() + (o->get_required() ? " (required)" : "")});
+        }
+    for (const auto* sub : commands_of(app))
+        print_flags(*sub);
 }
 
 // --- completion
@@ -265,7 +288,8 @@ std::vector<Candidate> complete_words(const CLI::App& app, const std::vector<std
 
 bool asks_for_description(int argc, char** argv) {
     const std::string_view first = argc > 1 ? argv[1] : "";
-    return first == "completion" || first == "__complete" || first == "__manual";
+    return first == "completion" || first == "__complete" || first == "__manual" ||
+           first == "__flags";
 }
 
 int describe(const CLI::App& app, int section, const std::string& version, int argc, char** argv) {
@@ -277,6 +301,7 @@ int describe(const CLI::App& app, int section, const std::string& version, int a
             fmt::print("{}\t{}\n", c.word, c.help.substr(0, c.help.find('\n')));
         return 0;
     }
+    if (std::string_view(argv[1]) == "__flags") return print_flags(app), 0;
     const std::string directory = words.empty() ? "." : words[0];
     auto written = base::make_directories(directory, 0755);
     if (written) written = write_manual(app, section, version, directory);

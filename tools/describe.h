@@ -5,6 +5,9 @@
 //   PROGRAM completion bash|zsh|fish    the shell's script
 //   PROGRAM __complete WORD…            what the last word may become; for these scripts
 //   PROGRAM __manual DIRECTORY          writes a page for the program, and one for each command
+//   PROGRAM __flags                     tab-separated lines for tools/generate_reference.py:
+//                                       per command, its name and description; per flag, the
+//                                       command, names, value, default, variable and description
 
 #include <string>
 #include <string_view>
