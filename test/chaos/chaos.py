@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The availability matrix: faults on hosts made of namespaces, under load through the floating address. docs/availability.md says how to read it."""
+"""The availability matrix: faults on hosts made of namespaces, under load through the floating address. docs/internals/failure-testing.md says how to read it."""
 import argparse
 import collections
 import json

@@ -1,5 +1,5 @@
 """The cluster that is made to suffer: three masters, two load balancers that share an address, hollow nodes, and clients, each on a host of its own. Everything is
-made by the commands that docs/masters.md names, with their defaults."""
+made by the commands that docs/install.md and docs/high-availability.md name, with their defaults."""
 import json
 import re
 import shutil

@@ -195,11 +195,11 @@ def each_master_keeps_its_newest_snapshots():
 
 
 def alerts_name_what_is_measured():
-    """docs/alerts.md."""
+    """docs/monitoring.md."""
     known = ""
     for port in (api, client):
         known += run("curl", "-s", "--cacert", b.dir / "ca.crt", "--cert", b.dir / "master.pem", f"https://{b.address}:{port}/metrics")
-    wanted = set(re.findall(r"\b(?:etcd|coxswain|apiserver|process)_\w+", (SOURCE / "docs/alerts.md").read_text()))
+    wanted = set(re.findall(r"\b(?:etcd|coxswain|apiserver|process)_\w+", (SOURCE / "docs/monitoring.md").read_text()))
     equal(len(wanted) > 10, True)
     equal([name for name in sorted(wanted) if f"\n{name}" not in known], [])
 

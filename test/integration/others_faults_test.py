@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Faults that other stores had and that show only on a whole process: their numbers are etcd's issues. The rest of that list is
-in test/contract and test/sim; docs/etcd-contract.md says where each is."""
+in test/contract and test/sim; docs/internals/etcd-contract.md says where each is."""
 import json
 import os
 import shutil
