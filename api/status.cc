@@ -379,7 +379,7 @@ Error request_entity_too_large(std::string_view message) {
 Error too_many_requests(std::string_view message, std::int32_t retry_after_seconds,
                         std::string_view cause) {
     auto s = failure("TooManyRequests", std::string(message));
-    s.mutable_details()->set_retryafterseconds(retry_after_seconds);
+    if (retry_after_seconds > 0) s.mutable_details()->set_retryafterseconds(retry_after_seconds);
     if (!cause.empty()) {
         auto* c = s.mutable_details()->add_causes();
         c->set_reason("DisruptionBudget");

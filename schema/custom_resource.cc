@@ -7,6 +7,8 @@
 #include "api/codec/json.h"
 #include "api/proto/custom.pb.h"
 #include "api/util.h"
+#include "base/bytes.h"
+#include "base/sha256.h"
 
 namespace api {
 namespace {
@@ -78,6 +80,8 @@ CustomResource::CustomResource(const CustomResourceDefinition& d, int index) {
         info_.subresources.push_back({"scale", "autoscaling/v1", "Scale", verbs});
     info_.storage_prefix = word("/registry/" + d.spec().group() + "/" + names.plural());
     info_.storage_version = word(d.spec().group() + "/" + storage_version(d));
+    const std::string hash = base::sha256(std::string(info_.storage_version) + "/" + names.kind());
+    info_.storage_version_hash = word(base::base64_encode(hash.substr(0, 8)));
     info_.message_name = kCustomObject;
     info_.custom = this;
 }

@@ -11,7 +11,7 @@ std::string StoreProbe::trouble(const std::string& cluster) {
     if (!waits_since_) waits_since_ = now;
     if (!std::exchange(asking_, true)) tasks_.spawn("probe of the store", ask());
     if (known.empty()) return "the store has not answered yet";
-    if (!cluster.empty() && cluster != known) return "this is cluster " + known;
+    if (!cluster.empty() && cluster != known) return "this server belongs to another cluster";
     return waits ? "the store does not answer" : "";
 }
 

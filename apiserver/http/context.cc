@@ -10,6 +10,7 @@
 #include "api/codec/yaml.h"
 #include "api/status.h"
 #include "apiserver/http/answer.h"
+#include "apiserver/http/partial_metadata.h"
 #include "apiserver/http/pretty.h"
 #include "apiserver/registry/field_managers.h"
 #include "schema/custom_resource.h"
@@ -89,8 +90,12 @@ void respond_object(RequestContext& context, int status, const api::Message& obj
             context, status,
             kinds::table_json(*context.resource, one, meta, table_options(context)));
     }
-    if (!context.accepted.as.empty() && of_resource)
-        return respond_text(context, status, kinds::partial_metadata_json(object));
+    if (!context.accepted.as.empty() && of_resource) {
+        if (context.accepted.format != Format::kProtobuf)
+            return respond_text(context, status, kinds::partial_metadata_json(object));
+        return respond(context, status, context.accepted.content_type(),
+                       net::share(partial_metadata_envelope(object)));
+    }
     if (context.accepted.format == Format::kProtobuf)
         return respond(context, status, context.accepted.content_type(),
                        net::share(api::encode_envelope(type, object)));

@@ -80,7 +80,8 @@ base::Result<Accepted> negotiate(std::string_view accept, const Forms& forms) {
         Accepted out{Format::kJson, a.as, a.version};
         if (a.type == kJsonType || a.type == "*/*" || a.type == "application/*") return out;
         // Tables and discovery are JSON here: there is a next alternative for who asks for more.
-        if (a.type == kProtobufType && a.as.empty() && forms.protobuf)
+        const bool is_partial = a.as.starts_with("PartialObjectMetadata");
+        if (a.type == kProtobufType && (is_partial || (a.as.empty() && forms.protobuf)))
             return out.format = Format::kProtobuf, out;
         if (a.type == kYamlType && a.as.empty()) return out.format = Format::kYaml, out;
     }

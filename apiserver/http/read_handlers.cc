@@ -10,6 +10,7 @@
 #include "api/status.h"
 #include "apiserver/http/answer.h"
 #include "apiserver/http/handlers.h"
+#include "apiserver/http/partial_metadata.h"
 #include "apiserver/http/pretty.h"
 #include "apiserver/operations/read.h"
 #include "apiserver/operations/selection.h"
@@ -46,6 +47,9 @@ base::Task<void> respond_json_list(std::shared_ptr<RequestContext> context, List
     Indenter indenter;
     std::string out = "{\"kind\":\"" + type.kind + "\",\"apiVersion\":\"" + type.api_version +
                       "\",\"metadata\":" + list_meta_json(page, plain) + ",\"items\":[";
+    // Upstream omits these from the items of built-in lists, and typed clients compare objects.
+    const std::string type_fields = fmt::format(R"({{"kind":"{}","apiVersion":"{}",)",
+                                                context->resource->kind, type.api_version);
     const char* separator = "";
     for (const auto& item : page.items) {
         if (out.size() >= kPiece && !yaml) {
@@ -54,10 +58,14 @@ base::Task<void> respond_json_list(std::shared_ptr<RequestContext> context, List
             out.clear();
         }
         out += std::exchange(separator, ",");
-        if (context->accepted.as.empty())
-            out += *item->json();
-        else
+        if (!context->accepted.as.empty()) {
             out += kinds::partial_metadata_json(*item->object());
+        } else if (const auto json = item->json(); !plain && json->starts_with(type_fields)) {
+            out += '{';
+            out.append(*json, type_fields.size());
+        } else {
+            out += *json;
+        }
     }
     out += "]}";
     if (yaml) {
@@ -90,6 +98,10 @@ base::Task<void> respond_protobuf_list(std::shared_ptr<RequestContext> context, 
         if (raw.size() >= rest_at) {
             CO_TRY_VOID(co_await base::sleep_for(base::Millis(0)));
             rest_at = raw.size() + kPiece;
+        }
+        if (!context->accepted.as.empty()) {
+            append_field(&raw, 2, partial_metadata_message(*item->object()));
+            continue;
         }
         const auto encoded = item->protobuf();
         CO_TRY(const auto envelope, api::decode_envelope(*encoded));

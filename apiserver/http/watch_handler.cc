@@ -7,6 +7,7 @@
 #include "api/status.h"
 #include "apiserver/custom/converter.h"
 #include "apiserver/http/handlers.h"
+#include "apiserver/http/partial_metadata.h"
 #include "apiserver/operations/read.h"
 #include "apiserver/operations/selection.h"
 #include "apiserver/operations/watch.h"
@@ -76,7 +77,8 @@ base::Status send_item(const Sink& sink, RequestContext& context, const WatchIte
     const bool bookmark = item.type == WatchItem::Type::kBookmark;
     api::TypeMeta type;
     if (bookmark) type = {context.resource->api_version(), std::string(context.resource->kind)};
-    if (context.accepted.format == Format::kProtobuf) {
+    const bool protobuf = context.accepted.format == Format::kProtobuf;
+    if (protobuf && context.accepted.as.empty()) {
         net::SharedBytes object =
             bookmark ? net::share(api::encode_envelope(type, *bookmark_object(context, item)))
                      : item.object->protobuf();
@@ -85,6 +87,9 @@ base::Status send_item(const Sink& sink, RequestContext& context, const WatchIte
     if (!bookmark && context.accepted.as.empty())
         return sink.send(item.object->json_event(type_name(item.type)));
     const api::ObjectPtr object = bookmark ? bookmark_object(context, item) : item.object->object();
+    if (protobuf)
+        return sink.send_protobuf(
+            api::protobuf_watch_frame(type_name(item.type), partial_metadata_envelope(*object)));
     std::string body;
     if (context.accepted.as == "Table") {
         const std::string meta =

@@ -1,5 +1,7 @@
 #include "apiserver/operations/evict.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "api/conditions.h"
@@ -25,25 +27,30 @@ bool is_true(const core::Pod& pod, std::string_view condition) {
     });
 }
 
-base::Error disruption_refused(const std::string& cause) {
+constexpr const char* kViolation =
+    "Cannot evict pod as it would violate the pod's disruption budget.";
+
+// The only rejection with Retry-After, which makes client-go retry without telling its caller.
+base::Error budget_is_stale(const std::string& name) {
     return api::too_many_requests(
-        "Cannot evict pod as it would violate the pod's disruption budget.", 10,
-        "The disruption budget " + cause);
+        kViolation, 10,
+        "The disruption budget " + name + " is still being processed by the server.");
 }
 
 std::string why_refused(const PodDisruptionBudget& budget) {
-    const auto& name = budget.metadata().name();
     const auto& status = budget.status();
-    if (status.observedgeneration() < budget.metadata().generation())
-        return name + " is still being processed by the server.";
-    for (const auto& condition : status.conditions())
-        if (condition.type() == "DisruptionAllowed" && condition.reason() == "SyncFailed")
-            return name + " does not allow evicting pods currently because it failed sync: " +
-                   condition.message();
-    if (status.currenthealthy() > status.desiredhealthy())
-        return name + " does not allow evicting pods currently";
-    return name + " needs " + std::to_string(status.desiredhealthy()) + " healthy pods and has " +
-           std::to_string(status.currenthealthy()) + " currently";
+    const std::string not_now = "does not allow evicting pods currently";
+    const auto stated = std::ranges::find_if(status.conditions(), [](const auto& c) {
+        return c.type() == "DisruptionAllowed" && c.status() == "False" && !c.message().empty();
+    });
+    const bool is_stated = stated != status.conditions().end();
+    if (is_stated && stated->reason() == "SyncFailed")
+        return not_now + " because it failed sync: " + stated->message();
+    if (status.currenthealthy() <= status.desiredhealthy())
+        return fmt::format("needs {} healthy pods and has {} currently", status.desiredhealthy(),
+                           status.currenthealthy());
+    return is_stated ? fmt::format("{} ({}): {}", not_now, stated->reason(), stated->message())
+                     : not_now;
 }
 
 // A pod that is not ready may go without the budget's word: always, or where enough others are.
@@ -59,33 +66,64 @@ Registry::Transform take_from_budget(std::string pod) {
         constexpr std::size_t kMostUnconfirmed = 2000;
         const auto& budget = api::as<PodDisruptionBudget>(current);
         const auto& status = budget.status();
-        if (status.disruptionsallowed() <= 0 ||
-            status.observedgeneration() < budget.metadata().generation())
-            return disruption_refused(why_refused(budget));
+        const std::string& name = budget.metadata().name();
+        if (status.observedgeneration() < budget.metadata().generation())
+            return budget_is_stale(name);
         if (status.disruptedpods().size() > kMostUnconfirmed)
-            return api::forbidden(api::resource_of<PodDisruptionBudget>().qualified(),
-                                  budget.metadata().name(),
+            return api::forbidden(api::resource_of<PodDisruptionBudget>().qualified(), name,
                                   "DisruptedPods map too big - too many evictions not confirmed by "
                                   "PDB controller");
+        if (status.disruptionsallowed() <= 0)
+            return api::too_many_requests(
+                kViolation, 0, "The disruption budget " + name + " " + why_refused(budget));
         auto out = api::clone(current);
         auto* next = static_cast<PodDisruptionBudget*>(out.get());
+        const auto now = std::chrono::system_clock::now();
+        if (status.disruptionsallowed() == 1) {
+            auto* conditions = next->mutable_status()->mutable_conditions();
+            api::set_condition(conditions, "DisruptionAllowed", "False", "InsufficientPods", "",
+                               now);
+            for (auto& condition : *conditions)
+                if (condition.type() == "DisruptionAllowed")
+                    condition.set_observedgeneration(status.observedgeneration());
+        }
         next->mutable_status()->set_disruptionsallowed(status.disruptionsallowed() - 1);
-        (*next->mutable_status()->mutable_disruptedpods())[pod] =
-            api::to_time(std::chrono::system_clock::now());
+        (*next->mutable_status()->mutable_disruptedpods())[pod] = api::to_time(now);
         next->mutable_metadata()->clear_resourceversion();
         return out;
     };
 }
 
-// So that who counts the pod's failures sees why it ended.
-base::Result<std::unique_ptr<api::Message>> mark_evicted(const api::Message& current) {
-    auto out = api::clone(current);
-    auto* pod = static_cast<core::Pod*>(out.get());
-    api::set_condition(pod->mutable_status()->mutable_conditions(), "DisruptionTarget", "True",
-                       "EvictionByEvictionAPI", "Eviction API: evicting",
-                       std::chrono::system_clock::now());
-    pod->mutable_metadata()->clear_resourceversion();
-    return out;
+// Sets the DisruptionTarget condition, which Jobs' pod failure policies match on.
+Registry::Transform mark_evicted(const api::DeleteOptions& options) {
+    return [options](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
+        TRY_VOID(check_preconditions(api::resource_of<core::Pod>(), api::meta_of(current),
+                                     options.uid, options.resource_version));
+        auto out = api::clone(current);
+        auto* pod = static_cast<core::Pod*>(out.get());
+        api::set_condition(pod->mutable_status()->mutable_conditions(), "DisruptionTarget", "True",
+                           "EvictionByEvictionAPI", "Eviction API: evicting",
+                           std::chrono::system_clock::now());
+        pod->mutable_metadata()->clear_resourceversion();
+        return out;
+    };
+}
+
+// Both steps are subject to the preconditions in `options`.
+base::Task<void> mark_and_delete(Registry& registry, api::Ptr<core::Pod> pod, RemoveOptions options,
+                                 WriteContext context) {
+    const auto& pods = api::resource_of<core::Pod>();
+    const auto& m = pod->metadata();
+    if (!options.dry_run) {
+        Registry::Transform mark = mark_evicted(options.options);
+        CO_TRY(const auto marked, co_await registry.update(pods, m.namespace_(), m.name(), "status",
+                                                           std::move(mark), context));
+        if (auto& version = options.options.resource_version; !version.empty())
+            version = api::meta_of(*marked).resourceversion();
+    }
+    CO_TRY_VOID(
+        co_await registry.remove(pods, m.namespace_(), m.name(), std::move(options), context));
+    co_return base::Status();
 }
 
 // The budget that selects the pod; null when none does.
@@ -108,17 +146,42 @@ base::Result<api::Ptr<PodDisruptionBudget>> budget_of(Registry& registry, const 
     return matching.empty() ? nullptr : matching[0];
 }
 
+// Conflict if the pod changed after it was found to be exempt from its budget as Pending.
+base::Task<void> try_eviction(Registry& registry, api::Ptr<core::Pod> pod, RemoveOptions options,
+                              WriteContext context) {
+    const auto& m = pod->metadata();
+    // An eviction that names another pod by UID or version must not use up the budget.
+    CO_TRY_VOID(check_preconditions(api::resource_of<core::Pod>(), m, options.options.uid,
+                                    options.options.resource_version));
+    const std::string& phase = pod->status().phase();
+    if (phase == "Succeeded" || phase == "Failed" || api::is_deleting(*pod))
+        co_return co_await mark_and_delete(registry, pod, std::move(options), context);
+
+    // An exemption holds only for the version of the pod that earned it.
+    RemoveOptions exempt = options;
+    exempt.options.resource_version = m.resourceversion();
+    if (phase == "Pending")
+        co_return co_await mark_and_delete(registry, pod, std::move(exempt), context);
+    CO_TRY(const auto budget, budget_of(registry, *pod));
+    if (budget != nullptr && !is_true(*pod, "Ready") && may_go_unready(*budget)) {
+        auto done = co_await mark_and_delete(registry, pod, std::move(exempt), context);
+        if (!done && api::is_conflict(done.error()) && options.options.resource_version.empty())
+            co_return budget_is_stale(budget->metadata().name());
+        co_return done;
+    }
+    if (budget != nullptr)
+        CO_TRY_VOID(co_await registry.update(api::resource_of<PodDisruptionBudget>(),
+                                             m.namespace_(), budget->metadata().name(), "status",
+                                             take_from_budget(m.name()), context));
+    co_return co_await mark_and_delete(registry, pod, std::move(options), context);
+}
+
 }  // namespace
 
 base::Task<void> evict_pod(Registry& registry, std::string namespace_name, std::string name,
                            api::ObjectPtr object, WriteContext context) {
     const auto eviction = api::copy(api::as<api::policy::Eviction>(*object));
     const auto& pods = api::resource_of<core::Pod>();
-    CO_TRY(CachedPtr found, co_await registry.get(pods, namespace_name, name));
-    const auto pod = api::as<core::Pod>(found->object());
-    // Ended pods and pods on their way out do not count against a budget.
-    const bool ends = pod->status().phase() == "Succeeded" || pod->status().phase() == "Failed" ||
-                      api::is_deleting(*pod);
     const auto asks_dry_run = [&eviction] {
         const auto& values = eviction->deleteoptions().dryrun();
         return !values.empty() && values[0] == "All";
@@ -127,31 +190,8 @@ base::Task<void> evict_pod(Registry& registry, std::string namespace_name, std::
     const AdmittedWrite request{&pods,          "eviction", "CREATE", name,
                                 namespace_name, eviction,   nullptr};
     CO_TRY_VOID(co_await registry.admission().admit_request(request, context));
-    const bool dry_run = context.dry_run || asks_dry_run();
-    context.dry_run = dry_run;
+    context.dry_run = context.dry_run || asks_dry_run();
     CO_TRY_VOID(co_await registry.admission().confirm_request(request, context));
-    // An eviction that names another pod by UID or version must not use up the budget.
-    const auto& preconditions = eviction->deleteoptions().preconditions();
-    CO_TRY_VOID(check_preconditions(pods, pod->metadata(), preconditions.uid(),
-                                    preconditions.resourceversion()));
-    std::string unready_at;  // the version in which it was seen not to be ready
-    if (!ends && pod->status().phase() != "Pending") {
-        CO_TRY(const auto budget, budget_of(registry, *pod));
-        if (budget != nullptr && !is_true(*pod, "Ready") && may_go_unready(*budget)) {
-            unready_at = pod->metadata().resourceversion();
-        } else if (budget != nullptr) {
-            CO_TRY_VOID(co_await registry.update(api::resource_of<PodDisruptionBudget>(),
-                                                 namespace_name, budget->metadata().name(),
-                                                 "status", take_from_budget(name), context));
-        }
-    }
-    // A mark would be a change that who names a version does not know.
-    const auto& wanted_version = eviction->deleteoptions().preconditions().resourceversion();
-    if (!ends && !dry_run && unready_at.empty() && wanted_version.empty()) {
-        Registry::Transform mark = mark_evicted;
-        CO_TRY_VOID(co_await registry.update(pods, namespace_name, name, "status", std::move(mark),
-                                             context));
-    }
     RemoveOptions options;
     const auto& wanted = eviction->deleteoptions();
     if (wanted.has_graceperiodseconds())
@@ -159,15 +199,17 @@ base::Task<void> evict_pod(Registry& registry, std::string namespace_name, std::
     options.options.uid = wanted.preconditions().uid();
     options.options.resource_version = wanted.preconditions().resourceversion();
     options.options.propagation_policy = wanted.propagationpolicy();
-    options.dry_run = dry_run;
-    if (options.options.resource_version.empty()) options.options.resource_version = unready_at;
-    const auto removed =
-        co_await registry.remove(pods, namespace_name, name, std::move(options), context);
-    if (removed) co_return base::Status();
-    if (!unready_at.empty() && api::is_conflict(removed.error()))
-        co_return api::too_many_requests("the pod has changed meanwhile: it may be ready now", 10,
-                                         "");
-    co_return removed.error();
+    options.dry_run = context.dry_run;
+    constexpr int kAttempts = 20;
+    for (int attempt = 1;; ++attempt) {
+        CO_TRY(const CachedPtr found, co_await registry.get(pods, namespace_name, name));
+        const auto pod = api::as<core::Pod>(found->object());
+        auto done = co_await try_eviction(registry, pod, options, context);
+        const bool retry = !done && api::is_conflict(done.error()) && attempt < kAttempts &&
+                           pod->status().phase() == "Pending" &&
+                           options.options.resource_version.empty();
+        if (!retry) co_return done;
+    }
 }
 
 }  // namespace apiserver

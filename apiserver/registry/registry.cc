@@ -240,9 +240,6 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
                                                    std::unique_ptr<api::Message> object,
                                                    WriteContext context) {
     auto* m = api::mutable_meta(object.get());
-    // Only what is really written must have none, and "0" is none.
-    if (api::version_of(*object) != 0 && !context.dry_run)
-        co_return api::bad_request("resourceVersion should not be set on objects to be created");
     CO_TRY_VOID(match_namespace(resource, namespace_name, m));
     clear_server_meta(m);
     name_owners_once(m, context);
@@ -272,6 +269,9 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
         warn(kinds::rules_of(resource).warnings(*shared, nullptr), context);
         right = co_await admission_->confirm(resource, told, context);
     }
+    // Only what is really written must have none, and "0" is none.
+    if (right && api::version_of(*shared) != 0 && !context.dry_run)
+        right = api::bad_request("resourceVersion should not be set on objects to be created");
     if (!right) {
         co_await admission_->release(std::move(reserved), nullptr);
         co_return right.error();

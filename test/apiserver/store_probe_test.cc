@@ -36,7 +36,7 @@ TEST(StoreProbe, AChangeOfLeaderIsNoTroubleAndALongerSilenceIs) {
     };
     EXPECT_EQ(ask(), "the store has not answered yet");
     EXPECT_EQ(ask(), "");
-    EXPECT_EQ(ask("abc"), "this is cluster 0");
+    EXPECT_EQ(ask("abc"), "this server belongs to another cluster");
 
     store.revision = 0;
     EXPECT_EQ(ask(), "");

@@ -5,7 +5,7 @@ integration_env.set('COXSWAIN_SOURCE', meson.project_source_root())
 foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth', 'kubectl', 'apply', 'failover', 'command_line', 'breakage',
     'damage', 'snapshot', 'import', 'health_metrics', 'etcdctl', 'etcd3', 'grpc_client', 'tls', 'history', 'contract', 'differential', 'others_faults',
     'service_account', 'serving', 'custom_resources', 'upstream_answers', 'controllers', 'stored_format', 'rights', 'security', 'authorization', 'answers', 'webhooks', 'audit', 'pod_certificates', 'conversion', 'envtest', 'hosts', 'package', 'workloads', 'housekeeping', 'kubelet', 'node_joining', 'aggregation', 'deletion', 'autoscaling', 'stages', 'scheduler', 'chaos',
-    'role_isolation', 'host_safety', 'docs']
+    'role_isolation', 'host_safety', 'responses', 'docs']
   test(name, python, args: files(name + '_test.py'), suite: 'integration', protocol: 'tap', timeout: 600,
     env: integration_env, is_parallel: false)
 endforeach
