@@ -5,6 +5,7 @@ import subprocess
 import sys
 
 from real_cluster import WAIT, RealCluster, coredns
+import provisioner
 from harness import KUBECTL, kubectl_env, run
 from hosts import isolate
 from images import Archive, layer, with_libraries
@@ -15,6 +16,18 @@ LEFT_OUT = {
     r"MinimumKubeletVersion:1\.3[5-9]|FeatureGate:ClusterTrustBundleProjection": "the kubelet is of 1.34",
     "should not write to root filesystem": "it compares the words of a shell that is bash here",
     "AllowPrivilegeEscalation": "its image is not made",
+}
+# --extended: the control plane's specs that are not conformance tests and need no cloud provider or optional feature.
+EXTENDED_LABELS = ("(sig-api-machinery || sig-apps || sig-auth || sig-scheduling || sig-storage) && !Conformance && !Alpha && "
+                   "Feature: isSubsetOf {NodeAuthorizer, PodPriority, SchedulerAsyncPreemption, ComprehensiveNamespaceDraining}")
+EXTENDED_FOCUS = r"\[sig-(api-machinery|apps|auth|scheduling)\]|\[sig-storage\] (PersistentVolumes|PVC? Protection)"
+EXTENDED_LEFT_OUT = {
+    r"\[Provider:|gce-localssd": "it needs a cloud provider",
+    r"\[Disruptive\]": "it restarts nodes over SSH",
+    r"PersistentVolumes NFS": "it needs an NFS server image and the kernel's nfsd",
+    r"Volume type: block|loopback local block": "it would attach the machine's loop devices",
+    r"FeatureGate:ContainerRestartRules": "the feature is off in the 1.34 kubelet",
+    r"\[Flaky\]": "upstream marks it as flaky",
 }
 
 
@@ -46,20 +59,29 @@ def images(base):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--focus", default=".", help="a regular expression for their names")
-    parser.add_argument("--labels", default="Conformance", help="as Ginkgo's --label-filter")
+    parser.add_argument("--extended", action="store_true", help="run the non-conformance specs of the control plane's SIGs instead")
+    parser.add_argument("--focus", help="a regular expression for their names")
+    parser.add_argument("--labels", help="as Ginkgo's --label-filter")
     parser.add_argument("--at-once", type=int, default=10)
+    parser.add_argument("--report", help="write Ginkgo's JSON report to this file")
     args = parser.parse_args()
+    labels, focus = (EXTENDED_LABELS, EXTENDED_FOCUS) if args.extended else ("Conformance", ".")
+    left_out = [*LEFT_OUT, *(EXTENDED_LEFT_OUT if args.extended else ())]
     for name in ("e2e.test", "ginkgo", "agnhost", "sample-apiserver"):
         program(name)
     coredns()
     isolate()
-    cluster = RealCluster()
+    cluster = RealCluster(workers=3 if args.extended else 2)
     cluster.join()
     cluster.add_proxy_and_dns()
     cluster.load(images(cluster.base))
-    sys.exit(subprocess.run([program("ginkgo"), f"--procs={args.at_once}", "--no-color", "--silence-skips", "--timeout=3h", f"--label-filter={args.labels}", f"--focus={args.focus}",
-                             *(f"--skip={words}" for words in LEFT_OUT), program("e2e.test"), "--", f"--kubectl-path={KUBECTL}", "--dump-logs-on-failure=false"],
+    if args.extended:
+        provisioner.start(cluster)
+        for node in cluster.workers:
+            cluster.kubectl("label", "node", node.name, f"topology.kubernetes.io/zone=zone-{node.name}")
+    sys.exit(subprocess.run([program("ginkgo"), f"--procs={args.at_once}", "--no-color", "--silence-skips", "--timeout=3h", f"--label-filter={args.labels or labels}",
+                             f"--focus={args.focus or focus}", *([f"--json-report={args.report}"] if args.report else []),
+                             *(f"--skip={words}" for words in left_out), program("e2e.test"), "--", f"--kubectl-path={KUBECTL}", "--dump-logs-on-failure=false"],
                             env={"PATH": "/usr/bin", **kubectl_env(str(cluster.kubeconfig))}).returncode)
 
 

@@ -106,10 +106,10 @@ class Node(Host):
 
 
 class RealCluster(Cluster):
-    def __init__(self):
+    def __init__(self, workers=2):
         super().__init__(nodes=0, settings=("allocate-node-cidrs: true", f"cluster-cidr: {PODS}"), haproxy=("--patience", "5s"))
         os.environ["PATH"] += f":{NODE_PROGRAMS}"
-        self.workers = [Node(f"n{i}", 50 + i) for i in (1, 2)]
+        self.workers = [Node(f"n{i}", 50 + i) for i in range(1, workers + 1)]
         self.base = layer(busybox())
         images = Archive()
         images.add(BUSYBOX, [self.base], Cmd=WAIT)
