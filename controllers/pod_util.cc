@@ -44,26 +44,14 @@ bool is_available(const api::core::Pod& pod, std::chrono::seconds min_ready, Wal
            api::from_time(ready->lasttransitiontime()) + min_ready <= now;
 }
 
-bool is_finished(const api::core::Pod& pod) {
-    return pod.status().phase() == "Succeeded" || pod.status().phase() == "Failed";
-}
-
 bool is_active(const api::core::Pod& pod) {
-    return !is_finished(pod) && !api::is_deleting(pod);
+    return !api::is_terminal(pod) && !api::is_deleting(pod);
 }
 
 void set_disruption_target(api::core::Pod* pod, const char* reason, const char* message,
                            WallTime now) {
     api::set_condition(pod->mutable_status()->mutable_conditions(), "DisruptionTarget", "True",
                        reason, message, now);
-}
-
-bool tolerates(const api::core::Toleration& toleration, const api::core::Taint& taint) {
-    if (!toleration.effect().empty() && toleration.effect() != taint.effect()) return false;
-    if (!toleration.key().empty() && toleration.key() != taint.key()) return false;
-    if (toleration.operator_() == "Exists") return true;
-    if (!toleration.operator_().empty() && toleration.operator_() != "Equal") return false;
-    return !toleration.key().empty() && toleration.value() == taint.value();
 }
 
 bool is_ending_namespace(const base::Error& error) {

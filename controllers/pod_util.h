@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "api/object.h"
+#include "api/pod.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "client/informer.h"
 
@@ -22,14 +23,10 @@ bool is_ready(const api::core::Pod& pod);
 bool is_available(const api::core::Pod& pod, std::chrono::seconds min_ready, WallTime now);
 // Neither finished nor on its way out.
 bool is_active(const api::core::Pod& pod);
-bool is_finished(const api::core::Pod& pod);
 
 // Says why somebody other than its owner deletes the pod.
 void set_disruption_target(api::core::Pod* pod, const char* reason, const char* message,
                            WallTime now);
-
-// What a pod says it needs of taints with NoExecute: see node_lifecycle.
-bool tolerates(const api::core::Toleration& toleration, const api::core::Taint& taint);
 
 // Whether something could not be made because its namespace goes: nothing is wrong with its maker.
 bool is_ending_namespace(const base::Error& error);

@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "api/codec/json.h"
+#include "api/pod.h"
 #include "api/util.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -54,10 +55,6 @@ bool has_container(const Pod& pod, const std::string& name) {
            std::any_of(init.begin(), init.end(), is_it) ||
            std::ranges::any_of(pod.spec().ephemeralcontainers(),
                                [&](const auto& c) { return is_it(c.ephemeralcontainercommon()); });
-}
-
-bool is_over(const Pod& pod) {
-    return pod.status().phase() == "Succeeded" || pod.status().phase() == "Failed";
 }
 
 // What a file of the user's says now; without one, that there is nothing to say.
@@ -212,7 +209,7 @@ base::Task<void> HollowKubelets::send_logs(std::shared_ptr<net::Exchange> exchan
     for (;;) {
         if (!text.empty()) CO_TRY_VOID(exchange->write(std::exchange(text, {})));
         CO_TRY_VOID(co_await exchange->drained(kMostUnsent));
-        if (!options.follow || options.limit_bytes == 0 || is_over(*pod)) break;
+        if (!options.follow || options.limit_bytes == 0 || api::is_terminal(*pod)) break;
         if (auto slept = co_await base::sleep_for(kLookForMore); !slept) break;
         pod = pods_.find(api::key_of(namespace_name, name));
         if (pod == nullptr || exchange->closed()) break;

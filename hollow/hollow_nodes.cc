@@ -7,6 +7,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "api/pod.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "base/log.h"
@@ -191,9 +192,6 @@ struct HollowNodes::Impl {
             if (condition.type() == "Ready") return condition.status() == "True";
         return false;
     }
-    static bool finished(const Pod& pod) {
-        return pod.status().phase() == "Succeeded" || pod.status().phase() == "Failed";
-    }
 
     void on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) {
         if (now == nullptr) {
@@ -205,7 +203,7 @@ struct HollowNodes::Impl {
         if (!is_ours(pod) || options.leave_pods) return;
         if (api::is_deleting(pod))
             queue.add(api::key_of(pod));
-        else if (!runs(pod) && !finished(pod))
+        else if (!runs(pod) && !api::is_terminal(pod))
             queue.add_after(api::key_of(pod), options.start_delay);
         else if (runs(pod) &&
                  (course_of(pod).ends || deadline_of(pod).has_value() || !is_reported(pod)))
@@ -243,7 +241,7 @@ struct HollowNodes::Impl {
         const auto pod = pods.get_as<Pod>(key);
         if (pod == nullptr || !is_ours(*pod)) co_return base::Status();
         if (api::is_deleting(*pod)) co_return co_await let_go(key, pod);
-        if (finished(*pod)) co_return base::Status();
+        if (api::is_terminal(*pod)) co_return base::Status();
         if (runs(*pod)) co_return co_await go_on(key, pod);
         if (are_ports_taken(*pod)) {
             auto refused = api::copy(*pod);
@@ -329,7 +327,7 @@ struct HollowNodes::Impl {
             co_return base::Status();
         }
         // Who holds it waits for its end.
-        if (!m.finalizers().empty() && !finished(*pod)) {
+        if (!m.finalizers().empty() && !api::is_terminal(*pod)) {
             auto next = api::copy(*pod);
             set_ended(next.get(), kKilled, api::wall_now());
             co_return co_await write(std::move(next));

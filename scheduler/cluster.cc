@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/pod.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/storage_v1.pb.h"
 #include "api/util.h"
@@ -126,7 +127,7 @@ void Cluster::place(const PodInfoPtr& pod, const std::string& node) {
 
 void Cluster::set_pod(const PodInfoPtr& pod) {
     const auto& node = pod->pod->spec().nodename();
-    const bool ended = has_ended(*pod->pod);
+    const bool ended = api::is_terminal(*pod->pod);
     if (node.empty() && !ended && is_assumed(pod->key)) return;
     if (node.empty() || ended) return remove_pod(pod->key);
     place(pod, node);

@@ -81,9 +81,4 @@ std::int64_t started(const PodInfo& pod) {
                                              : std::numeric_limits<std::int64_t>::max();
 }
 
-bool has_ended(const api::core::Pod& pod) {
-    const auto& phase = pod.status().phase();
-    return phase == "Succeeded" || phase == "Failed";
-}
-
 }  // namespace scheduler

@@ -54,7 +54,4 @@ bool same_labels(const api::Labels& a, const api::Labels& b);
 // Seconds since 1970; one that has not been started is the youngest.
 std::int64_t started(const PodInfo& pod);
 
-// Succeeded or Failed: it takes no room any more.
-bool has_ended(const api::core::Pod& pod);
-
 }  // namespace scheduler

@@ -1,5 +1,6 @@
 #include "scheduler/view.h"
 
+#include "api/pod.h"
 #include "api/proto/apps_v1.pb.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
@@ -98,7 +99,7 @@ View::View(api::Informers* informers, Queue* queue, Hooks hooks)
 
 bool View::waits(const Pod& pod) const {
     return pod.spec().nodename().empty() && !api::is_deleting(pod) &&
-           pod.spec().schedulinggates().empty() && !has_ended(pod) && hooks_.is_mine(pod);
+           pod.spec().schedulinggates().empty() && !api::is_terminal(pod) && hooks_.is_mine(pod);
 }
 
 void View::wake(const Change& change) {

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "api/pod.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/util.h"
@@ -52,14 +53,14 @@ base::Status check_resize_fits(const Admitting& write) {
     if (const auto os = api::label(*node, "kubernetes.io/os", "linux"); os != "linux")
         return write.refuse(fmt::format(
             R"(pod resize is only supported on linux nodes, node "{}" is "{}")", name, os));
-    const auto usage = kinds::usage_of_pod(pod.spec());
+    auto requests = api::pod_requests(pod, api::ResizeStatus::kIgnore);
     for (const char* resource : {"cpu", "memory"}) {
-        const auto asked = kinds::amount_of(usage.requests, resource);
+        const api::Quantity asked = requests[resource];
         const auto room = kinds::amount_of(node->status().allocatable(), resource);
-        if (asked && room && *asked > *room)
+        if (room && asked > *room)
             return write.refuse(fmt::format(
                 "node didn't have enough allocatable resources: {}, requested: {}, allocatable: {}",
-                resource, asked->to_string(), room->to_string()));
+                resource, asked.to_string(), room->to_string()));
     }
     return {};
 }

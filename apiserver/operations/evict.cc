@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/conditions.h"
+#include "api/pod.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/policy_v1.pb.h"
 #include "api/selector.h"
@@ -154,7 +155,7 @@ base::Task<void> try_eviction(Registry& registry, api::Ptr<core::Pod> pod, Remov
     CO_TRY_VOID(check_preconditions(api::resource_of<core::Pod>(), m, options.options.uid,
                                     options.options.resource_version));
     const std::string& phase = pod->status().phase();
-    if (phase == "Succeeded" || phase == "Failed" || api::is_deleting(*pod))
+    if (api::is_terminal(*pod) || api::is_deleting(*pod))
         co_return co_await mark_and_delete(registry, pod, std::move(options), context);
 
     // An exemption holds only for the version of the pod that earned it.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/pod.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "base/later.h"
@@ -55,7 +56,7 @@ std::int64_t grace_of(const api::Message& object, const api::DeleteOptions& opti
                              : 30;
     if (options.grace_period_seconds) grace = *options.grace_period_seconds;
     // Nobody would ever confirm the end of a pod that no node has, or that has ended.
-    const bool ended = pod.status().phase() == "Succeeded" || pod.status().phase() == "Failed";
+    const bool ended = api::is_terminal(pod);
     if (pod.spec().nodename().empty() || ended) return 0;
     return grace < 0 ? 1 : std::min(grace, kMaxGraceSeconds);
 }

@@ -44,7 +44,7 @@ const std::string* address_of(const Pod& pod, std::string_view address_type) {
     const auto fits = [&](const std::string& ip) {
         return !ip.empty() && (ip.find(':') != std::string::npos) == (address_type == "IPv6");
     };
-    if (is_finished(pod)) return nullptr;
+    if (api::is_terminal(pod)) return nullptr;
     for (const auto& one : pod.status().podips())
         if (fits(one.ip())) return &one.ip();
     return fits(pod.status().podip()) ? &pod.status().podip() : nullptr;

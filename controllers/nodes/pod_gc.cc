@@ -55,7 +55,7 @@ class PodGc final : public api::Controller {
     }
     void note_finished(const api::ObjectPtr& before, const api::ObjectPtr& now) {
         if (before != nullptr) finished_.erase(rank(*before));
-        if (now != nullptr && is_finished(*api::as<Pod>(now)) && !api::is_deleting(*now))
+        if (now != nullptr && api::is_terminal(*api::as<Pod>(now)) && !api::is_deleting(*now))
             finished_.insert(rank(*now));
         if (finished_.size() > most_finished_) queue().add(finished_.begin()->second);
     }
@@ -107,7 +107,7 @@ class PodGc final : public api::Controller {
 
     // So that who counts pods by phase, as a Job does, sees how this one ended.
     base::Task<void> mark_failed(const Pod& pod, const char* why) {
-        if (is_finished(pod)) co_return base::Status();
+        if (api::is_terminal(pod)) co_return base::Status();
         auto next = api::copy(pod);
         next->mutable_status()->set_phase("Failed");
         if (why != nullptr)

@@ -27,7 +27,7 @@ constexpr int kMaxConsumers = 256;
 
 // Whether none of its containers runs or ever will.
 bool is_done(const Pod& pod) {
-    return is_finished(pod) || (api::is_deleting(pod) && pod.spec().nodename().empty());
+    return api::is_terminal(pod) || (api::is_deleting(pod) && pod.spec().nodename().empty());
 }
 
 bool is_for(const devices::ResourceClaimConsumerReference& consumer, const Pod& pod) {

@@ -114,8 +114,9 @@ std::optional<std::chrono::seconds> toleration_period(const Pod& pod, const Node
     const auto& tolerations = pod.spec().tolerations();
     for (const auto& taint : node.spec().taints()) {
         if (taint.effect() != "NoExecute") continue;
-        const auto first = std::find_if(tolerations.begin(), tolerations.end(),
-                                        [&](const auto& one) { return tolerates(one, taint); });
+        const auto first =
+            std::find_if(tolerations.begin(), tolerations.end(),
+                         [&](const auto& one) { return api::tolerates(one, taint); });
         if (first == tolerations.end()) return std::chrono::seconds(0);
         if (!first->has_tolerationseconds()) continue;
         const std::chrono::seconds period(std::max<std::int64_t>(0, first->tolerationseconds()));

@@ -114,7 +114,7 @@ bool is_managed(const api::core::Node& node) {
 }
 
 bool needs_volumes(const api::core::Pod& pod) {
-    if (is_finished(pod)) return false;
+    if (api::is_terminal(pod)) return false;
     const auto any_runs = [](const auto& containers) {
         return std::ranges::any_of(containers, [](const auto& container) {
             return !container.state().has_terminated() && !container.state().has_waiting();

@@ -48,7 +48,7 @@ Groups group(const ScaledPods& scaled, const std::string& resource, Samples* sam
     for (const auto& pod : scaled.pods) {
         const std::string& name = pod->metadata().name();
         const auto sample = samples->find(name);
-        if (api::is_deleting(*pod) || is_finished(*pod)) {
+        if (api::is_deleting(*pod) || api::is_terminal(*pod)) {
             samples->erase(name);
         } else if (pod->status().phase() == "Pending") {
             out.unready.insert(name);

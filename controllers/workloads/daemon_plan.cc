@@ -46,9 +46,7 @@ bool tolerates_all(const PodSpec& pod, const Node& node, bool only_execute) {
     return std::all_of(taints.begin(), taints.end(), [&](const auto& taint) {
         const bool counts =
             taint.effect() == "NoExecute" || (taint.effect() == "NoSchedule" && !only_execute);
-        return !counts ||
-               std::any_of(pod.tolerations().begin(), pod.tolerations().end(),
-                           [&](const auto& toleration) { return tolerates(toleration, taint); });
+        return !counts || api::tolerates(pod, taint);
     });
 }
 
@@ -246,7 +244,7 @@ DaemonNodes daemon_nodes(const DaemonView& view) {
     }
     for (const auto& pod_there : view.pods) {
         // One that has ended and is held by a finalizer is in nobody's way.
-        if (is_finished(*pod_there) && api::is_deleting(*pod_there)) continue;
+        if (api::is_terminal(*pod_there) && api::is_deleting(*pod_there)) continue;
         // The Node may register again; if it does not, pod GC removes the pod.
         if (const auto& bound = pod_there->spec().nodename();
             !bound.empty() && !known.contains(bound))
@@ -268,7 +266,7 @@ DaemonStep place_daemons(const DaemonView& view, const DaemonNodes& nodes) {
             if (deleting) continue;
             if (!node.allowed)
                 out.remove.push_back(pod);
-            else if (is_finished(*pod))
+            else if (api::is_terminal(*pod))
                 out.ended.push_back(pod);
             else
                 live.push_back(pod);

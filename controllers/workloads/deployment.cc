@@ -55,7 +55,7 @@ void annotate_new(const Deployment& d, std::int64_t revision, bool exists, Repli
 
 // Whether a pod is still there, has not ended, and has kept its controller.
 bool still_runs(const api::Message& before, const api::ObjectPtr& now) {
-    if (now == nullptr || is_finished(api::as<api::core::Pod>(*now))) return false;
+    if (now == nullptr || api::is_terminal(api::as<api::core::Pod>(*now))) return false;
     const auto* owner = api::controller_of(before);
     return owner == nullptr || api::is_controlled_by(*now, owner->uid());
 }
@@ -222,7 +222,7 @@ base::Task<void> Deployments::rolling(DeploymentPtr d, ReplicaSets all) {
 bool Deployments::old_pods_run(const ReplicaSets& old) const {
     for (const auto& rs : old)
         for (const auto& pod : controlled_by(pods_, *rs))
-            if (!is_finished(*api::as<api::core::Pod>(pod))) return true;
+            if (!api::is_terminal(*api::as<api::core::Pod>(pod))) return true;
     return false;
 }
 

@@ -48,8 +48,8 @@ void say_allowed(PodDisruptionBudget* budget, const char* reason, const std::str
 std::optional<WallTime> stale_at(const Pod& pod) {
     const auto* mark = pod_condition(pod, "DisruptionTarget");
     // A kubelet may take its time.
-    if (mark == nullptr || mark->status() != "True" || api::is_deleting(pod) || is_finished(pod) ||
-        mark->reason() == "TerminationByKubelet")
+    if (mark == nullptr || mark->status() != "True" || api::is_deleting(pod) ||
+        api::is_terminal(pod) || mark->reason() == "TerminationByKubelet")
         return std::nullopt;
     return api::from_time(mark->lasttransitiontime()) + kDisruptionTimeout;
 }

@@ -138,7 +138,7 @@ void choose_indexes(const JobView& view, const JobTally& tally, std::size_t coun
     base::IndexSet taken = tally.succeeded_indexes;
     taken.insert(tally.failed_indexes);
     for (const auto& pod : view.pods) {
-        const bool ending = api::is_deleting(*pod) && !is_finished(*pod);
+        const bool ending = api::is_deleting(*pod) && !api::is_terminal(*pod);
         if (is_active(*pod) || (ending && replaces_ended_only(job)))
             if (const auto index = completion_index(job, *pod)) taken.insert(*index);
     }
@@ -205,7 +205,7 @@ JobTally tally_of(const JobView& view) {
             out.active.push_back(pod);
             if (is_ready(*pod)) ++out.ready;
             if (index) active_indexes.insert(*index);
-        } else if (!is_finished(*pod)) {
+        } else if (!api::is_terminal(*pod)) {
             ++out.terminating;
         }
         if (!view.holds(*pod) || (indexed && !index)) continue;

@@ -77,7 +77,7 @@ base::Task<ReplicaController::Claimed> ReplicaController::claim(api::ObjectPtr o
     CO_TRY(const Pods all, co_await owned_.claim(std::move(owner), std::move(selector)));
     for (const auto& pod : all) {
         if (is_active(*pod)) mine.pods.push_back(pod);
-        if (api::is_deleting(*pod) && !is_finished(*pod)) ++mine.terminating;
+        if (api::is_deleting(*pod) && !api::is_terminal(*pod)) ++mine.terminating;
     }
     co_return mine;
 }

@@ -107,7 +107,7 @@ class Planner {
                 return false;
             }
             const PodPtr& pod = it->second;
-            if (is_finished(*pod)) {
+            if (api::is_terminal(*pod)) {
                 remove(pod);
                 return false;
             }
@@ -141,7 +141,7 @@ class Planner {
         for (int i = first_; i < first_ + count_ && step_.create.size() < kBurst; ++i)
             if (!replicas_.contains(i)) step_.create.push_back({i, revision_for(i)});
         for (const auto& [ordinal, pod] : replicas_) {
-            if (is_finished(*pod))
+            if (api::is_terminal(*pod))
                 remove(pod);
             else if (pod->status().phase() == "Pending")
                 step_.waiting.push_back(ordinal);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/pod.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "kinds/core/pod_cells.h"
 
@@ -106,7 +107,7 @@ Cells pod_cells(const core::Pod& pod, const CellContext& context) {
         s.total += c.restartpolicy() == "Always" ? 1 : 0;
     const bool held = initializing(pod, &s);
     if (!held || holds(pod, "Initialized")) look_at_containers(pod, &s);
-    const bool ended = pod.status().phase() == "Succeeded" || pod.status().phase() == "Failed";
+    const bool ended = api::is_terminal(pod);
     if (api::is_deleting(pod) && pod.status().reason() == "NodeLost")
         s.reason = "Unknown";
     else if (api::is_deleting(pod) && !ended)

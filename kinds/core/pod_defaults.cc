@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <unordered_map>
 
+#include "api/pod.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/quantity.h"
 #include "kinds/built_in.h"
@@ -12,8 +13,6 @@ namespace kinds {
 namespace core = api::core;
 
 namespace {
-
-using Resources = google::protobuf::Map<std::string, api::resource::Quantity>;
 
 // Whether an image is named without a tag and a digest, or by "latest".
 bool is_latest(std::string_view image) {
@@ -70,33 +69,6 @@ bool is_pod_level(const std::string& name) {
     return name == "cpu" || name == "memory" || name.starts_with("hugepages-");
 }
 
-// What the containers of a pod ask for together: those that run side by side are added up; an init
-// container that ends counts only where it asks for more than they do.
-Resources effective_requests(const core::PodSpec& spec) {
-    std::unordered_map<std::string, api::Quantity> sum;
-    std::unordered_map<std::string, api::Quantity> init;
-    std::unordered_map<std::string, api::Quantity> sidecars;
-    for (const auto& c : spec.containers())
-        for (const auto& [name, amount] : c.resources().requests())
-            sum[name] += api::Quantity::from(amount);
-    for (const auto& c : spec.initcontainers()) {
-        const bool stays = c.restartpolicy() == "Always";
-        for (const auto& [name, amount] : c.resources().requests()) {
-            const api::Quantity asked = api::Quantity::from(amount);
-            if (stays) sidecars[name] += asked;
-            const api::Quantity with = stays ? sidecars[name] : sidecars[name] + asked;
-            init[name] = std::max(init[name], with);
-            if (stays) sum[name] += asked;
-        }
-    }
-    Resources out;
-    for (const auto& [name, amount] : sum)
-        out[name] = std::max(amount, init[name]).to_message();
-    for (const auto& [name, amount] : init)
-        if (!out.contains(name) && !amount.is_zero()) out[name] = amount.to_message();
-    return out;
-}
-
 void pod_level_resources(core::PodSpec* spec) {
     if (!spec->has_resources()) return;
     auto* resources = spec->mutable_resources();
@@ -112,8 +84,9 @@ void pod_level_resources(core::PodSpec* spec) {
         if (!limits->contains(name) && !requests->contains(name))
             (*limits)[name] = amount.to_message();
     if (limits->empty()) return;
-    for (const auto& [name, amount] : effective_requests(*spec))
-        if (is_pod_level(name) && !name.starts_with("hugepages-")) requests->insert({name, amount});
+    for (const auto& [name, amount] : api::container_requests(*spec))
+        if (is_pod_level(name) && !name.starts_with("hugepages-"))
+            requests->insert({name, amount.to_message()});
     for (const auto& [name, amount] : *limits)
         if (is_pod_level(name)) requests->insert({name, amount});
 }

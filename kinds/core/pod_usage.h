@@ -23,11 +23,8 @@ struct PodUsage {
     ResourceAmounts limits;
 };
 
-// Of its containers: they run together; those that prepare it one after the other, before. Sidecars
-// stay.
+// api::container_requests() and api::container_limits() in their API representation.
 PodUsage usage_of_containers(const api::core::PodSpec& pod);
-// The same with what the pod asks for as a whole, which stands in for them, and its overhead.
-PodUsage usage_of_pod(const api::core::PodSpec& pod);
 
 // Nullopt where nothing is said.
 std::optional<api::Quantity> amount_of(const ResourceAmounts& from, const std::string& resource);

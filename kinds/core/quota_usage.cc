@@ -8,6 +8,7 @@
 #include <set>
 #include <vector>
 
+#include "api/pod.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
@@ -102,22 +103,20 @@ bool is_in_scope(const core::ResourceQuotaSpec& quota, const api::Message& objec
 
 // A pod that has ended, or should have, takes nothing any more.
 bool is_over(const core::Pod& pod, std::chrono::system_clock::time_point now) {
-    const std::string& phase = pod.status().phase();
     const auto& m = pod.metadata();
-    return phase == "Succeeded" || phase == "Failed" ||
+    return api::is_terminal(pod) ||
            (m.has_deletiontimestamp() && api::from_time(m.deletiontimestamp()) < now);
 }
 
 void add_pod(const core::Pod& pod, QuotaAmounts* out) {
     (*out)["pods"] = api::Quantity::of(1);
-    const PodUsage usage = usage_of_pod(pod.spec());
-    for (const auto& [resource, value] : usage.requests) {
-        const auto amount = api::Quantity::from(value);
+    constexpr auto kStatus = api::ResizeStatus::kOfContainers;
+    for (const auto& [resource, amount] : api::pod_requests(pod, kStatus)) {
         (*out)["requests." + resource] = amount;
         if (!is_extended_resource(resource)) (*out)[resource] = amount;
     }
-    for (const auto& [resource, value] : usage.limits)
-        (*out)["limits." + resource] = api::Quantity::from(value);
+    for (const auto& [resource, amount] : api::pod_limits(pod, kStatus))
+        (*out)["limits." + resource] = amount;
 }
 
 void add_service(const core::ServiceSpec& spec, QuotaAmounts* out) {

@@ -1,4 +1,5 @@
 #include "kinds/core/resources.h"
+#include "api/pod.h"
 #include "kinds/shared.h"
 
 #include <fmt/format.h>
@@ -108,25 +109,6 @@ void check_container_resource(std::string_view name, const api::resource::Quanti
 namespace {
 
 using Amounts = google::protobuf::Map<std::string, api::resource::Quantity>;
-using Side = const Amounts& (core::ResourceRequirements::*)() const;
-
-// What containers ask for at the same time, by resource: an init container that ends counts only
-// where it asks for more than those that stay.
-std::map<std::string, Quantity> asked_together(const core::PodSpec& pod, Side side) {
-    std::map<std::string, Quantity> stay, most;
-    for (const auto& c : pod.initcontainers())
-        for (const auto& [name, amount] : (c.resources().*side)()) {
-            const Quantity with = stay[name] + Quantity::from(amount);
-            if (c.restartpolicy() == "Always") stay[name] = with;
-            most[name] = std::max(most[name], with);
-        }
-    for (const auto& c : pod.containers())
-        for (const auto& [name, amount] : (c.resources().*side)())
-            stay[name] += Quantity::from(amount);
-    for (const auto& [name, amount] : most)
-        stay[name] = std::max(stay[name], amount);
-    return stay;
-}
 
 // What some resources may not be: asked for without a limit, or more or less than it.
 void check_limit(std::string_view name, const api::resource::Quantity& amount,
@@ -190,13 +172,13 @@ void check_pod_level_resources(const core::PodSpec& pod, const Place& at,
         (at / "claims").forbidden("claims may not be set for Resources at pod-level");
     check_amounts(resources, at, check_pod_level_name);
     check_claims(resources, at, claims);
-    const auto check_sum = [&](const Amounts& amounts, Side side, const char* field) {
-        const auto sums = asked_together(pod, side);
+    const auto check_sum = [&](const Amounts& amounts, const api::ResourceTotals& sums,
+                               std::string_view field) {
         for (const auto name : names_of(amounts)) {
             const auto& amount = amounts.at(std::string(name));
             const auto sum = sums.find(std::string(name));
             if (sum == sums.end() || Quantity::from(amount) >= sum->second) continue;
-            if (side == &core::ResourceRequirements::limits && !name.starts_with(kHuge)) continue;
+            if (field == "limits" && !name.starts_with(kHuge)) continue;
             (at / field)
                 .key(name)
                 .invalid(
@@ -205,8 +187,8 @@ void check_pod_level_resources(const core::PodSpec& pod, const Place& at,
                                 field, sum->second.to_string()));
         }
     };
-    check_sum(resources.requests(), &core::ResourceRequirements::requests, "requests");
-    check_sum(resources.limits(), &core::ResourceRequirements::limits, "limits");
+    check_sum(resources.requests(), api::container_requests(pod), "requests");
+    check_sum(resources.limits(), api::container_limits(pod), "limits");
     for (int i = 0; i < pod.containers_size(); ++i) {
         const auto& own = pod.containers(i).resources().limits();
         for (const auto name : names_of(own)) {

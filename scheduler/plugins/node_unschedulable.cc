@@ -1,5 +1,6 @@
 // NodeUnschedulable: a cordoned node takes only pods that tolerate that.
 
+#include "api/pod.h"
 #include "scheduler/plugins/plugins.h"
 
 namespace scheduler {
@@ -9,7 +10,7 @@ bool tolerates_cordon(const api::core::Pod& pod) {
     api::core::Taint taint;
     taint.set_key("node.kubernetes.io/unschedulable");
     taint.set_effect("NoSchedule");
-    return tolerates(pod, taint);
+    return api::tolerates(pod.spec(), taint);
 }
 
 class NodeUnschedulable final : public FilterPlugin {

@@ -53,8 +53,6 @@ base::Result<Arguments> read_arguments(std::string_view json, std::string_view k
     return out;
 }
 
-bool tolerates(const api::core::Toleration& toleration, const api::core::Taint& taint);
-bool tolerates(const api::core::Pod& pod, const api::core::Taint& taint);
 // Whether no taint keeps the pod from the node.
 bool tolerates_all(const api::core::Pod& pod, const api::core::Node& node);
 

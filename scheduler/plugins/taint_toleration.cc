@@ -3,28 +3,15 @@
 
 #include <algorithm>
 
+#include "api/pod.h"
 #include "scheduler/plugins/plugins.h"
 
 namespace scheduler {
 
-bool tolerates(const api::core::Toleration& toleration, const api::core::Taint& taint) {
-    if (!toleration.effect().empty() && toleration.effect() != taint.effect()) return false;
-    if (!toleration.key().empty() && toleration.key() != taint.key()) return false;
-    if (toleration.operator_() == "Exists") return true;
-    if (!toleration.operator_().empty() && toleration.operator_() != "Equal") return false;
-    return !toleration.key().empty() && toleration.value() == taint.value();
-}
-
-bool tolerates(const api::core::Pod& pod, const api::core::Taint& taint) {
-    const auto& all = pod.spec().tolerations();
-    return std::any_of(all.begin(), all.end(),
-                       [&](const auto& toleration) { return tolerates(toleration, taint); });
-}
-
 bool tolerates_all(const api::core::Pod& pod, const api::core::Node& node) {
     const auto& all = node.spec().taints();
     return std::all_of(all.begin(), all.end(), [&](const auto& taint) {
-        return taint.effect() == "PreferNoSchedule" || tolerates(pod, taint);
+        return taint.effect() == "PreferNoSchedule" || api::tolerates(pod.spec(), taint);
     });
 }
 
@@ -52,7 +39,8 @@ class TaintToleration final : public FilterPlugin, public ScorePlugin {
         const auto count = [&pod](const NodeInfo& node) -> std::int64_t {
             const auto& taints = node.node().spec().taints();
             return std::count_if(taints.begin(), taints.end(), [&](const auto& taint) {
-                return taint.effect() == "PreferNoSchedule" && !tolerates(*pod.pod, taint);
+                return taint.effect() == "PreferNoSchedule" &&
+                       !api::tolerates(pod.pod->spec(), taint);
             });
         };
         return score_by(count, Scale::kLeastIsBest);
