@@ -255,11 +255,22 @@ Informers::Informers(base::Loop& loop, std::shared_ptr<Client> client)
 Informers::~Informers() = default;
 
 Informer& Informers::of(const ResourceInfo& resource) {
+    return request(resource, &requested_.required);
+}
+
+Informer& Informers::optional(const ResourceInfo& resource) {
+    return request(resource, &requested_.optional);
+}
+
+Informer& Informers::request(const ResourceInfo& resource,
+                             std::vector<const Informer*>* requested) {
     auto& informer = informers_[resource.api_version() + "/" + std::string(resource.plural)];
     if (informer == nullptr) {
         informer = std::make_unique<Informer>(loop_, client_, resource);
         if (started_) informer->start();
     }
+    if (std::ranges::find(*requested, informer.get()) == requested->end())
+        requested->push_back(informer.get());
     return *informer;
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "client/client.h"
@@ -127,6 +128,16 @@ class Informers {
     Informer& of() {
         return of(resource_of<T>());
     }
+    // As of(), for a caller that checks has_synced() itself and can work without the cache.
+    Informer& optional(const ResourceInfo& resource);
+
+    struct Requested {
+        std::vector<const Informer*> required;  // through of()
+        std::vector<const Informer*> optional;
+    };
+    // The informers requested since the last call, each once per list. They live as long as this.
+    Requested take_requested() { return std::exchange(requested_, {}); }
+
     void start();
     bool has_synced() const;
     // Returns when all have synced; Cancelled when stopped before.
@@ -134,9 +145,12 @@ class Informers {
     base::Awaitable<void> stop();
 
   private:
+    Informer& request(const ResourceInfo& resource, std::vector<const Informer*>* requested);
+
     base::Loop& loop_;
     std::shared_ptr<Client> client_;
     std::map<std::string, std::unique_ptr<Informer>> informers_;
+    Requested requested_;
     bool started_ = false;
     bool stopped_ = false;
 };

@@ -1,5 +1,8 @@
 #include "controllers/manager.h"
 
+#include <fmt/ranges.h>
+
+#include <algorithm>
 #include <vector>
 
 #include "base/log.h"
@@ -18,7 +21,7 @@ class Term {
   public:
     Term(base::Loop& loop, const std::shared_ptr<api::Client>& client,
          const ManagerOptions& options, Authority& authority, const api::LeaseTerm& term)
-        : informers_(loop, client), tasks_(loop) {
+        : sync_grace_(options.cache_sync_grace), informers_(loop, client), tasks_(loop) {
         std::set<std::string> accounts;
         const auto client_of = [&](std::string_view account) {
             if (account.empty() || !options.service_account_client) return client;
@@ -37,11 +40,10 @@ class Term {
             };
             const Parts parts{loop,      own,      informers_,    options,
                               authority, recorder, api::wall_now, client_of};
-            if (auto controller = row.make(parts)) controllers_.push_back(std::move(controller));
+            add(row.make(parts));
         }
         if (!accounts.empty())
-            controllers_.push_back(
-                make_controller_accounts(loop, client, informers_, std::move(accounts)));
+            add(make_controller_accounts(loop, client, informers_, std::move(accounts)));
     }
 
     void start() {
@@ -62,18 +64,68 @@ class Term {
     }
 
   private:
-    base::Awaitable<void> run() {
-        const auto synced = co_await informers_.wait_synced();
-        if (!synced) co_return;
-        LOG_INFO("controllers", "caches are filled, {} controllers start", controllers_.size());
-        for (auto& controller : controllers_)
-            controller->start();
+    struct Pending {
+        api::Controller* controller;
+        api::Informers::Requested caches;
+    };
+
+    // Call right after constructing each controller, which may be null.
+    void add(std::unique_ptr<api::Controller> controller) {
+        auto caches = informers_.take_requested();
+        if (controller == nullptr) return;
+        pending_.push_back({controller.get(), std::move(caches)});
+        controllers_.push_back(std::move(controller));
     }
 
+    static std::vector<std::string> unsynced(const std::vector<const api::Informer*>& caches) {
+        std::vector<std::string> out;
+        for (const auto* informer : caches)
+            if (!informer->has_synced()) out.push_back(informer->resource().qualified());
+        return out;
+    }
+
+    void start_ready(bool needs_optional) {
+        std::erase_if(pending_, [&](const Pending& one) {
+            const auto synced = std::mem_fn(&api::Informer::has_synced);
+            const bool ready =
+                std::ranges::all_of(one.caches.required, synced) &&
+                (!needs_optional || std::ranges::all_of(one.caches.optional, synced));
+            if (ready) one.controller->start();
+            return ready;
+        });
+    }
+
+    // Starts each controller when its own caches have synced, so that a resource that cannot be
+    // listed stops only the controllers that depend on it.
+    base::Awaitable<void> run() {
+        const auto grace_end = std::chrono::steady_clock::now() + sync_grace_;
+        auto next_warning = grace_end;
+        while (!tasks_.stopping()) {
+            const auto now = std::chrono::steady_clock::now();
+            const bool in_grace = now < grace_end;
+            start_ready(in_grace);
+            if (pending_.empty()) {
+                LOG_INFO("controllers", "started all {} controllers", controllers_.size());
+                co_return;
+            }
+            if (now >= next_warning) {
+                next_warning = now + std::chrono::minutes(1);
+                for (const auto& one : pending_)
+                    LOG_WARN("controllers", "{} has not started: waiting for the list of {}",
+                             one.controller->name(),
+                             fmt::join(unsynced(one.caches.required), ", "));
+            }
+            const auto slept = co_await base::sleep_for(base::Millis(in_grace ? 5 : 100));
+            if (!slept) co_return;
+        }
+    }
+
+    const base::Millis sync_grace_;
     api::Informers informers_;
     base::TaskGroup tasks_;
     std::vector<std::unique_ptr<api::EventRecorder>> events_;
     std::vector<std::unique_ptr<api::Controller>> controllers_;
+    std::vector<Pending> pending_;  // not started yet
 };
 
 }  // namespace

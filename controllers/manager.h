@@ -27,6 +27,8 @@ struct ManagerOptions {
     std::function<std::shared_ptr<api::Client>(std::string_view account)> service_account_client;
     // A node whose lease was not renewed for so long counts as lost.
     base::Millis node_grace{50 * 1000};
+    // How long a controller waits for the caches that it can work without.
+    base::Millis cache_sync_grace{30 * 1000};
     // PEM: what pods know the API server by.
     std::string root_ca;
     // Signs the tokens in secrets of service accounts; without it they stay empty.

@@ -46,17 +46,13 @@ OwnerGraph::OwnerGraph(base::Loop& loop, std::shared_ptr<api::Client> client,
       informers_(informers),
       aggregated_(client, informers),
       dynamic_(
-          loop, client,
-          [this](api::Informer& informer) {
-              add(informer);
-              unsynced_.insert(&informer);
-          },
+          loop, client, [this](api::Informer& informer) { add(informer); },
           [this](api::Informer& informer) { remove(informer); }) {}
 
 void OwnerGraph::watch(Handlers handlers) {
     handlers_ = std::move(handlers);
     for (const auto* resource : built_in_kinds())
-        add(informers_.of(*resource));
+        add(informers_.optional(*resource));
     auto& definitions = informers_.of<api::apiextensions::CustomResourceDefinition>();
     follow(definitions, &custom_);
     definitions.on_change(
@@ -70,6 +66,7 @@ void OwnerGraph::add(api::Informer& informer) {
     const bool added = by_resource_.emplace(resource.qualified(), &informer).second;
     CHECK(added, "{} is watched twice", resource.qualified());
     by_kind_.emplace(group_kind(resource), &informer);
+    unsynced_.insert(&informer);
     informer.add_index(kByOwner, owner_uids);
     informer.on_change([this, &resource](const auto& before, const auto& now) {
         handlers_.on_change(resource, before, now);

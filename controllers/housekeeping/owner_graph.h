@@ -73,7 +73,7 @@ class OwnerGraph {
     DynamicInformers dynamic_;
     std::map<std::string, api::Informer*> by_resource_;  // "deployments.apps"
     std::map<std::string, api::Informer*> by_kind_;      // "apps/Deployment"
-    std::set<const api::Informer*> unsynced_;            // of dynamic_
+    std::set<const api::Informer*> unsynced_;
 };
 
 // "apps/Deployment": the version does not identify an owner.

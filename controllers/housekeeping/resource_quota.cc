@@ -20,8 +20,8 @@ constexpr int kWorkers = 5;
 // A queue key that names no quota.
 constexpr const char* kCustomResourcesKey = "custom resources";
 constexpr base::Millis kCountAgain{5 * 60 * 1000};
-// Covers deletions that happen while the informer of a custom resource has not synced.
-constexpr base::Millis kCountCustomAgain{30 * 1000};
+// Covers deletions that happen while the informer of a resource has not synced.
+constexpr base::Millis kCountLiveAgain{30 * 1000};
 
 class Quotas final : public api::Controller {
   public:
@@ -41,7 +41,7 @@ class Quotas final : public api::Controller {
                 queue().add(kCustomResourcesKey);
         });
         for (const auto* resource : built_in_kinds())
-            if (resource->namespaced) follow(informers.of(*resource));
+            if (resource->namespaced) follow(informers.optional(*resource));
         auto& definitions = informers.of<api::apiextensions::CustomResourceDefinition>();
         controllers::follow(definitions, &custom_);
         definitions.on_change(
@@ -118,14 +118,19 @@ class Quotas final : public api::Controller {
         kinds::QuotaAmounts used;
         for (const auto& [name, limit] : quota->spec().hard())
             used[name] = api::Quantity::of(0, api::Quantity::from(limit).format());
-        for (const auto* informer : counted_)
-            if (counts(*quota, informer->resource()))
+        auto uncached = custom_.preferred();
+        for (const auto* informer : counted_) {
+            // A cache that is unsynced or frozen would understate the usage.
+            if (!informer->is_watching())
+                uncached.push_back(&informer->resource());
+            else if (counts(*quota, informer->resource()))
                 count(*quota, informer->resource(),
                       informer->in_namespace(quota->metadata().namespace_()), &used);
-        const auto has_custom = co_await count_custom(quota, &used);
-        queue().add_after(key, !has_custom || *has_custom ? kCountCustomAgain : kCountAgain);
+        }
+        const auto listed = co_await count_live(quota, std::move(uncached), &used);
+        queue().add_after(key, !listed || *listed ? kCountLiveAgain : kCountAgain);
         CO_TRY_VOID(co_await write(quota, std::move(used)));
-        CO_TRY_VOID(has_custom);
+        CO_TRY_VOID(listed);
         co_return base::Status();
     }
 
@@ -142,11 +147,13 @@ class Quotas final : public api::Controller {
                 (*used)[name] += amount;
     }
 
-    // Returns whether the quota counts any custom resource. One that cannot be listed keeps its
+    // Returns whether the quota counts any of the resources. One that cannot be listed keeps its
     // last usage, so that the others are still updated, and its error is returned.
-    base::Task<bool> count_custom(api::Ptr<ResourceQuota> quota, kinds::QuotaAmounts* used) {
+    base::Task<bool> count_live(api::Ptr<ResourceQuota> quota,
+                                std::vector<const api::ResourceInfo*> resources,
+                                kinds::QuotaAmounts* used) {
         base::Result<bool> out = false;
-        for (const auto* resource : custom_.preferred()) {
+        for (const auto* resource : resources) {
             if (!resource->namespaced || !counts(*quota, *resource)) continue;
             api::ListOptions all;
             const auto found =
@@ -156,13 +163,15 @@ class Quotas final : public api::Controller {
                 if (out) out = true;
                 continue;
             }
-            out = found.error();
-            const std::string name = "count/" + resource->qualified();
-            if (const auto last = quota->status().used().find(name);
-                last != quota->status().used().end())
-                (*used)[name] = api::Quantity::from(last->second);
-            else
-                used->erase(name);
+            out = found.error().with_context("listing " + resource->qualified());
+            const auto& last = quota->status().used();
+            for (const auto& [name, limit] : quota->spec().hard()) {
+                if (!kinds::counts(name, *resource)) continue;
+                if (const auto it = last.find(name); it != last.end())
+                    (*used)[name] = api::Quantity::from(it->second);
+                else
+                    used->erase(name);
+            }
         }
         co_return out;
     }
