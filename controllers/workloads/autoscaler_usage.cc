@@ -118,10 +118,12 @@ base::Status check_samples(const Samples& samples) {
 
 base::Result<std::int64_t> request_of(const Pod& pod, const std::string& resource,
                                       const std::string& container) {
-    const auto& pod_level = pod.spec().resources().requests();
-    if (container.empty()) {
-        const auto it = pod_level.find(resource);
-        if (it != pod_level.end()) return api::Quantity::from(it->second).milli_value();
+    if (container.empty() && !pod.spec().resources().requests().empty()) {
+        const auto requests = api::pod_requests(pod, api::ResizeStatus::kIgnore);
+        if (const auto it = requests.find(resource); it != requests.end())
+            return it->second.milli_value();
+        return base::not_found(fmt::format("missing pod-level request for {} in Pod {}", resource,
+                                           pod.metadata().name()));
     }
     Sum sum = 0;
     bool found = container.empty();

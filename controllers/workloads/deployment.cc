@@ -250,6 +250,10 @@ base::Task<void> Deployments::recreate(DeploymentPtr d, ReplicaSets all) {
 // While paused, or when only the size has changed: no rollout, but the new size.
 base::Task<void> Deployments::scale_only(DeploymentPtr d, ReplicaSets all) {
     auto fresh = find_new(*d, all);
+    // The current ReplicaSet still follows the annotations and minReadySeconds; none is created.
+    if (fresh != nullptr) {
+        CO_TRY(fresh, co_await ensure_new(&d, &all));
+    }
     ReplicaSets active;
     for (const auto& rs : all)
         if (wanted(*rs) > 0) active.push_back(rs);

@@ -129,10 +129,9 @@ class Disruption final : public api::Controller {
         const auto now = api::wall_now();
         CO_TRY(auto found, disruption_status(*budget, pods, expected, now));
         for (const auto& pod : found.not_deleted)
-            events_.warning(*pod, "NotDeleted",
-                            fmt::format("Pod was expected by PDB {0}/{0} to be deleted but it "
-                                        "wasn't",
-                                        budget->metadata().namespace_()));
+            events_.warning(
+                *pod, "NotDeleted",
+                fmt::format("Pod was expected by PDB {} to be deleted but it wasn't", key));
         if (found.again)
             queue().add_after(key, std::chrono::ceil<base::Millis>(*found.again - now));
         auto next = api::copy(*budget);

@@ -37,7 +37,7 @@ class JobOrphans final : public api::Controller {
         if (!api::has_finalizer(pod, kJobTracking)) return false;
         const auto* owner = api::controller_of(pod);
         if (owner == nullptr) return true;
-        if (owner->kind() != "Job") return false;
+        if (owner->kind() != "Job" || owner->apiversion() != "batch/v1") return false;
         return !counts(
             jobs_.get_as<Job>(api::key_of(pod.metadata().namespace_(), owner->name())).get(),
             owner->uid());

@@ -22,30 +22,33 @@ const api::batch::JobCondition* condition_of(const Job& job, std::string_view ty
     return nullptr;
 }
 
-std::int64_t restarts(const Pods& active) {
+std::int64_t restarts(const Pods& pods) {
     std::int64_t out = 0;
-    for (const auto& pod : active)
-        for (const auto* all :
-             {&pod->status().initcontainerstatuses(), &pod->status().containerstatuses()})
-            for (const auto& status : *all)
-                out += status.restartcount();
+    for (const auto& pod : pods)
+        if (pod->status().phase() == "Running" || pod->status().phase() == "Pending")
+            for (const auto* all :
+                 {&pod->status().initcontainerstatuses(), &pod->status().containerstatuses()})
+                for (const auto& status : *all)
+                    out += status.restartcount();
     return out;
 }
 
-bool exceeds_backoff_limit(const Job& job, const JobTally& tally) {
+bool exceeds_backoff_limit(const JobView& view, const JobTally& tally) {
+    const Job& job = *view.job;
     const int limit = job.spec().backofflimit();
     if (tally.failed > limit) return true;
     if (job.spec().template_().spec().restartpolicy() != "OnFailure") return false;
-    const std::int64_t count = restarts(tally.active);
+    const std::int64_t count = restarts(view.pods);
     return limit == 0 ? count > 0 : count >= limit;
 }
 
-std::optional<WallTime> deadline(const Job& job) {
-    if (!job.spec().has_activedeadlineseconds() || !job.status().has_starttime() ||
-        job.spec().suspend())
-        return std::nullopt;
-    return base::later(api::from_time(job.status().starttime()),
-                       std::chrono::seconds(job.spec().activedeadlineseconds()));
+std::optional<WallTime> deadline(const JobView& view) {
+    const Job& job = *view.job;
+    if (!job.spec().has_activedeadlineseconds() || job.spec().suspend()) return std::nullopt;
+    // A Job without a start time gets one in this sync.
+    const WallTime start =
+        job.status().has_starttime() ? api::from_time(job.status().starttime()) : view.now;
+    return base::later(start, std::chrono::seconds(job.spec().activedeadlineseconds()));
 }
 
 std::optional<JobEnd> failed_indexes_end(const Job& job, const JobTally& tally) {
@@ -71,9 +74,9 @@ std::optional<JobEnd> early_end(const JobView& view, const JobTally& tally) {
             if (has_failed(job, *pod))
                 if (auto verdict = judge_failure(job, *pod); verdict.action == "FailJob")
                     return JobEnd{false, "PodFailurePolicy", std::move(verdict.message)};
-    if (exceeds_backoff_limit(job, tally))
+    if (exceeds_backoff_limit(view, tally))
         return JobEnd{false, "BackoffLimitExceeded", "Job has reached the specified backoff limit"};
-    if (const auto at = deadline(job); at && *at <= view.now)
+    if (const auto at = deadline(view); at && *at <= view.now)
         return JobEnd{false, "DeadlineExceeded", "Job was active longer than specified deadline"};
     if (auto end = failed_indexes_end(job, tally)) return end;
     if (is_indexed(job))
@@ -101,17 +104,17 @@ std::size_t wanted_pods(const Job& job, const JobTally& tally) {
 // but the most advanced one of each.
 Pods useless(const JobView& view, const JobTally& tally) {
     if (!is_indexed(*view.job)) return {};
-    std::map<std::int64_t, std::vector<RankedPod>> by_index;
+    std::map<std::int64_t, Pods> by_index;
     Pods out;
     for (const auto& pod : tally.active)
         if (const auto index = completion_index(*view.job, *pod))
-            by_index[*index].push_back({pod, 0});
+            by_index[*index].push_back(pod);
         else
             out.push_back(pod);
     for (auto& [index, pods] : by_index) {
         if (pods.size() == 1) continue;
         const std::size_t surplus = pods.size() - 1;
-        for (auto& pod : pods_to_delete(std::move(pods), surplus, view.now))
+        for (auto& pod : job_pods_to_delete(std::move(pods), surplus))
             out.push_back(std::move(pod));
     }
     return out;
@@ -121,11 +124,11 @@ Pods too_many(const JobView& view, const JobTally& tally, std::size_t wanted) {
     Pods out = useless(view, tally);
     std::set<PodPtr> gone(out.begin(), out.end());
     if (tally.active.size() > wanted + out.size()) {
-        std::vector<RankedPod> others;
+        Pods others;
         for (const auto& pod : tally.active)
-            if (gone.count(pod) == 0) others.push_back({pod, 0});
+            if (gone.count(pod) == 0) others.push_back(pod);
         const std::size_t surplus = others.size() - wanted;
-        for (auto& pod : pods_to_delete(std::move(others), surplus, view.now))
+        for (auto& pod : job_pods_to_delete(std::move(others), surplus))
             out.push_back(std::move(pod));
     }
     if (out.size() > kBurst) out.resize(kBurst);
@@ -274,7 +277,7 @@ JobStep next_step(const JobView& view, const JobTally& tally, const JobFailures&
             out.end.reset();
         return out;
     }
-    out.again = deadline(*view.job);
+    out.again = deadline(view);
     if (is_complete(*view.job, tally) && (may_act || api::is_deleting(*view.job))) {
         out.end = JobEnd{true, "CompletionsReached", "Reached expected number of succeeded pods"};
         return out;

@@ -48,10 +48,10 @@ std::optional<Exit> matching_exit(const api::batch::PodFailurePolicyOnExitCodesR
 
 const api::core::PodCondition* matching_condition(const api::batch::PodFailurePolicyRule& rule,
                                                   const Pod& pod) {
-    for (const auto& wanted : rule.onpodconditions()) {
-        const auto* condition = pod_condition(pod, wanted.type());
-        if (condition != nullptr && condition->status() == wanted.status()) return condition;
-    }
+    for (const auto& condition : pod.status().conditions())
+        for (const auto& wanted : rule.onpodconditions())
+            if (condition.type() == wanted.type() && condition.status() == wanted.status())
+                return &condition;
     return nullptr;
 }
 
@@ -178,7 +178,7 @@ std::string success_of(const Job& job, const base::IndexSet& succeeded) {
 std::shared_ptr<Pod> job_pod(const Job& job, std::optional<std::int64_t> index, const Pod* last) {
     auto pod = pod_from_template(job.spec().template_(), job);
     auto* m = pod->mutable_metadata();
-    m->add_finalizers(kJobTracking);
+    if (!api::has_finalizer(*pod, kJobTracking)) m->add_finalizers(kJobTracking);
     if (!index) return pod;
     const std::string number_text = std::to_string(*index);
     const std::string suffix = "-" + number_text + "-";

@@ -26,6 +26,9 @@ OwnerScales::OwnerScales(std::shared_ptr<api::Client> client, api::Informers& in
 
 const api::ResourceInfo* OwnerScales::resource_of_owner(
     const api::meta::OwnerReference& owner) const {
+    // Owner references written by old releases name API versions that are not served.
+    if (owner.apiversion().starts_with("apps/") || owner.apiversion().starts_with("extensions/"))
+        return api::find_kind("apps/v1", owner.kind());
     if (const auto* built_in = api::find_kind(owner.apiversion(), owner.kind())) return built_in;
     for (const auto* resource : custom_.all())
         if (resource->kind == owner.kind() && resource->api_version() == owner.apiversion())
@@ -67,8 +70,11 @@ base::Task<OwnerScale> OwnerScales::of(api::meta::OwnerReference owner,
     const auto* type = object->GetDescriptor();
     if (type == ReplicaSet::descriptor()) {
         const auto* above = api::controller_of(*object);
-        if (above != nullptr && above->kind() == "Deployment")
-            co_return co_await of(*above, std::move(namespace_name));
+        if (above != nullptr && resource_of_owner(*above) == &api::resource_of<Deployment>()) {
+            auto scale = co_await of(*above, namespace_name);
+            // A ReplicaSet that has outlived its Deployment counts with its own scale.
+            if (scale || !api::is_not_found(scale.error())) co_return scale;
+        }
     }
     OwnerScale out;
     out.uid = owner.uid();

@@ -29,19 +29,39 @@ int ready_age(const api::core::Pod& pod, WallTime now) {
     return magnitude(api::from_time(ready->lasttransitiontime()), now);
 }
 
-int restarts(const api::core::Pod& pod) {
-    int most = 0;
+// The highest restart count of the regular containers and of the sidecars, negated.
+std::pair<int, int> restart_rank(const api::core::Pod& pod) {
+    int regular = 0;
+    int sidecar = 0;
     for (const auto& status : pod.status().containerstatuses())
-        most = std::max(most, status.restartcount());
-    return most;
+        regular = std::max(regular, status.restartcount());
+    for (const auto& container : pod.spec().initcontainers())
+        if (container.restartpolicy() == "Always")
+            for (const auto& status : pod.status().initcontainerstatuses())
+                if (status.name() == container.name())
+                    sidecar = std::max(sidecar, status.restartcount());
+    return {-regular, -sidecar};
+}
+
+auto progress_rank(const api::core::Pod& pod) {
+    return std::tuple(!pod.spec().nodename().empty(), phase_rank(pod.status().phase()),
+                      is_ready(pod));
+}
+
+auto job_order_of(const api::core::Pod& pod) {
+    const auto ready_since = is_ready(pod)
+                                 ? api::from_time(pod_condition(pod, "Ready")->lasttransitiontime())
+                                 : WallTime();
+    return std::tuple(progress_rank(pod), -ready_since.time_since_epoch(), restart_rank(pod),
+                      -pod.metadata().creationtimestamp().seconds(),
+                      std::string_view(pod.metadata().uid()));
 }
 
 // Less means: goes earlier.
 auto order_of(const RankedPod& ranked, WallTime now) {
     const auto& pod = *ranked.pod;
-    return std::tuple(pod.spec().nodename().empty() ? 0 : 1, phase_rank(pod.status().phase()),
-                      is_ready(pod) ? 1 : 0, deletion_cost(pod), -ranked.neighbours,
-                      ready_age(pod, now), -restarts(pod),
+    return std::tuple(progress_rank(pod), deletion_cost(pod), -ranked.neighbours,
+                      ready_age(pod, now), restart_rank(pod),
                       magnitude(api::from_time(pod.metadata().creationtimestamp()), now),
                       std::string_view(pod.metadata().uid()));
 }
@@ -57,6 +77,13 @@ std::vector<api::Ptr<api::core::Pod>> pods_to_delete(std::vector<RankedPod> pods
     for (std::size_t i = 0; i < std::min(count, pods.size()); ++i)
         out.push_back(pods[i].pod);
     return out;
+}
+
+Pods job_pods_to_delete(Pods pods, std::size_t count) {
+    std::sort(pods.begin(), pods.end(),
+              [](const PodPtr& a, const PodPtr& b) { return job_order_of(*a) < job_order_of(*b); });
+    pods.resize(std::min(count, pods.size()));
+    return pods;
 }
 
 }  // namespace controllers

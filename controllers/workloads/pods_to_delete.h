@@ -19,4 +19,8 @@ struct RankedPod {
 std::vector<api::Ptr<api::core::Pod>> pods_to_delete(std::vector<RankedPod> pods, std::size_t count,
                                                      WallTime now);
 
+// As pods_to_delete(), in a Job's order: ages count exactly, so that the least work is lost, and
+// deletion cost and neighbours do not count.
+Pods job_pods_to_delete(Pods pods, std::size_t count);
+
 }  // namespace controllers

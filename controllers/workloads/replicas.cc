@@ -4,6 +4,7 @@
 #include <map>
 
 #include "api/util.h"
+#include "base/later.h"
 #include "controllers/workloads/pods_to_delete.h"
 
 namespace controllers {
@@ -117,17 +118,26 @@ base::Task<void> ReplicaController::report(std::string key, api::ObjectPtr owner
     ReplicaStatus status;
     const auto now = api::wall_now();
     status.terminating = mine.terminating;
+    auto next_available = WallTime::max();
     for (const auto& pod : mine.pods) {
         ++status.replicas;
         if (has_labels(*pod, wish.pod_template->metadata().labels())) ++status.fully_labeled;
-        if (is_ready(*pod)) ++status.ready;
-        if (is_available(*pod, wish.min_ready, now)) ++status.available;
+        if (!is_ready(*pod)) continue;
+        ++status.ready;
+        if (is_available(*pod, wish.min_ready, now))
+            ++status.available;
+        else if (const auto* ready = pod_condition(*pod, "Ready"); ready->has_lasttransitiontime())
+            next_available =
+                std::min(next_available,
+                         base::later(api::from_time(ready->lasttransitiontime()), wish.min_ready));
     }
     status.failure_reason = std::move(failure.reason);
     status.failure_message = std::move(failure.message);
-    if (status.ready > status.available)
-        queue().add_after(key, std::min<base::Millis>(wish.min_ready, std::chrono::seconds(60)) +
-                                   base::Millis(50));
+    // Capped, because the wall clock may be set.
+    if (next_available != WallTime::max())
+        queue().add_after(
+            key, std::min<base::Millis>(std::chrono::ceil<base::Millis>(next_available - now),
+                                        std::chrono::minutes(1)));
     auto next = with_status(*owner, status);
     if (api::equivalent(*next, *owner)) co_return base::Status();
     api::ObjectPtr plain = std::move(next);

@@ -9,12 +9,12 @@ namespace {
 using api::batch::Job;
 constexpr int kWorkers = 5;
 
-// When the job is to go; nullopt when it is not.
+// When the Job expires; nullopt if it has no TTL, or its finish time is unknown.
 std::optional<WallTime> expiry(const Job& job) {
     if (!job.spec().has_ttlsecondsafterfinished() || api::is_deleting(job)) return std::nullopt;
     for (const auto& condition : job.status().conditions())
         if ((condition.type() == "Complete" || condition.type() == "Failed") &&
-            condition.status() == "True")
+            condition.status() == "True" && condition.has_lasttransitiontime())
             return api::from_time(condition.lasttransitiontime()) +
                    std::chrono::seconds(job.spec().ttlsecondsafterfinished());
     return std::nullopt;

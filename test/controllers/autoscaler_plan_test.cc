@@ -289,4 +289,18 @@ TEST(MetricsApi, ReadsWhatServersSay) {
     EXPECT_TRUE(controllers::read_pod_metrics(json("[1, 2]"), "cpu", "")->empty());
 }
 
+TEST(AutoscalerUsage, PodLevelRequestsIncludeTheOverheadAndNeedNoContainerRequests) {
+    ScaledPods scaled = pods("r");
+    auto pod = api::copy(*scaled.pods[0]);
+    scaled.pods[0] = pod;
+    auto* spec = pod->mutable_spec();
+    (*spec->mutable_resources()->mutable_requests())["memory"].set_string("1Gi");
+    (*spec->mutable_overhead())["cpu"].set_string("1");
+    spec->add_containers()->set_name("without-requests");
+    EXPECT_EQ(text(controllers::by_utilization(scaled, samples({1000}), "cpu", "", 50)), "1 50%");
+    EXPECT_EQ(
+        text(controllers::by_utilization(scaled, samples({1000}), "ephemeral-storage", "", 50)),
+        "missing pod-level request for ephemeral-storage in Pod p0");
+}
+
 }  // namespace

@@ -406,4 +406,23 @@ TEST_F(DeploymentTest, SpreadsANewSizeOverAllActiveReplicaSets) {
     EXPECT_GT(steps[0].replicas, steps[1].replicas);
 }
 
+TEST_F(DeploymentTest, WhilePausedTheCurrentReplicaSetFollowsAnnotations) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        co_await begin();
+        (void)co_await client_->create<Deployment>(deployment("web", 1));
+        co_await complete();
+        auto next = api::copy(*web());
+        next->mutable_spec()->set_paused(true);
+        next->mutable_spec()->set_minreadyseconds(7);
+        (*next->mutable_metadata()->mutable_annotations())["team"] = "a";
+        server_->put(next);
+        const auto copied = [this] {
+            const auto rs = server_->all<ReplicaSet>().at(0);
+            return api::annotation(*rs, "team") == "a" && rs->spec().minreadyseconds() == 7;
+        };
+        EXPECT_TRUE(co_await test::eventually(copied));
+        co_await stop();
+    });
+}
+
 }  // namespace

@@ -166,4 +166,23 @@ TEST_F(DisruptionTest, MembersFollowSelectorsAndLabels) {
     });
 }
 
+TEST_F(DisruptionTest, AReplicaSetWhoseDeploymentIsMissingCountsWithItsOwnScale) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        auto b = budget("web");
+        *b->mutable_spec()->mutable_maxunavailable() = api::int_or_string(1);
+        server_->put(b);
+        auto rs = replica_set("web", 3);
+        auto* owner = rs->mutable_metadata()->add_ownerreferences();
+        owner->set_apiversion("extensions/v1beta1");
+        owner->set_kind("Deployment");
+        owner->set_name("web");
+        owner->set_uid("deleted");
+        owner->set_controller(true);
+        server_->put(rs);
+        co_await begin();
+        EXPECT_TRUE(co_await test::eventually([this] { return says("3 2 3 1"); }));
+        co_await stop();
+    });
+}
+
 }  // namespace

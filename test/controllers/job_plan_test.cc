@@ -337,5 +337,36 @@ TEST(JobStatus, TellsOfSuspensionOnlyWhoWasSuspended) {
     EXPECT_TRUE(status.has_starttime());
 }
 
+TEST(JobPlan, ADeadlineOfZeroFailsTheJobBeforeItHasPods) {
+    const JobView view{job_of("activeDeadlineSeconds: 0"), {}, &kNone, kNow};
+    const JobStep step = next_step(view, tally_of(view), {}, true);
+    EXPECT_EQ(step.create, 0);
+    EXPECT_EQ(step.end.value_or(JobEnd()).reason, "DeadlineExceeded");
+}
+
+TEST(JobPlan, RestartsOfATerminatingPodCountTowardsTheBackoffLimit) {
+    auto pod = api::copy(*pod_of("Deleting", 0));
+    pod->mutable_status()->add_containerstatuses()->set_restartcount(3);
+    const auto job = job_of("backoffLimit: 3, template: {spec: {restartPolicy: OnFailure}}");
+    const JobView view{job, {pod}, &kNone, kNow};
+    EXPECT_EQ(next_step(view, tally_of(view), {}, true).end.value_or(JobEnd()).reason,
+              "BackoffLimitExceeded");
+}
+
+TEST(JobPlan, TheNewestSurplusPodIsDeletedWhateverItsDeletionCost) {
+    auto newest = api::copy(*pod_of("Running", 1));
+    auto* m = newest->mutable_metadata();
+    *m->mutable_creationtimestamp() = api::to_time(kNow - std::chrono::minutes(59));
+    (*m->mutable_annotations())["controller.kubernetes.io/pod-deletion-cost"] = "100";
+    const JobView view{job_of("parallelism: 1"), {pod_of("Running", 0), newest}, &kNone, kNow};
+    EXPECT_EQ(step_in_words(view), "remove b");
+}
+
+TEST(JobPlan, ATemplateWithTheTrackingFinalizerDoesNotGetItTwice) {
+    const auto job =
+        job_of("template: {metadata: {finalizers: [batch.kubernetes.io/job-tracking]}}");
+    EXPECT_EQ(job_pod(*job, std::nullopt, nullptr)->metadata().finalizers_size(), 1);
+}
+
 }  // namespace
 }  // namespace controllers

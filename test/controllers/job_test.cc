@@ -220,4 +220,51 @@ TEST_F(JobWithSlowCache, CountsAPodOnceWhenTheCacheCatchesUpWhileOthersAreMade) 
     });
 }
 
+class JobCleanupTest : public test::Cluster {};
+
+TEST_F(JobCleanupTest, AJobWithoutAFinishTimeDoesNotExpire) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        for (const std::string name : {"a-no-time", "b-expired"}) {
+            auto job = std::make_shared<Job>();
+            job->mutable_metadata()->set_namespace_("default");
+            job->mutable_metadata()->set_name(name);
+            job->mutable_spec()->set_ttlsecondsafterfinished(60);
+            auto* condition = job->mutable_status()->add_conditions();
+            condition->set_type("Complete");
+            condition->set_status("True");
+            if (name == "b-expired") condition->mutable_lasttransitiontime()->set_seconds(1000);
+            server_->put(job);
+        }
+        co_await start(controllers::make_ttl_after_finished(loop_, client_, *informers_));
+        const auto deleted = [this] { return server_->count("delete", "jobs") > 0; };
+        EXPECT_TRUE(co_await test::eventually(deleted));
+        EXPECT_EQ(server_->count("get", "jobs"), 1);
+        co_await stop();
+        EXPECT_FALSE(api::is_deleting(*server_->find<Job>("default/a-no-time")));
+    });
+}
+
+TEST_F(JobCleanupTest, APodOfAJobKindInAnotherGroupKeepsItsFinalizer) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        for (const std::string group : {"a.example.com", "batch"}) {
+            auto pod = test::pod(group);
+            pod->mutable_metadata()->add_finalizers(kJobTracking);
+            auto* owner = pod->mutable_metadata()->add_ownerreferences();
+            owner->set_apiversion(group + "/v1");
+            owner->set_kind("Job");
+            owner->set_name("j");
+            owner->set_uid("1");
+            owner->set_controller(true);
+            server_->put(pod);
+        }
+        co_await start(controllers::make_job_orphans(loop_, client_, *informers_));
+        const auto released = [this] {
+            return !api::has_finalizer(*server_->find<Pod>("default/batch"), kJobTracking);
+        };
+        EXPECT_TRUE(co_await test::eventually(released));
+        EXPECT_EQ(server_->count("get", "jobs"), 1);
+        co_await stop();
+    });
+}
+
 }  // namespace

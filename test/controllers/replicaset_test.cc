@@ -220,4 +220,41 @@ TEST(PodsToDelete, TakesThoseThatMatterLeast) {
                                                "young", "old"}));
 }
 
+TEST_F(ReplicaSetTest, APodBecomesAvailableAsSoonAsMinReadySecondsHavePassed) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        auto rs = replica_set("web", 1);
+        rs->mutable_spec()->set_minreadyseconds(3600);
+        server_->put(rs);
+        auto pod = test::pod("a", "n1");
+        auto* ready = pod->mutable_status()->add_conditions();
+        ready->set_type("Ready");
+        ready->set_status("True");
+        *ready->mutable_lasttransitiontime() =
+            api::to_time(api::wall_now() - std::chrono::seconds(3598));
+        server_->put(pod);
+        co_await start(controllers::make_replicaset(loop_, client_, *informers_, *events_));
+        const auto available = [this] {
+            return server_->find<ReplicaSet>("default/web")->status().availablereplicas() == 1;
+        };
+        EXPECT_TRUE(co_await test::eventually(available));
+        co_await stop();
+    });
+}
+
+TEST(PodsToDelete, SidecarRestartsBreakATie) {
+    auto steady = test::pod("steady", "n1");
+    steady->mutable_metadata()->set_uid("1");
+    auto crashing = test::pod("crashing", "n1");
+    crashing->mutable_metadata()->set_uid("2");
+    auto* sidecar = crashing->mutable_spec()->add_initcontainers();
+    sidecar->set_name("proxy");
+    sidecar->set_restartpolicy("Always");
+    auto* status = crashing->mutable_status()->add_initcontainerstatuses();
+    status->set_name("proxy");
+    status->set_restartcount(4);
+    const auto order =
+        controllers::pods_to_delete({{steady, 0}, {crashing, 0}}, 1, api::wall_now());
+    EXPECT_EQ(order.at(0)->metadata().name(), "crashing");
+}
+
 }  // namespace
