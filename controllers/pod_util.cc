@@ -52,6 +52,9 @@ void set_disruption_target(api::core::Pod* pod, const char* reason, const char* 
                            WallTime now) {
     api::set_condition(pod->mutable_status()->mutable_conditions(), "DisruptionTarget", "True",
                        reason, message, now);
+    for (auto& condition : *pod->mutable_status()->mutable_conditions())
+        if (condition.type() == "DisruptionTarget")
+            condition.set_observedgeneration(pod->metadata().generation());
 }
 
 bool is_ending_namespace(const base::Error& error) {

@@ -23,6 +23,10 @@ std::string day_of(WallTime time) {
     return out.substr(0, out.find('T'));
 }
 
+bool is_day(std::string_view text) {
+    return api::codec::parse_rfc3339(std::string(text) + "T00:00:00Z", false).has_value();
+}
+
 class LegacyTokens final : public api::Controller {
   public:
     LegacyTokens(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
@@ -40,20 +44,23 @@ class LegacyTokens final : public api::Controller {
     base::Task<void> reconcile(std::string key) override {
         const auto tracking = co_await client_->get<api::core::ConfigMap>("kube-system", kTracking);
         if (!tracking && !api::is_not_found(tracking.error())) co_return tracking.error();
+        base::Status out;
         if (tracking && (*tracking)->data().contains("since") &&
             is_long_ago((*tracking)->data().at("since"))) {
-            for (const auto& secret : api::Informer::all_as<Secret>(secrets_.list()))
-                if (secret->type() == api::kTokenSecretType && is_forgotten(*secret))
-                    CO_TRY_VOID(co_await retire(secret));
+            for (const auto& secret : api::Informer::all_as<Secret>(secrets_.list())) {
+                if (secret->type() != api::kTokenSecretType || !is_forgotten(*secret)) continue;
+                // One Secret that cannot be written must not keep the others valid.
+                const auto retired = co_await retire(secret);
+                if (!retired) out = retired.error().with_context("Secret " + api::key_of(*secret));
+            }
         }
         queue().add_after(key, std::chrono::days(1));
-        co_return base::Status();
+        co_return out;
     }
 
     // False for what is no day.
     bool is_long_ago(std::string_view day) const {
-        return api::codec::parse_rfc3339(std::string(day) + "T00:00:00Z", false) &&
-               day < day_of(clock_() - kPeriod);
+        return is_day(day) && day < day_of(clock_() - kPeriod);
     }
 
     bool is_forgotten(const Secret& secret) const {
@@ -65,9 +72,12 @@ class LegacyTokens final : public api::Controller {
             return api::references_of(api::as<api::core::Pod>(*pod).spec())
                 .secrets.contains({"", m.name()});
         };
+        const auto uid = api::annotation(secret, api::kAccountUidAnnotation);
+        if (account == nullptr || api::is_deleting(secret) ||
+            (!uid.empty() && uid != account->metadata().uid()))
+            return false;
         // What people have made is not listed in its account.
         return is_long_ago(made) && is_long_ago(api::label(secret, api::kLastUsedLabel, made)) &&
-               account != nullptr &&
                std::ranges::any_of(account->secrets(),
                                    [&](const auto& one) { return one.name() == m.name(); }) &&
                std::ranges::none_of(pods_.in_namespace(m.namespace_()), mounts_it);
@@ -75,7 +85,7 @@ class LegacyTokens final : public api::Controller {
 
     base::Task<void> retire(api::Ptr<Secret> secret) {
         const auto& m = secret->metadata();
-        if (!m.labels().contains(api::kInvalidSinceLabel)) {
+        if (!is_day(api::label(*secret, api::kInvalidSinceLabel))) {
             boost::json::object patch;
             patch["metadata"].emplace_object()["labels"].emplace_object()[api::kInvalidSinceLabel] =
                 day_of(clock_());

@@ -12,6 +12,12 @@ using api::core::Namespace;
 
 constexpr const char* kName = "kube-root-ca.crt";
 constexpr const char* kKey = "ca.crt";
+constexpr const char* kDescriptionKey = "kubernetes.io/description";
+// The same text as upstream, so that the annotation is equal in imported and new namespaces.
+constexpr const char* kDescription =
+    "Contains a CA bundle that can be used to verify the kube-apiserver when using internal "
+    "endpoints such as the internal service IP or kubernetes.default.svc. No other usage is "
+    "guaranteed across distributions of Kubernetes clusters.";
 
 api::InformerOptions published_ones() {
     api::InformerOptions out;
@@ -58,6 +64,7 @@ class RootCaPublisher final : public api::Controller {
         auto map = found ? api::copy(*found) : std::make_shared<ConfigMap>();
         map->clear_data();
         (*map->mutable_data())[kKey] = authority_.pem();
+        (*map->mutable_metadata()->mutable_annotations())[kDescriptionKey] = kDescription;
         if (!found) {
             map->mutable_metadata()->set_namespace_(key);
             map->mutable_metadata()->set_name(kName);
@@ -67,7 +74,7 @@ class RootCaPublisher final : public api::Controller {
         }
         const auto held = found->data().find(kKey);
         if (found->data().size() == 1 && held != found->data().end() &&
-            held->second == authority_.pem())
+            held->second == authority_.pem() && !api::annotation(*found, kDescriptionKey).empty())
             co_return base::Status();
         CO_TRY_VOID(co_await client_->update<ConfigMap>(std::move(map)));
         co_return base::Status();

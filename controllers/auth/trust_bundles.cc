@@ -60,13 +60,18 @@ class TrustBundlePublisher final : public api::Controller {
         const std::string anchors = kinds::authorities_in(authority_.pem());
         if (wait_for(bundles_, queue(), key) || anchors.empty()) co_return base::Status();
         const std::string name = name_of(anchors);
-        if (bundles_.get(name) == nullptr) {
+        const auto current = bundles_.get_as<ClusterTrustBundle>(name);
+        if (current == nullptr) {
             auto bundle = std::make_shared<ClusterTrustBundle>();
             bundle->mutable_metadata()->set_name(name);
             bundle->mutable_spec()->set_signername(kSigner);
             bundle->mutable_spec()->set_trustbundle(anchors);
             const auto made = co_await client_->create<ClusterTrustBundle>(std::move(bundle));
             if (!made && !api::is_already_exists(made.error())) co_return made.error();
+        } else if (current->spec().trustbundle() != anchors) {
+            auto repaired = api::copy(*current);
+            repaired->mutable_spec()->set_trustbundle(anchors);
+            CO_TRY_VOID(co_await client_->update<ClusterTrustBundle>(std::move(repaired)));
         }
         for (const auto& other : bundles_.list()) {
             const std::string old = api::meta_of(*other).name();

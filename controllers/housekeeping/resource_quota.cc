@@ -100,7 +100,8 @@ class Quotas final : public api::Controller {
         const auto& ns = api::meta_of(before).namespace_();
         for (const auto& quota : quotas_.in_namespace(ns)) {
             const auto& q = api::as<ResourceQuota>(*quota);
-            const auto had = kinds::quota_usage(q, resource, before, at);
+            // The status may still include a pod whose grace period has expired since.
+            const auto had = kinds::quota_usage(q, resource, before, {});
             const auto has =
                 now == nullptr ? kinds::QuotaAmounts() : kinds::quota_usage(q, resource, *now, at);
             if (had != has)
@@ -114,7 +115,7 @@ class Quotas final : public api::Controller {
             co_return base::Status();
         }
         const auto quota = quotas_.get_as<ResourceQuota>(key);
-        if (quota == nullptr || api::is_deleting(*quota)) co_return base::Status();
+        if (quota == nullptr) co_return base::Status();
         kinds::QuotaAmounts used;
         for (const auto& [name, limit] : quota->spec().hard())
             used[name] = api::Quantity::of(0, api::Quantity::from(limit).format());

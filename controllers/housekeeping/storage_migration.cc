@@ -31,25 +31,14 @@ bool is_refusal(const base::Error& error) {
     return status == 400 || status == 403 || status == 405 || status == 413 || status == 422;
 }
 
-std::string stored_versions_patch(const Definition& definition) {
-    const auto stored = std::ranges::find_if(definition.spec().versions(),
-                                             [](const auto& v) { return v.storage(); });
-    boost::json::object out;
-    // Refused if it has changed since the migration began.
-    out["metadata"].emplace_object()["resourceVersion"] = definition.metadata().resourceversion();
-    out["status"].emplace_object()["storedVersions"].emplace_array().emplace_back(stored->name());
-    return api::json_text(out);
-}
-
 class StorageMigration final : public api::Controller {
   public:
     StorageMigration(base::Loop& loop, std::shared_ptr<api::Client> client,
                      api::Informers& informers)
         : Controller("storage-version-migrator", loop, 1),
           client_(std::move(client)),
-          migrations_(informers.of<Migration>()),
-          definitions_(informers.of<Definition>()) {
-        follow(definitions_, &custom_);
+          migrations_(informers.of<Migration>()) {
+        follow(informers.of<Definition>(), &custom_);
         watch_own(migrations_);
     }
 
@@ -61,7 +50,7 @@ class StorageMigration final : public api::Controller {
         base::Status done = api::bad_request("resource does not exist in discovery");
         if (resource != nullptr) {
             CO_TRY(migration, co_await begin(migration, resource));
-            done = co_await migrate(resource);
+            done = co_await migrate(name, resource);
         } else if (api::wall_now() <
                    api::from_time(migration->metadata().creationtimestamp()) + kPatience) {
             queue().add_after(name, std::chrono::seconds(1));
@@ -105,8 +94,48 @@ class StorageMigration final : public api::Controller {
         co_return co_await client_->update_status<Migration>(std::move(next));
     }
 
-    base::Task<void> migrate(const api::ResourceInfo* resource) {
-        const auto definition = definitions_.get_as<Definition>(resource->qualified());
+    base::Task<void> migrate(std::string name, const api::ResourceInfo* resource) {
+        if (resource->custom == nullptr) co_return co_await rewrite_all(resource);
+        CO_TRY(auto crd, co_await client_->get<Definition>("", resource->qualified()));
+        CO_TRY(crd, co_await patch_crd(api::copy(*crd), "MigrationRunning",
+                                       "Migration " + name + " is running"));
+        const auto done = co_await rewrite_all(resource);
+        if (!done && !is_refusal(done.error())) co_return done;
+        auto next = api::copy(*crd);
+        if (!done) {
+            CO_TRY_VOID(co_await patch_crd(next, "MigrationFailed", "The migration has failed"));
+            co_return done;
+        }
+        next->mutable_status()->clear_storedversions();
+        for (const auto& version : crd->spec().versions())
+            if (version.storage()) next->mutable_status()->add_storedversions(version.name());
+        CO_TRY_VOID(co_await patch_crd(
+            next, "MigrationSucceeded",
+            "The migration has succeeded and the stored versions have been updated"));
+        co_return done;
+    }
+
+    // Writes the status of `crd` with the StorageMigrating condition. Conflict if the CRD has
+    // changed since it was read, which starts the migration again.
+    base::Task<api::Ptr<Definition>> patch_crd(std::shared_ptr<Definition> crd, std::string reason,
+                                               std::string message) {
+        auto* conditions = crd->mutable_status()->mutable_conditions();
+        api::set_condition(conditions, "StorageMigrating",
+                           reason == "MigrationRunning" ? "True" : "False", reason, message,
+                           api::wall_now());
+        for (auto& condition : *conditions)
+            if (condition.type() == "StorageMigrating")
+                condition.set_observedgeneration(crd->metadata().generation());
+        boost::json::object patch;
+        patch["metadata"].emplace_object()["resourceVersion"] = crd->metadata().resourceversion();
+        patch["status"] = api::to_value(crd->status());
+        CO_TRY(const auto written,
+               co_await client_->patch(api::resource_of<Definition>(), "", crd->metadata().name(),
+                                       api::PatchType::kMerge, api::json_text(patch), "status"));
+        co_return api::as<Definition>(written);
+    }
+
+    base::Task<void> rewrite_all(const api::ResourceInfo* resource) {
         api::ListOptions page;
         page.limit = api::kWritesAtOnce;
         do {
@@ -119,10 +148,6 @@ class StorageMigration final : public api::Controller {
                 if (!one) co_return one;
             page.continue_token = list.continue_token;
         } while (!page.continue_token.empty());
-        if (definition != nullptr)
-            CO_TRY_VOID(co_await client_->patch(
-                api::resource_of<Definition>(), "", definition->metadata().name(),
-                api::PatchType::kMerge, stored_versions_patch(*definition), "status"));
         co_return base::Status();
     }
 
@@ -137,7 +162,6 @@ class StorageMigration final : public api::Controller {
 
     std::shared_ptr<api::Client> client_;
     api::Informer& migrations_;
-    api::Informer& definitions_;
     api::CustomResources custom_;
 };
 

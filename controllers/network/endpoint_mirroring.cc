@@ -1,9 +1,14 @@
 #include "controllers/network/endpoint_mirroring.h"
 
 #include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <tuple>
 
 #include "api/status.h"
 #include "api/util.h"
+#include "kinds/addresses.h"
 
 namespace controllers {
 namespace {
@@ -22,29 +27,80 @@ constexpr const char* kSkip = "endpointslice.kubernetes.io/skip-mirror";
 // Of Endpoints that are a lock and no addresses.
 constexpr const char* kLeader = "control-plane.alpha.kubernetes.io/leader";
 
-bool is_ipv6(const api::core::EndpointAddress& address) {
-    return address.ip().find(':') != std::string::npos;
+using AddressKey = std::pair<std::string, std::string>;  // IP, UID of the target
+using Readiness = std::map<AddressKey, bool>;
+// Name, number, protocol and appProtocol. Number 0 stands for a subset without ports.
+using PortKey = std::tuple<std::string, int, std::string, std::optional<std::string>>;
+
+struct MergedSubsets {
+    std::map<AddressKey, const api::core::EndpointAddress*> addresses;  // the first mention
+    std::map<Readiness, std::vector<PortKey>> ports;
+};
+
+MergedSubsets merge_subsets(const Endpoints& endpoints) {
+    MergedSubsets out;
+    // Ports that appear in the same subsets are handled together, so that the work is not
+    // proportional to ports times addresses.
+    std::map<PortKey, std::set<int>> subsets_of_port;
+    for (int i = 0; i < endpoints.subsets_size(); ++i) {
+        if (endpoints.subsets(i).ports().empty()) subsets_of_port[PortKey()].insert(i);
+        for (const auto& port : endpoints.subsets(i).ports()) {
+            PortKey key(port.name(), port.port(), port.protocol().empty() ? "TCP" : port.protocol(),
+                        std::nullopt);
+            if (port.has_appprotocol()) std::get<3>(key) = port.appprotocol();
+            subsets_of_port[key].insert(i);
+        }
+    }
+    std::map<std::set<int>, std::vector<PortKey>> groups;
+    for (const auto& [port, subsets] : subsets_of_port)
+        groups[subsets].push_back(port);
+    for (const auto& [subsets, ports] : groups) {
+        Readiness readiness;
+        for (const int i : subsets)
+            for (const bool ready : {true, false})
+                for (const auto& address : ready ? endpoints.subsets(i).addresses()
+                                                 : endpoints.subsets(i).notreadyaddresses()) {
+                    const AddressKey key(address.ip(), address.targetref().uid());
+                    out.addresses.emplace(key, &address);
+                    readiness.emplace(key, ready).first->second &= ready;
+                }
+        auto& merged = out.ports[std::move(readiness)];
+        merged.insert(merged.end(), ports.begin(), ports.end());
+    }
+    return out;
 }
 
-void add_endpoints(const google::protobuf::RepeatedPtrField<api::core::EndpointAddress>& addresses,
-                   bool ipv6, bool ready, EndpointSlice* slice) {
-    for (const auto& address : addresses) {
-        if (is_ipv6(address) != ipv6) continue;
-        if (slice->endpoints_size() == kMaxMirroredEndpoints) return;
-        auto* endpoint = slice->add_endpoints();
-        endpoint->add_addresses(address.ip());
-        endpoint->mutable_conditions()->set_ready(ready);
-        if (!address.hostname().empty()) endpoint->set_hostname(address.hostname());
-        if (address.has_nodename()) endpoint->set_nodename(address.nodename());
-        if (address.has_targetref()) *endpoint->mutable_targetref() = address.targetref();
+EndpointSlice empty_slice(const char* address_type, const std::vector<PortKey>& ports) {
+    EndpointSlice slice;
+    slice.set_addresstype(address_type);
+    for (const auto& [name, number, protocol, app_protocol] : ports) {
+        if (number == 0) continue;
+        auto* port = slice.add_ports();
+        port->set_name(name);
+        port->set_port(number);
+        port->set_protocol(protocol);
+        if (app_protocol) port->set_appprotocol(*app_protocol);
     }
+    return slice;
+}
+
+void add_endpoint(const api::core::EndpointAddress& address, std::string ip, bool ready,
+                  EndpointSlice* slice) {
+    auto* endpoint = slice->add_endpoints();
+    endpoint->add_addresses(std::move(ip));
+    endpoint->mutable_conditions()->set_ready(ready);
+    if (!address.hostname().empty()) endpoint->set_hostname(address.hostname());
+    if (address.has_nodename()) endpoint->set_nodename(address.nodename());
+    if (address.has_targetref()) *endpoint->mutable_targetref() = address.targetref();
 }
 
 class Mirroring final : public api::Controller {
   public:
-    Mirroring(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers)
+    Mirroring(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
+              api::EventRecorder& events)
         : Controller("endpointslice-mirroring-controller", loop, kWorkers),
           client_(std::move(client)),
+          events_(events),
           endpoints_(informers.of<Endpoints>()),
           services_(informers.of<Service>()),
           slices_(informers.of<EndpointSlice>()) {
@@ -83,8 +139,10 @@ class Mirroring final : public api::Controller {
         if (current == nullptr) {
             m->set_namespace_(from.namespace_());
             m->set_generatename(from.name() + "-");
-            *m->add_ownerreferences() = api::controller_ref(endpoints);
         }
+        // The Endpoints may have been recreated under the same name.
+        m->clear_ownerreferences();
+        *m->add_ownerreferences() = api::controller_ref(endpoints);
         *m->mutable_labels() = from.labels();
         (*m->mutable_labels())[kServiceName] = from.name();
         (*m->mutable_labels())[kManagedBy] = kManager;
@@ -100,9 +158,15 @@ class Mirroring final : public api::Controller {
     // Takes the slice that may become `wanted`, whose address type never changes, out of `left`;
     // null when there is none.
     static api::Ptr<EndpointSlice> take(const EndpointSlice& wanted, Slices* left) {
-        const auto it = std::find_if(left->begin(), left->end(), [&](const auto& slice) {
+        const auto same_type = [&](const auto& slice) {
             return slice->addresstype() == wanted.addresstype();
+        };
+        auto it = std::ranges::find_if(*left, [&](const auto& slice) {
+            return same_type(slice) &&
+                   std::ranges::equal(slice->ports(), wanted.ports(),
+                                      [](const auto& a, const auto& b) { return api::same(a, b); });
         });
+        if (it == left->end()) it = std::ranges::find_if(*left, same_type);
         if (it == left->end()) return nullptr;
         auto out = *it;
         left->erase(it);
@@ -115,10 +179,20 @@ class Mirroring final : public api::Controller {
             if (!api::is_deleting(*slice)) left.push_back(api::as<EndpointSlice>(slice));
         const std::size_t before = left.size();
         const auto endpoints = endpoints_.get_as<Endpoints>(key);
-        std::vector<EndpointSlice> wanted;
+        MirroredSlices wanted;
         if (is_mirrored(key, endpoints)) wanted = mirrored_slices(*endpoints);
+        if (wanted.invalid > 0)
+            events_.warning(
+                *endpoints, "InvalidIPAddress",
+                fmt::format("Skipped {} invalid IP addresses when mirroring to EndpointSlices",
+                            wanted.invalid));
+        if (wanted.over_limit > 0)
+            events_.warning(*endpoints, "TooManyAddressesToMirror",
+                            fmt::format("A max of {} addresses can be mirrored to EndpointSlices "
+                                        "per Endpoints subset. {} addresses were skipped",
+                                        kMaxMirroredEndpoints, wanted.over_limit));
         std::size_t made = 0;
-        for (auto& slice : wanted) {
+        for (auto& slice : wanted.slices) {
             const auto current = take(slice, &left);
             auto next = over(current, *endpoints, std::move(slice));
             if (current == nullptr) {
@@ -141,6 +215,7 @@ class Mirroring final : public api::Controller {
     }
 
     std::shared_ptr<api::Client> client_;
+    api::EventRecorder& events_;
     api::Informer& endpoints_;
     api::Informer& services_;
     api::Informer& slices_;
@@ -148,31 +223,35 @@ class Mirroring final : public api::Controller {
 
 }  // namespace
 
-std::vector<EndpointSlice> mirrored_slices(const Endpoints& endpoints) {
-    std::vector<EndpointSlice> out;
-    for (const auto& subset : endpoints.subsets())
-        for (const bool ipv6 : {false, true}) {
-            EndpointSlice slice;
-            slice.set_addresstype(ipv6 ? "IPv6" : "IPv4");
-            add_endpoints(subset.addresses(), ipv6, true, &slice);
-            add_endpoints(subset.notreadyaddresses(), ipv6, false, &slice);
-            if (slice.endpoints().empty()) continue;
-            for (const auto& port : subset.ports()) {
-                auto* made = slice.add_ports();
-                made->set_name(port.name());
-                made->set_port(port.port());
-                made->set_protocol(port.protocol().empty() ? "TCP" : port.protocol());
-                if (port.has_appprotocol()) made->set_appprotocol(port.appprotocol());
+MirroredSlices mirrored_slices(const Endpoints& endpoints) {
+    MirroredSlices out;
+    const MergedSubsets merged = merge_subsets(endpoints);
+    for (const auto& [readiness, ports] : merged.ports) {
+        EndpointSlice v4 = empty_slice("IPv4", ports);
+        EndpointSlice v6 = empty_slice("IPv6", ports);
+        for (const bool pass : {true, false})
+            for (const auto& [key, ready] : readiness) {
+                if (ready != pass) continue;
+                const auto ip = kinds::read_ip(key.first);
+                if (!ip)
+                    ++out.invalid;
+                else if (v4.endpoints_size() + v6.endpoints_size() == kMaxMirroredEndpoints)
+                    ++out.over_limit;
+                else
+                    add_endpoint(*merged.addresses.at(key), ip->address.text(), ready,
+                                 ip->address.v4 ? &v4 : &v6);
             }
-            out.push_back(std::move(slice));
-        }
+        for (auto* slice : {&v4, &v6})
+            if (!slice->endpoints().empty()) out.slices.push_back(std::move(*slice));
+    }
     return out;
 }
 
 std::unique_ptr<api::Controller> make_endpoint_mirroring(base::Loop& loop,
                                                          std::shared_ptr<api::Client> client,
-                                                         api::Informers& informers) {
-    return std::make_unique<Mirroring>(loop, std::move(client), informers);
+                                                         api::Informers& informers,
+                                                         api::EventRecorder& events) {
+    return std::make_unique<Mirroring>(loop, std::move(client), informers, events);
 }
 
 }  // namespace controllers

@@ -9,17 +9,25 @@
 #include "api/proto/core_v1_service.pb.h"
 #include "api/proto/discovery_v1.pb.h"
 #include "client/controller.h"
+#include "client/events.h"
 
 namespace controllers {
 
 // Of a subset, ready ones first; the rest is left out.
 inline constexpr int kMaxMirroredEndpoints = 1000;
 
-// Address type, endpoints and ports of a slice for each subset and family of addresses.
-std::vector<api::discovery::EndpointSlice> mirrored_slices(const api::core::Endpoints& endpoints);
+struct MirroredSlices {
+    std::vector<api::discovery::EndpointSlice> slices;  // address type, endpoints and ports only
+    int invalid = 0;                                    // addresses that are not IP addresses
+    int over_limit = 0;
+};
+// Subsets are merged first: ports with the same addresses share one slice for each IP family. An
+// address that is listed as both ready and not ready for a port is not ready.
+MirroredSlices mirrored_slices(const api::core::Endpoints& endpoints);
 
 std::unique_ptr<api::Controller> make_endpoint_mirroring(base::Loop& loop,
                                                          std::shared_ptr<api::Client> client,
-                                                         api::Informers& informers);
+                                                         api::Informers& informers,
+                                                         api::EventRecorder& events);
 
 }  // namespace controllers

@@ -1,5 +1,7 @@
 #include "controllers/network/node_ranges.h"
 
+#include <map>
+
 #include <fmt/format.h>
 
 #include <boost/json/array.hpp>
@@ -25,6 +27,9 @@ class NodeRanges final : public api::Controller {
         // Before the first one is given, all nodes that are there have been seen.
         nodes_.on_change([this](const auto& before, const auto& now) {
             const auto& node = api::as<Node>(now != nullptr ? *now : *before);
+            if (now == nullptr || !node.spec().podcidrs().empty())
+                if (const auto reserved = reserved_.extract(node.metadata().name()))
+                    give_back(reserved.mapped());
             for (const auto& range : node.spec().podcidrs())
                 for (auto& each : blocks_)
                     now != nullptr ? each.take(range) : each.free(range);
@@ -38,16 +43,7 @@ class NodeRanges final : public api::Controller {
         const auto node = nodes_.get_as<Node>(key);
         if (node == nullptr || !node->spec().podcidrs().empty() || api::is_deleting(*node))
             co_return base::Status();
-        std::vector<std::string> ranges;
-        for (auto& blocks : blocks_) {
-            auto range = blocks.give();
-            if (!range) {
-                give_back(ranges);
-                tell(*node, "CIDRNotAvailable");
-                co_return base::unavailable("all ranges of addresses are taken");
-            }
-            ranges.push_back(std::move(*range));
-        }
+        CO_TRY(const auto ranges, reserve(*node));
         const boost::json::value body{
             {"spec",
              {{"podCIDR", ranges.front()},
@@ -56,12 +52,27 @@ class NodeRanges final : public api::Controller {
             co_await client_->patch(api::resource_of<Node>(), "", key, api::PatchType::kStrategic,
                                     api::json_text(body), std::string());
         if (done) co_return base::Status();
-        // What may have been written all the same stays taken.
-        const base::Code code = done.error().code;
-        if (code != base::Code::kDeadlineExceeded && code != base::Code::kUnavailable)
-            give_back(ranges);
         if (!api::is_not_found(done.error())) tell(*node, "CIDRAssignmentFailed");
         co_return done.error();
+    }
+
+    // A failed patch may have been applied, so a node keeps the same CIDRs for every attempt until
+    // the cache shows the outcome.
+    base::Result<std::vector<std::string>> reserve(const Node& node) {
+        if (const auto it = reserved_.find(node.metadata().name()); it != reserved_.end())
+            return it->second;
+        std::vector<std::string> ranges;
+        for (auto& blocks : blocks_) {
+            auto range = blocks.give();
+            if (!range) {
+                give_back(ranges);
+                tell(node, "CIDRNotAvailable");
+                return base::unavailable("no free pod CIDR is left in --cluster-cidr");
+            }
+            ranges.push_back(std::move(*range));
+        }
+        reserved_[node.metadata().name()] = ranges;
+        return ranges;
     }
 
     void give_back(const std::vector<std::string>& ranges) {
@@ -78,6 +89,7 @@ class NodeRanges final : public api::Controller {
     api::EventRecorder& events_;
     api::Informer& nodes_;
     std::vector<AddressBlocks> blocks_;
+    std::map<std::string, std::vector<std::string>> reserved_;  // by node, one for each of blocks_
 };
 
 constexpr const char* kTtl = "node.alpha.kubernetes.io/ttl";

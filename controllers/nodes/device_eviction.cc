@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <map>
 #include <set>
 
 #include "api/conditions.h"
@@ -51,6 +52,17 @@ WallTime end_of_use(const Allocated& device, const DeviceTaint& taint) {
     return api::from_time(taint.timeadded()) + std::chrono::seconds(seconds.value_or(0));
 }
 
+std::string counted(std::size_t count, std::string_view noun) {
+    return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+}
+
+std::string namespaces_of(const std::set<PodPtr>& pods) {
+    std::set<std::string_view> names;
+    for (const auto& pod : pods)
+        names.insert(pod->metadata().namespace_());
+    return counted(names.size(), names.size() == 1 ? "namespace" : "different namespace");
+}
+
 // Keys are those of claims, and the names of rules, which have no slash.
 class DeviceEviction final : public api::Controller {
   public:
@@ -75,11 +87,11 @@ class DeviceEviction final : public api::Controller {
             return std::vector(pools.begin(), pools.end());
         });
         watch_own(claims_);
-        slices_.on_change([this, pool_of](const auto&, const auto& now) {
-            if (now != nullptr) wake(claims_.by_index(kByPool, pool_of(*now)));
+        slices_.on_change([this, pool_of](const auto& before, const auto& now) {
+            wake(claims_.by_index(kByPool, pool_of(now != nullptr ? *now : *before)));
         });
         rules_.on_change([this](const auto& before, const auto& now) {
-            if (now == nullptr) return void(evicting_.erase(api::key_of(*before)));
+            if (now == nullptr) return void(evicted_.erase(api::key_of(*before)));
             if (before != nullptr &&
                 api::meta_of(*before).generation() == api::meta_of(*now).generation())
                 return;
@@ -103,13 +115,43 @@ class DeviceEviction final : public api::Controller {
             for (const auto* taint : taints_of(device))
                 end = std::min(end, end_of_use(device, *taint));
         if (end == WallTime::max()) co_return base::Status();
+        const auto rules = evicting_rules(*claim);
+        for (const auto& name : rules)
+            queue().add_after(name, kCountEvery);
         const auto left = std::chrono::ceil<base::Millis>(end - api::wall_now());
         // Also afterwards: a pod that it is reserved for may not be bound yet.
         queue().add_after(key, std::max(left, kCountEvery));
         if (left > base::Millis(0)) co_return base::Status();
-        for (const auto& pod : users_of(*claim))
-            CO_TRY_VOID(co_await evict(pod));
-        co_return base::Status();
+        base::Status out;
+        for (const auto& pod : users_of(*claim)) {
+            // One pod that cannot be evicted must not protect the others.
+            const auto evicted = co_await evict(pod);
+            if (!evicted) {
+                out = evicted;
+                continue;
+            }
+            for (const auto& name : rules)
+                if (rules_.get(name) != nullptr) ++evicted_[name];
+        }
+        co_return out;
+    }
+
+    // The names of the rules that evict the claim's pods, now or later.
+    std::set<std::string> evicting_rules(const ResourceClaim& claim) const {
+        std::set<std::string> out;
+        for (const auto& rule : api::Informer::all_as<Rule>(rules_.list()))
+            for (const auto& device : devices_of(claim))
+                if (selects(*rule, device) &&
+                    end_of_use(device, rule->spec().taint()) != WallTime::max())
+                    out.insert(rule->metadata().name());
+        return out;
+    }
+
+    std::int64_t newest_generation(const std::string& pool) const {
+        std::int64_t newest = 0;
+        for (const auto& slice : slices_.by_index(kByPool, pool))
+            newest = std::max(newest, api::as<ResourceSlice>(*slice).spec().pool().generation());
+        return newest;
     }
 
     // They point into the caches.
@@ -117,9 +159,7 @@ class DeviceEviction final : public api::Controller {
         std::vector<const DeviceTaint*> out;
         const auto slices = api::Informer::all_as<ResourceSlice>(
             slices_.by_index(kByPool, pool_key(device, device.pool())));
-        std::int64_t newest = 0;
-        for (const auto& slice : slices)
-            newest = std::max(newest, slice->spec().pool().generation());
+        const std::int64_t newest = newest_generation(pool_key(device, device.pool()));
         for (const auto& slice : slices)
             for (const auto& offered : slice->spec().devices())
                 if (slice->spec().pool().generation() == newest &&
@@ -156,7 +196,7 @@ class DeviceEviction final : public api::Controller {
     }
 
     // If its effect were NoExecute.
-    std::size_t count_victims(const Rule& rule) const {
+    std::set<PodPtr> victims_of(const Rule& rule) const {
         DeviceTaint taint = rule.spec().taint();
         taint.set_effect(kNoExecute);
         std::set<PodPtr> out;
@@ -165,16 +205,38 @@ class DeviceEviction final : public api::Controller {
                 if (selects(rule, device) && end_of_use(device, taint) != WallTime::max())
                     for (auto& pod : users_of(*claim))
                         out.insert(std::move(pod));
-        return out.size();
+        return out;
+    }
+
+    std::string describe_selection(const Rule& rule) const {
+        std::size_t published = 0;
+        for (const auto& slice : api::Informer::all_as<ResourceSlice>(slices_.list())) {
+            const auto& spec = slice->spec();
+            if (spec.pool().generation() != newest_generation(pool_key(spec, spec.pool().name())))
+                continue;
+            for (const auto& device : spec.devices())
+                if (api::is_for(rule, spec.driver(), spec.pool().name(), device.name()))
+                    ++published;
+        }
+        std::size_t allocated = 0;
+        for (const auto& claim : api::Informer::all_as<ResourceClaim>(claims_.list()))
+            for (const auto& device : devices_of(*claim))
+                if (selects(rule, device)) ++allocated;
+        return fmt::format("{} selected. {} selected.", counted(published, "published device"),
+                           counted(allocated, "allocated device"));
     }
 
     base::Task<void> report(api::Ptr<Rule> rule) {
         const std::string& name = rule->metadata().name();
         const std::string& effect = rule->spec().taint().effect();
-        const std::size_t victims = count_victims(*rule);
-        const std::string pods = fmt::format("{} pod{}", victims, victims == 1 ? "" : "s");
+        const auto victims = victims_of(*rule);
+        const std::string pods = counted(victims.size(), "pod");
+        const std::size_t evicted = evicted_[name];
         auto next = api::copy(*rule);
-        const auto say = [&](const char* status, const char* reason, const std::string& message) {
+        const auto say = [&](const char* status, const char* reason, std::string message) {
+            if (evicted > 0)
+                message += (message.empty() ? "" : " ") + counted(evicted, "pod") +
+                           " evicted since starting the controller.";
             auto* all = next->mutable_status()->mutable_conditions();
             api::set_condition(all, "EvictionInProgress", status, reason, message, api::wall_now());
             for (auto& condition : *all)
@@ -182,14 +244,19 @@ class DeviceEviction final : public api::Controller {
                     condition.set_observedgeneration(rule->metadata().generation());
         };
         if (effect == "None") {
-            say("False", "NoEffect", pods + " would be evicted if the effect was NoExecute.");
+            say("False", "NoEffect",
+                fmt::format(
+                    "{} {} would be evicted in {} if the effect was NoExecute. This information "
+                    "will not be updated again. Recreate the DeviceTaintRule to trigger an update.",
+                    describe_selection(*rule), pods, namespaces_of(victims)));
         } else if (effect != kNoExecute) {
             say("False", "OtherEffect", "Eviction only happens for the NoExecute effect.");
-        } else if (victims == 0) {
-            say("False", evicting_.contains(name) ? "Completed" : "NotStarted", "");
+        } else if (victims.empty()) {
+            say("False", evicted > 0 ? "Completed" : "NotStarted", "");
         } else {
-            say("True", "PodsPendingEviction", pods + " to be evicted.");
-            evicting_.insert(name);
+            say("True", "PodsPendingEviction",
+                fmt::format("{} need{} to be evicted in {}.", pods, victims.size() == 1 ? "s" : "",
+                            namespaces_of(victims)));
             queue().add_after(name, kCountEvery);
         }
         if (!api::equivalent(rule->status(), next->status()))
@@ -203,7 +270,7 @@ class DeviceEviction final : public api::Controller {
     api::Informer& slices_;
     api::Informer& rules_;
     api::Informer& pods_;
-    std::set<std::string> evicting_;  // rules that have had victims in this term
+    std::map<std::string, std::size_t> evicted_;  // pods evicted in this term, by rule
 };
 
 }  // namespace

@@ -95,7 +95,10 @@ class NodeLifecycle final : public api::Controller {
         nodes_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
             const std::string name = api::key_of(now != nullptr ? *now : *before);
             recount(name, api::as<Node>(now).get());
-            if (now == nullptr) health_.erase(name);
+            if (now == nullptr && health_.erase(name) > 0)
+                events_.normal(
+                    *before, "RemovingNode",
+                    fmt::format("Node {0} event: Removing Node {0} from Controller", name));
         });
     }
 
@@ -137,6 +140,9 @@ class NodeLifecycle final : public api::Controller {
         const auto node = nodes_.get_as<Node>(key);
         if (node == nullptr) co_return base::Status();
         queue().add_after(key, std::clamp(grace_ / 8, base::Millis(50), base::Millis(5000)));
+        if (!health_.contains(key))
+            events_.normal(*node, "RegisteredNode",
+                           fmt::format("Node {0} event: Registered Node {0} in Controller", key));
         const bool silent = is_silent(*node);
         const Health health = health_.at(key);
         if (silent && ready_status(*node) != "Unknown") {

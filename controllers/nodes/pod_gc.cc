@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <tuple>
 
 #include "api/codec/json.h"
 #include "api/proto/core_v1_node.pb.h"
@@ -49,15 +50,24 @@ class PodGc final : public api::Controller {
     }
 
   private:
-    using Finished = std::pair<std::int64_t, std::string>;  // when it was made, its key
+    // Evicted pods are deleted first, then the oldest. The last element is the pod's key.
+    using Finished = std::tuple<bool, std::int64_t, std::string>;
     static Finished rank(const api::Message& pod) {
-        return {api::meta_of(pod).creationtimestamp().seconds(), api::key_of(pod)};
+        const auto& status = api::as<Pod>(pod).status();
+        const bool evicted = status.phase() == "Failed" && status.reason() == "Evicted";
+        return {!evicted, api::meta_of(pod).creationtimestamp().seconds(), api::key_of(pod)};
     }
     void note_finished(const api::ObjectPtr& before, const api::ObjectPtr& now) {
-        if (before != nullptr) finished_.erase(rank(*before));
+        // The last state of a deleted pod may differ from the one that was ranked.
+        if (before != nullptr) {
+            const auto [kept, created, key] = rank(*before);
+            finished_.erase({kept, created, key});
+            finished_.erase({!kept, created, key});
+        }
         if (now != nullptr && api::is_terminal(*api::as<Pod>(now)) && !api::is_deleting(*now))
             finished_.insert(rank(*now));
-        if (finished_.size() > most_finished_) queue().add(finished_.begin()->second);
+        if (finished_.size() > most_finished_)
+            queue().add(std::get<std::string>(*finished_.begin()));
     }
     bool is_surplus(const Pod& pod) const {
         return finished_.size() > most_finished_ && *finished_.begin() == rank(pod);
@@ -85,7 +95,7 @@ class PodGc final : public api::Controller {
         const bool surplus = is_surplus(*pod);
         if (!surplus && node.empty() && !api::is_deleting(*pod)) co_return base::Status();
         if (api::is_deleting(*pod) && is_out_of_service(nodes_.get_as<Node>(node))) {
-            CO_TRY_VOID(co_await mark_failed(*pod, "PodGC: node is out of service"));
+            CO_TRY_VOID(co_await mark_failed(*pod, nullptr));
         } else if (!surplus && !node.empty()) {
             if (nodes_.get(node) != nullptr) co_return base::Status();
             const auto asked = co_await client_->get<Node>("", node);
@@ -110,6 +120,7 @@ class PodGc final : public api::Controller {
         if (api::is_terminal(pod)) co_return base::Status();
         auto next = api::copy(pod);
         next->mutable_status()->set_phase("Failed");
+        next->mutable_status()->set_observedgeneration(pod.metadata().generation());
         if (why != nullptr)
             set_disruption_target(next.get(), "DeletionByPodGC", why, api::wall_now());
         boost::json::object patch;

@@ -159,7 +159,13 @@ class ResourceClaims final : public api::Controller {
         if (known.state == PodClaim::State::kUnneeded || !claim.has_resourceclaimtemplatename())
             co_return std::string();
         if (known.state == PodClaim::State::kNamed) {
-            const auto there = claims_.get(api::key_of(ns, known.name));
+            auto there = claims_.get_as<ResourceClaim>(api::key_of(ns, known.name));
+            if (there == nullptr) {
+                // The cache may lag; a second claim would replace one that may be in use.
+                const auto live = co_await client_->get<ResourceClaim>(ns, known.name);
+                if (!live && !api::is_not_found(live.error())) co_return live.error();
+                if (live) there = *live;
+            }
             if (there != nullptr && api::is_controlled_by(*there, pod->metadata().uid()))
                 co_return std::string();
         }

@@ -16,6 +16,7 @@
 #include "api/proto/resource_v1.pb.h"
 #include "api/storage_class.h"
 #include "api/util.h"
+#include "base/later.h"
 #include "kinds/core/pod_usage.h"
 #include "kinds/core/qos_class.h"
 #include "kinds/core/resources.h"
@@ -105,7 +106,9 @@ bool is_in_scope(const core::ResourceQuotaSpec& quota, const api::Message& objec
 bool is_over(const core::Pod& pod, std::chrono::system_clock::time_point now) {
     const auto& m = pod.metadata();
     return api::is_terminal(pod) ||
-           (m.has_deletiontimestamp() && api::from_time(m.deletiontimestamp()) < now);
+           (m.has_deletiontimestamp() &&
+            base::later(api::from_time(m.deletiontimestamp()),
+                        std::chrono::seconds(m.deletiongraceperiodseconds())) < now);
 }
 
 void add_pod(const core::Pod& pod, QuotaAmounts* out) {

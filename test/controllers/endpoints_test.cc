@@ -1,6 +1,7 @@
 // Endpoints and their slices: of pods that services select, and of those that users wrote.
 
 #include "controllers/network/endpoints.h"
+#include "test/controllers/plans.h"
 
 #include "api/proto/core_v1_service.pb.h"
 #include "api/proto/discovery_v1.pb.h"
@@ -265,7 +266,7 @@ TEST_F(EndpointsTest, EndpointsThatAUserWroteGoWithTheirService) {
 
 TEST_F(EndpointsTest, EndpointsOfAServiceWithoutSelectorAreMirrored) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        co_await start(controllers::make_endpoint_mirroring(loop_, client_, *informers_));
+        co_await start(controllers::make_endpoint_mirroring(loop_, client_, *informers_, *events_));
         auto plain = service();
         plain->mutable_spec()->clear_selector();
         server_->put(plain);
@@ -307,6 +308,43 @@ TEST_F(EndpointsTest, EndpointsOfAServiceWithoutSelectorAreMirrored) {
         EXPECT_TRUE(co_await test::eventually(none));
         co_await stop();
     });
+}
+
+TEST(EndpointMirroring, MergesSubsets) {
+    // One "ports=addresses" for each slice; "!" marks an address that is not ready.
+    const auto mirrored = [](const std::string& subsets) {
+        const auto endpoints = controllers_test::parse<Endpoints>("{subsets: [" + subsets + "]}");
+        std::string out;
+        for (const auto& slice : controllers::mirrored_slices(*endpoints).slices) {
+            for (const auto& port : slice.ports())
+                out += std::to_string(port.port()) + ",";
+            out += "=";
+            for (const auto& one : slice.endpoints())
+                out += one.addresses(0) + (one.conditions().ready() ? " " : "! ");
+        }
+        return out;
+    };
+    const std::string a80 = "{addresses: [{ip: 10.0.0.1}], ports: [{port: 80}]}, ";
+    EXPECT_EQ(mirrored(a80 + "{addresses: [{ip: 10.0.0.2}], ports: [{port: 80}]}"),
+              "80,=10.0.0.1 10.0.0.2 ");
+    EXPECT_EQ(mirrored(a80 + "{addresses: [{ip: 10.0.0.1}], ports: [{port: 81}]}"),
+              "80,81,=10.0.0.1 ");
+    EXPECT_EQ(mirrored(a80 + "{notReadyAddresses: [{ip: 10.0.0.1}], ports: [{port: 80}]}"),
+              "80,=10.0.0.1! ");
+    EXPECT_EQ(mirrored(a80 + "{addresses: [{ip: 10.0.0.2}]}"), "80,=10.0.0.1 =10.0.0.2 ");
+    EXPECT_EQ(mirrored("{addresses: [{ip: '2001:DB8:0::1'}, {ip: nonsense}]}"), "=2001:db8::1 ");
+}
+
+TEST(EndpointMirroring, CountsTheAddressesOverTheLimit) {
+    Endpoints endpoints;
+    auto* subset = endpoints.add_subsets();
+    subset->add_notreadyaddresses()->set_ip("10.0.0.1");
+    for (int i = 0; i < controllers::kMaxMirroredEndpoints; ++i)
+        subset->add_addresses()->set_ip(fmt::format("2001:db8::{}", i));
+    const auto mirrored = controllers::mirrored_slices(endpoints);
+    ASSERT_EQ(mirrored.slices.size(), 1U);
+    EXPECT_EQ(mirrored.slices[0].addresstype(), "IPv6");
+    EXPECT_EQ(mirrored.over_limit, 1);
 }
 
 }  // namespace

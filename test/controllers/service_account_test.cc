@@ -39,7 +39,8 @@ class ServiceAccountTest : public test::Cluster {
     controllers::Authority authority_{"PEM"};
     bool told(const std::string& ns) const {
         const auto map = server_->find<ConfigMap>(ns + "/kube-root-ca.crt");
-        return map && map->data().size() == 1 && map->data().begin()->second == authority_.pem();
+        return map && map->data().size() == 1 && map->data().begin()->second == authority_.pem() &&
+               !api::annotation(*map, "kubernetes.io/description").empty();
     }
 };
 

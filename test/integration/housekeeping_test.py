@@ -36,6 +36,7 @@ def objects_are_written_again_in_the_stored_version():
         c.kubectl("wait", "storageversionmigration", plural, "--for=condition=" + end)
     stored = [json.loads(line)["apiVersion"] for line in c.etcdctl("get", "--prefix", "/registry/example.test/", "--print-value-only").splitlines()]
     equal(stored, ["example.test/v2"] * 150)
+    c.kubectl("wait", "crd", "widgets.example.test", "--for=condition=StorageMigrating=False")
     define("v2")
 
 
