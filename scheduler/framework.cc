@@ -70,7 +70,14 @@ Nodes Framework::find_feasible(Filtering* filtering, Search search,
     std::size_t looked_at = 0;
     for (; looked_at < nodes.size() && feasible.size() < enough; ++looked_at) {
         const auto* node = nodes[(next_start_ + looked_at) % nodes.size()];
-        if (auto refusal = filtering->check(*node))
+        auto refusal = filtering->check(*node);
+        if (refusal.verdict.aborts) {
+            refused->clear();
+            for (const auto* each : nodes)
+                refused->push_back({each, refusal});
+            return {};
+        }
+        if (refusal)
             refused->push_back({node, std::move(refusal)});
         else
             feasible.push_back(node);

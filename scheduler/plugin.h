@@ -73,6 +73,7 @@ struct Verdict {
     Code code = Code::kFits;
     std::vector<std::string> reasons;
     bool is_passing = false;  // what is missing is being made: nobody needs to be told
+    bool aborts = false;      // an error in the pod's own input: it applies to every node
 
     static Verdict taken(std::string why) { return {Code::kUnschedulable, {std::move(why)}}; }
     static Verdict never(std::string why) { return {Code::kUnresolvable, {std::move(why)}}; }

@@ -62,7 +62,7 @@ class Combining {
           counters_(inventory),
           chosen_(claims.size()) {}
 
-    // An error when a selector is wrong.
+    // Fails if a request for all devices cannot be evaluated, or the budget is used up.
     base::Status prepare() {
         for (const auto& claim : claims_)
             for (const auto& ways : claim.requests)
@@ -71,7 +71,8 @@ class Combining {
         return {};
     }
     bool run() { return next(0, 0); }
-    bool gave_up() const { return steps_ > kMostSteps || *budget_ < 0; }
+    bool gave_up() const { return steps_ > kMostSteps || *budget_ < 0 || error_ != nullptr; }
+    const base::Error* error() const { return error_; }
     std::string_view beyond_us() const { return beyond_us_; }
     const std::vector<std::vector<Chosen>>& chosen() const { return chosen_; }
 
@@ -91,6 +92,9 @@ class Combining {
     SharedCounters counters_;
     std::map<const Wish*, std::vector<const Offer*>> options_;
     std::vector<std::vector<Chosen>> chosen_;  // by claim
+    // A selector that fails on a device is an error only if the search reaches that device.
+    std::map<std::pair<const Wish*, const Offer*>, base::Error> selector_errors_;
+    const base::Error* error_ = nullptr;  // the one that was reached
     std::string_view beyond_us_;
     int steps_ = 0;
 };
@@ -122,8 +126,14 @@ base::Status Combining::match(const WantedClaim& claim, const Wish& wish) {
                 api::key_of(*claim.claim), wish.name, offer.pool->driver, offer.pool->name,
                 offer.pool->is_complete ? "invalid" : "being updated"));
         if (!is_whole) continue;
-        TRY(const bool fits, matches(claim, wish, offer));
-        if (!fits) continue;
+        const auto fits = matches(claim, wish, offer);
+        if (!fits) {
+            if (wish.wants_all || gave_up()) return fits.error();
+            selector_errors_.emplace(std::pair(&wish, &offer), fits.error());
+            options.push_back(&offer);
+            continue;
+        }
+        if (!*fits) continue;
         if (const auto what = scheduler::beyond_us(*offer.device); !what.empty())
             beyond_us_ = what;
         else
@@ -184,8 +194,13 @@ bool Combining::fill(std::size_t claim, std::size_t request, const Wish& wish, s
         ++steps_;
         *budget_ -= kStepCost;
         if (gave_up()) return false;
-        if (!is_free(claim, wish, *options[i]) || !keeps_constraints(claim, wish, *options[i]))
-            continue;
+        if (!is_free(claim, wish, *options[i])) continue;
+        if (const auto it = selector_errors_.find({&wish, options[i]});
+            it != selector_errors_.end()) {
+            error_ = &it->second;
+            return false;
+        }
+        if (!keeps_constraints(claim, wish, *options[i])) continue;
         chosen_[claim].push_back({&wish, options[i]});
         if (fill(claim, request, wish, i + 1, missing - 1)) return true;
         chosen_[claim].pop_back();
@@ -202,6 +217,7 @@ base::Result<std::vector<devices::AllocationResult>> Allocator::allocate(
     Combining search(claims_, offers, inventory_, budget);
     TRY_VOID(search.prepare());
     if (!search.run()) {
+        if (search.error() != nullptr) return *search.error();
         if (search.gave_up()) return base::not_found(kTimedOut);
         if (!search.beyond_us().empty())
             return base::not_found(fmt::format("cannot allocate all claims: {} are not supported",

@@ -20,7 +20,8 @@ class Allocator {
     Allocator(const std::vector<WantedClaim>& claims, const Inventory& inventory)
         : claims_(claims), inventory_(inventory), pools_(inventory.pools()) {}
 
-    // Of each claim, in their order. NotFound says why there is none on this node.
+    // Of each claim, in their order. NotFound says why there is none on this node;
+    // InvalidArgument, that a selector failed on a device that the search reached.
     // Subtracts the work done, in CEL cost units, from `*budget`, and gives up once that is
     // negative.
     base::Result<std::vector<devices::AllocationResult>> allocate(const api::core::Node& node,

@@ -80,7 +80,8 @@ void add_configuration(const WantedClaim& claim, const std::vector<Chosen>& chos
             continue;
         auto* one = out->add_config();
         one->set_source("FromClaim");
-        *one->mutable_requests() = names;
+        if (!std::ranges::all_of(wishes, [&](const Wish* wish) { return concerns(names, *wish); }))
+            *one->mutable_requests() = names;
         *one->mutable_deviceconfiguration() = config.deviceconfiguration();
     }
 }

@@ -45,7 +45,10 @@ class Filter final : public NodeFilter {
             return Verdict::never("resourceclaim not available on the node");
         if (wanted_.empty()) return {};
         const auto results = allocator_.allocate(node.node(), &budget_);
-        return results ? Verdict() : Verdict::never(results.error().message);
+        if (results) return {};
+        Verdict out = Verdict::never(results.error().message);
+        out.aborts = results.error().code == base::Code::kInvalidArgument;
+        return out;
     }
     void grant(const NodeInfo& node, std::vector<DeviceGrant>* out) const override {
         for (const auto& claim : allocated_)

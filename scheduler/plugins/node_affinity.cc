@@ -1,7 +1,10 @@
 // NodeAffinity: spec.nodeSelector and the pod's node affinity, required and preferred, and what the
 // profile adds to them.
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <boost/lexical_cast/try_lexical_convert.hpp>
 
 #include "api/node_affinity.h"
 #include "scheduler/configuration.pb.h"
@@ -48,6 +51,56 @@ std::int64_t sum_of_matches(const api::core::NodeAffinity& affinity, const api::
     for (const auto& term : affinity.preferredduringschedulingignoredduringexecution())
         if (term.weight() != 0 && api::matches_node(term.preference(), node)) sum += term.weight();
     return sum;
+}
+
+// A term that is invalid would match no node, without a hint why.
+base::Status validate_term(const api::core::NodeSelectorTerm& term, const std::string& path) {
+    const auto invalid = [&](const char* list, int index, const char* why) {
+        return base::invalid_argument(fmt::format("{}.{}[{}].{}", path, list, index, why));
+    };
+    for (int i = 0; i < term.matchexpressions_size(); ++i) {
+        const auto& op = term.matchexpressions(i).operator_();
+        const auto& values = term.matchexpressions(i).values();
+        std::int64_t number = 0;
+        const char* why = nullptr;
+        if (op == "In" || op == "NotIn") {
+            if (values.empty()) why = "values: must not be empty for In and NotIn";
+        } else if (op == "Exists" || op == "DoesNotExist") {
+            if (!values.empty()) why = "values: must be empty for Exists and DoesNotExist";
+        } else if (op == "Gt" || op == "Lt") {
+            if (values.size() != 1 || !boost::conversion::try_lexical_convert(values[0], number))
+                why = "values: must be one integer for Gt and Lt";
+        } else {
+            why = "operator: must be In, NotIn, Exists, DoesNotExist, Gt or Lt";
+        }
+        if (why != nullptr) return invalid("matchExpressions", i, why);
+    }
+    for (int i = 0; i < term.matchfields_size(); ++i) {
+        const auto& field = term.matchfields(i);
+        if (field.operator_() != "In" && field.operator_() != "NotIn")
+            return invalid("matchFields", i, "operator: must be In or NotIn");
+        if (field.values_size() != 1)
+            return invalid("matchFields", i, "values: must have one element");
+    }
+    return {};
+}
+
+base::Status validate_added_affinity(const api::core::NodeAffinity& affinity) {
+    const auto& required = affinity.requiredduringschedulingignoredduringexecution();
+    for (int i = 0; i < required.nodeselectorterms_size(); ++i)
+        TRY_VOID(validate_term(
+            required.nodeselectorterms(i),
+            fmt::format("addedAffinity.requiredDuringSchedulingIgnoredDuringExecution."
+                        "nodeSelectorTerms[{}]",
+                        i)));
+    const auto& preferred = affinity.preferredduringschedulingignoredduringexecution();
+    for (int i = 0; i < preferred.size(); ++i)
+        TRY_VOID(validate_term(
+            preferred[i].preference(),
+            fmt::format(
+                "addedAffinity.preferredDuringSchedulingIgnoredDuringExecution[{}].preference",
+                i)));
+    return {};
 }
 
 class NodeAffinity final : public FilterPlugin, public ScorePlugin {
@@ -101,6 +154,7 @@ class NodeAffinity final : public FilterPlugin, public ScorePlugin {
 
 base::Result<std::shared_ptr<const Plugin>> make_node_affinity(std::string_view arguments) {
     TRY(auto args, read_arguments<file::NodeAffinityArgs>(arguments, "NodeAffinityArgs"));
+    TRY_VOID(validate_added_affinity(args.addedaffinity()));
     return std::make_shared<NodeAffinity>(std::move(*args.mutable_addedaffinity()));
 }
 

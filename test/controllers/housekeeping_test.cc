@@ -198,10 +198,6 @@ TEST_F(HousekeepingTest, ALegacyTokenThatCannotBeWrittenDoesNotKeepOthersValid) 
 
 class TrustBundleTest : public test::Cluster {
   protected:
-    void TearDown() override {
-        // The publisher listens to authority_, so it must be destroyed first.
-        loop_.run_and_wait([this] { controllers_.clear(); });
-    }
     controllers::Authority authority_{net::make_ca("cluster")->certificate};
 };
 

@@ -93,6 +93,12 @@ TEST(Configuration, ErrorsNameTheField) {
               "profiles[0].pluginConfig[0].args: strict decoding error: unknown field \"added\""},
              {"profiles: [{pluginConfig: [{name: VolumeBinding, args: {bindTimeoutSeconds: -1}}]}]",
               "profiles[0].pluginConfig[0].args: bindTimeoutSeconds: must not be negative"},
+             {"profiles: [{pluginConfig: [{name: NodeAffinity, args: {addedAffinity: "
+              "{requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: "
+              "[{matchExpressions: [{key: pool, operator: in, values: [a]}]}]}}}}]}]",
+              "profiles[0].pluginConfig[0].args: "
+              "addedAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[0]."
+              "matchExpressions[0].operator: must be In, NotIn, Exists, DoesNotExist, Gt or Lt"},
              {"profiles: [{name: x}]", "strict decoding error: unknown field \"profiles[0].name\""},
          }) {
         const auto read = scheduler::read_configuration(text(rest));

@@ -202,4 +202,31 @@ TEST_F(DevicesTest, AnUnusedClaimThatIsElsewhereGetsOtherDevices) {
     });
 }
 
+TEST_F(DevicesTest, ASelectorErrorCountsOnlyWhenReachedAndThenForEveryNode) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        auto scheduler = make();
+        put<devices::DeviceClass>(
+            "gpu", R"({spec: {selectors: [{cel: {expression: "device.attributes['d'].fast"}}]}})");
+        const std::string fast = "{name: fast, attributes: {fast: {bool: true}}}";
+        for (const std::string name : {"n1", "n2"}) {
+            server->put(node(name));
+            put<devices::ResourceSlice>(
+                name, "{spec: {driver: d, nodeName: " + name + ", pool: {name: " + name +
+                          ", generation: 1, resourceSliceCount: 1}, devices: [" + fast +
+                          (name == "n1" ? ", {name: no-attribute}]}}" : "]}}"));
+        }
+        scheduler->start();
+        put_claim("first");
+        auto first = pod_with("p", "first");
+        (*first->mutable_spec()->mutable_nodeselector())["kubernetes.io/hostname"] = "n1";
+        (void)co_await client->create<Pod>(first);
+        EXPECT_TRUE(co_await test::eventually([this] { return node_of("p") == "n1"; }));
+        put_claim("second");
+        (void)co_await client->create<Pod>(pod_with("q", "second"));
+        EXPECT_TRUE(co_await test::eventually([this] { return says("q", "CEL runtime error"); }));
+        EXPECT_EQ(node_of("q"), "");
+        co_await scheduler->stop();
+    });
+}
+
 }  // namespace
