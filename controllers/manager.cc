@@ -50,7 +50,7 @@ class Term {
         for (auto& events : events_)
             events->start();
         informers_.start();
-        tasks_.spawn("start of the controllers", run());
+        tasks_.spawn("starting the controllers", run());
     }
 
     base::Awaitable<void> stop() {

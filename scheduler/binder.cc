@@ -35,8 +35,8 @@ base::Awaitable<void> Binder::take_back(Binding binding) {
     for (const auto& grant : binding.devices) {
         const auto released = co_await claims_->release(binding.pod->pod, grant);
         if (!released)
-            LOG_WARN("scheduler", "{} stays reserved for {}: {}", api::key_of(*grant.claim),
-                     binding.pod->key, released.error().message);
+            LOG_WARN("scheduler", "failed to release ResourceClaim {} from pod {}: {}",
+                     api::key_of(*grant.claim), binding.pod->key, released.error().message);
     }
 }
 

@@ -46,7 +46,7 @@ base::Status check_plugin_set(const file::PluginSet& set, const std::string& at)
         const auto field = fmt::format("{}.enabled[{}]", at, i);
         if (find_built_in(one.name()) == nullptr && !has(kAlways, one.name()))
             return base::invalid_argument(
-                fmt::format("{}.name: there is no plugin \"{}\"", field, one.name()));
+                fmt::format("{}.name: unknown plugin \"{}\"", field, one.name()));
         if (one.weight() < 0)
             return base::invalid_argument(field + ".weight: must not be negative");
     }
@@ -97,7 +97,8 @@ base::Status choose(const std::vector<Use>& uses, const Plugins& plugins, const 
             add(plugin, use.weight);
         else if (use.at.compare(0, point.size(), point) == 0)
             return base::invalid_argument(
-                fmt::format("{}.name: plugin \"{}\" has no such point", use.at, use.name));
+                fmt::format("{}.name: plugin \"{}\" does not implement this extension point",
+                            use.at, use.name));
     }
     return {};
 }
@@ -118,7 +119,7 @@ base::Result<Plugins> make_plugins(const file::KubeSchedulerProfile& profile, co
         const auto field = fmt::format("{}.pluginConfig[{}]", at, i);
         if (find_built_in(one.name()) == nullptr && !has(kAlways, one.name()))
             return base::invalid_argument(
-                fmt::format("{}.name: there is no plugin \"{}\"", field, one.name()));
+                fmt::format("{}.name: unknown plugin \"{}\"", field, one.name()));
         if (!arguments.emplace(one.name(), std::pair(one.args().raw(), field + ".args")).second)
             return base::invalid_argument(
                 fmt::format("{}.name: \"{}\" is configured twice", field, one.name()));
@@ -181,7 +182,8 @@ base::Result<Profile> make_profile(const file::KubeSchedulerProfile& from, const
 }
 
 base::Status check_percentage(int value, const std::string& field) {
-    if (value < 0 || value > 100) return base::invalid_argument(field + ": must be 0 to 100");
+    if (value < 0 || value > 100)
+        return base::invalid_argument(field + ": must be between 0 and 100");
     return {};
 }
 
@@ -209,15 +211,15 @@ base::Result<Configuration> read_configuration(std::string_view text) {
         const auto at = fmt::format("profiles[{}]", i);
         const auto& from = file.profiles(i);
         if (file.profiles_size() > 1 && from.schedulername().empty())
-            return base::invalid_argument(at +
-                                          ".schedulerName: must be set where there are several");
+            return base::invalid_argument(
+                at + ".schedulerName: required when there is more than one profile");
         TRY_VOID(
             check_percentage(from.percentageofnodestoscore(), at + ".percentageOfNodesToScore"));
         TRY(Profile profile, make_profile(from, at, ignored));
         if (!from.has_percentageofnodestoscore())
             profile.percentage_of_nodes_to_score = file.percentageofnodestoscore();
         if (!names.insert(profile.name).second)
-            return base::invalid_argument(at + ".schedulerName: another profile has it");
+            return base::invalid_argument(at + ".schedulerName: already used by another profile");
         out.profiles.push_back(std::move(profile));
     }
     if (!out.profiles.empty()) return out;

@@ -70,8 +70,8 @@ json::value victims_of(const Victims& victims, bool names_only) {
 base::Result<PodInfoPtr> find_pod(const NodeInfo& node, const std::string& uid) {
     for (const auto& pod : node.pods())
         if (pod->pod->metadata().uid() == uid) return pod;
-    return base::internal_error(
-        fmt::format("it would preempt the pod {}, which is not on node {}", uid, node.name()));
+    return base::internal_error(fmt::format(
+        "extender chose the victim pod with UID {}, which is not on node {}", uid, node.name()));
 }
 
 }  // namespace
@@ -149,7 +149,8 @@ base::Result<std::vector<Victims>> read_victims(std::string_view text, const Clu
     for (const auto& [name, victims] : all->get_object()) {
         const auto* node = cluster.node(name);
         if (node == nullptr)
-            return base::internal_error(fmt::format("there is no node {}", std::string(name)));
+            return base::internal_error(fmt::format(
+                "extender returned victims for the unknown node {}", std::string(name)));
         Victims one{
             node->name(), {}, static_cast<int>(number_of(member_of(victims, "NumPDBViolations")))};
         for (const auto& pod : list_of(member_of(victims, "Pods"))) {

@@ -18,11 +18,11 @@ base::Result<net::ClientTls> read_tls(const file::Extender& from, const std::str
     out.key = {tls.keyfile(), tls.keydata()};
     out.server_name = tls.servername();
     if (tls.insecure() && !out.ca.empty())
-        return base::invalid_argument(at +
-                                      ".tlsConfig.insecure: must not be set beside an authority");
+        return base::invalid_argument(
+            at + ".tlsConfig.insecure: must not be set together with caFile or caData");
     if (out.certificate.empty() != out.key.empty())
         return base::invalid_argument(
-            at + ".tlsConfig: must have a certificate and its key, or none of both");
+            at + ".tlsConfig: the client certificate and its key must be set together");
     out.skip_verify = tls.insecure() || (from.enablehttps() && out.ca.empty());
     return out;
 }
@@ -31,7 +31,8 @@ base::Status read_url(const file::Extender& from, const std::string& at, Extende
     out->url = from.urlprefix();
     while (out->url.ends_with('/'))
         out->url.pop_back();
-    const auto wrong = base::invalid_argument(at + ".urlPrefix: must be http://… or https://…");
+    const auto wrong =
+        base::invalid_argument(at + ".urlPrefix: must start with http:// or https://");
     const auto scheme = out->url.find("://");
     if (scheme == std::string::npos) return wrong;
     const auto slash = std::min(out->url.find('/', scheme + 3), out->url.size());
@@ -56,7 +57,7 @@ base::Status read_resources(const file::Extender& from, const std::string& at,
             name.substr(0, slash).ends_with("kubernetes.io"))
             return base::invalid_argument(field + ": must be an extended resource");
         if (!out->resources.insert(name).second)
-            return base::invalid_argument(field + ": is there twice");
+            return base::invalid_argument(field + ": duplicate resource name");
     }
     return {};
 }
@@ -112,7 +113,7 @@ base::Result<std::vector<ExtenderOptions>> read_extenders(
         const auto at = fmt::format("extenders[{}]", i);
         TRY(auto one, read(from.extenders(i), at));
         if (!one.bind.empty() && std::exchange(has_binder, true))
-            return base::invalid_argument(at + ".bindVerb: another extender binds already");
+            return base::invalid_argument(at + ".bindVerb: only one extender may implement bind");
         out.push_back(std::move(one));
     }
     return out;

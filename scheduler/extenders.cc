@@ -52,7 +52,7 @@ class Extender final : public Plugin {
     // An answer that was no good.
     base::Status judge(const base::Error& error) const {
         if (!options.may_fail) return error;
-        LOG_WARN("scheduler", "does without the extender {}: {}", options.url, error.message);
+        LOG_WARN("scheduler", "skipping the ignorable extender {}: {}", options.url, error.message);
         return {};
     }
 
@@ -95,7 +95,7 @@ Verdict why_not(const Extender& extender, const FilterAnswer& answer, const std:
         return Verdict::never(it->second);
     if (const auto it = answer.refused.find(node); it != answer.refused.end())
         return Verdict::taken(it->second);
-    return Verdict::taken("node(s) were refused by the extender " + extender.options.url);
+    return Verdict::taken("node(s) were rejected by the extender " + extender.options.url);
 }
 
 // Leaves the nodes that the extender lets through.
@@ -166,8 +166,8 @@ base::Awaitable<ScoreByNode> Extenders::prioritize(PodInfoPtr pod, std::vector<N
     const auto asked = co_await api::run_all(std::move(questions));
     for (std::size_t i = 0; i < asked.size(); ++i)
         if (!asked[i])
-            LOG_WARN("scheduler", "the extender {} gives no scores: {}", extenders[i]->options.url,
-                     asked[i].error().message);
+            LOG_WARN("scheduler", "extender {} failed to score nodes: {}",
+                     extenders[i]->options.url, asked[i].error().message);
     co_return out;
 }
 

@@ -128,7 +128,7 @@ class Term {
     base::Awaitable<void> run() {
         const auto synced = co_await informers_.wait_synced();
         if (!synced) co_return;
-        LOG_INFO("scheduler", "schedules on {} nodes", view_.cluster().nodes().size());
+        LOG_INFO("scheduler", "scheduler started with {} nodes", view_.cluster().nodes().size());
         while (!stopping_) {
             PodInfoPtr pod;
             if (writes_ < options_.parallel_writes) pod = queue_.pop(steady_now());
@@ -197,7 +197,7 @@ class Term {
         const auto freed = co_await claims_.free(claim);
         write_done();
         if (!freed)
-            LOG_DEBUG("scheduler", "the devices of {} could not be freed: {}", api::key_of(*claim),
+            LOG_DEBUG("scheduler", "failed to deallocate ResourceClaim {}: {}", api::key_of(*claim),
                       freed.error().to_string());
     }
 
@@ -240,7 +240,7 @@ class Term {
                                   std::vector<VolumeWriter::Write> writes) {
         CO_TRY_VOID(co_await volumes_.write(std::move(writes)));
         if (const auto told = co_await writer_.nominate(pod->pod, node); !told)
-            LOG_DEBUG("scheduler", "cannot set the nominated node of {}: {}", pod->key,
+            LOG_DEBUG("scheduler", "failed to set the nominated node of pod {}: {}", pod->key,
                       told.error().to_string());
         // Provisioning may take minutes: pods that wait for it must not use up the write slots.
         write_done();
@@ -286,7 +286,7 @@ class Term {
         // Of a write that may have happened the watch tells; until then the room is given back.
         queue_.failed(pod->key, steady_now());
         view_.forget(*pod);
-        LOG_DEBUG("scheduler", "binding {} to {} failed: {}", pod->key, node,
+        LOG_DEBUG("scheduler", "failed to bind pod {} to node {}: {}", pod->key, node,
                   bound.error().to_string());
         // NotFound may be about a PV or a claim; if it is about the pod, the watch removes the pod.
         if (!api::is_not_found(bound.error())) tell_error(pod, bound.error().message);
@@ -297,8 +297,8 @@ class Term {
         const auto written = co_await writer_.say_why_it_waits(pod->pod, std::move(why));
         write_done();
         if (!written && !api::is_not_found(written.error()))
-            LOG_DEBUG("scheduler", "the condition of {} could not be written: {}", pod->key,
-                      written.error().to_string());
+            LOG_DEBUG("scheduler", "failed to update the PodScheduled condition of pod {}: {}",
+                      pod->key, written.error().to_string());
     }
 
     void preempt(const PodInfoPtr& pod, const Preemption& preemption) {
@@ -336,7 +336,7 @@ class Term {
             co_return;
         }
         if (api::is_not_found(removed.error())) co_return;
-        LOG_DEBUG("scheduler", "{} could not be preempted: {}", victim->key,
+        LOG_DEBUG("scheduler", "failed to preempt pod {}: {}", victim->key,
                   removed.error().to_string());
         view_.cluster().set_preempted(*victim, false);
         view_.give_up_nomination(pod);

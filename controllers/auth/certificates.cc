@@ -147,7 +147,9 @@ class Certificates final : public api::Controller {
             co_return co_await write(std::move(next), "approval");
         }
         // Somebody may be given the right to it.
-        co_return base::unavailable("nobody may approve the request of " + asked->common_name);
+        co_return base::unavailable(
+            "CSR for " + asked->common_name +
+            " is not auto-approved: RBAC does not authorize the requester for it");
     }
 
     base::Task<bool> may_ask(api::Ptr<CertificateSigningRequest> request, std::string subresource) {

@@ -294,7 +294,7 @@ class GarbageCollector final : public api::Controller {
         if (queue().failures(queue_key(owner)) >= kFailuresBeforeEvent)
             events_.warning(
                 *owner.object, "DependentsUnknown",
-                "Deletion waits until all dependents can be found: " + found.error().message,
+                "Deletion is blocked until all dependents can be listed: " + found.error().message,
                 owner.resource);
         co_return found;
     }

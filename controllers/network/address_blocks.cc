@@ -14,12 +14,13 @@ AddressBlocks::AddressBlocks(const kinds::Address& first, int prefix, int length
 
 base::Result<AddressBlocks> AddressBlocks::make(std::string_view cidr, int length) {
     const auto all = kinds::read_cidr(cidr);
-    if (!all) return base::invalid_argument(fmt::format("\"{}\" is no range of addresses", cidr));
+    if (!all) return base::invalid_argument(fmt::format("\"{}\" is not a valid CIDR", cidr));
     if (length < all->length || length > all->address.bits())
-        return base::invalid_argument(fmt::format("{} has no blocks of /{}", cidr, length));
-    if (length - all->length > kMostBits)
         return base::invalid_argument(
-            fmt::format("{} has more than 2^{} blocks of /{}", cidr, kMostBits, length));
+            fmt::format("{} cannot be divided into node CIDRs of size /{}", cidr, length));
+    if (length - all->length > kMostBits)
+        return base::invalid_argument(fmt::format(
+            "{} would hold more than 2^{} node CIDRs of size /{}", cidr, kMostBits, length));
     return AddressBlocks(all->address.network(all->length), all->length, length);
 }
 
@@ -82,7 +83,7 @@ base::Result<std::vector<AddressBlocks>> node_blocks(const NodeRangeFlags& range
     }
     if (out.empty() || out.size() > 2 || (out.size() == 2 && out[0].is_v4() == out[1].is_v4()))
         return base::invalid_argument(
-            "--allocate-node-cidrs needs --cluster-cidr with one range, or one of each family");
+            "--allocate-node-cidrs requires --cluster-cidr with one CIDR, or one per IP family");
     return out;
 }
 

@@ -46,7 +46,8 @@ class VolumeExpansion final : public api::Controller {
         if (claim == nullptr || !wants_more(*claim)) co_return base::Status();
         const auto volume = volumes_.get_as<Volume>(claim->spec().volumename());
         if (volume == nullptr || volume->spec().claimref().uid() != claim->metadata().uid())
-            co_return base::not_found("the volume of the claim is not there yet");
+            co_return base::not_found("PersistentVolume " + claim->spec().volumename() +
+                                      " does not exist or is not bound to this PVC");
         const auto plugin = api::migrated_plugin_of(volume->spec().persistentvolumesource());
         if (plugin.empty()) {
             events_.normal(*claim, "ExternalExpanding",

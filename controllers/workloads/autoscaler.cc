@@ -103,7 +103,9 @@ class Autoscalers final : public api::Controller {
         round.now = api::wall_now();
         const auto done = co_await look(&round);
         // The next round comes in any case, and no sooner.
-        if (!done) LOG_DEBUG("horizontal-pod-autoscaler", "{}: {}", key, done.error().to_string());
+        if (!done)
+            LOG_DEBUG("horizontal-pod-autoscaler", "failed to reconcile HPA {}: {}", key,
+                      done.error().to_string());
         if (api::equivalent(scaler->status(), round.next->status())) co_return base::Status();
         auto written = co_await client_->update_status<Scaler>(round.next);
         if (!written) {

@@ -207,8 +207,9 @@ base::Task<CronJobStatus> CronJobs::start_due(CronPtr cron, CronJobStatus status
         if (change->at > now) look_at(key, change->at);
     }
     if (!due.next && !due.due)
-        events_.warning(*cron, "InvalidSchedule",
-                        fmt::format("invalid schedule: {} : it names no time", spec.schedule()));
+        events_.warning(
+            *cron, "InvalidSchedule",
+            fmt::format("invalid schedule: {} : it never matches a date", spec.schedule()));
     if (due.many_missed)
         events_.warning(*cron, "TooManyMissedTimes",
                         "too many missed start times. Set or decrease "

@@ -60,7 +60,9 @@ base::Result<api::core::PodTemplateSpec> template_of(const ControllerRevision& r
     const auto* spec = value.is_object() ? value.as_object().if_contains("spec") : nullptr;
     const auto* held =
         spec != nullptr && spec->is_object() ? spec->as_object().if_contains("template") : nullptr;
-    if (held == nullptr) return base::invalid_argument("the revision has no template");
+    if (held == nullptr)
+        return base::invalid_argument("ControllerRevision " + api::key_of(revision) +
+                                      " has no pod template");
     api::core::PodTemplateSpec out;
     TRY_VOID(api::from_value(*held, &out));
     return out;
@@ -158,7 +160,8 @@ base::Task<RevisionPtr> Revisions::create(RevisionWish wish, std::int64_t number
         const std::string name = m->name();
         const auto made = co_await client_->create<ControllerRevision>(std::move(revision));
         if (made) co_return *made;
-        if (is_ending_namespace(made.error())) co_return base::cancelled("its namespace goes");
+        if (is_ending_namespace(made.error()))
+            co_return base::cancelled("the namespace is terminating");
         if (!api::is_already_exists(made.error())) co_return made.error();
         CO_TRY(const auto there,
                co_await client_->get<ControllerRevision>(owner.namespace_(), name));

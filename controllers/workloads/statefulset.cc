@@ -188,7 +188,7 @@ base::Task<void> StatefulSets::make_claims(SetPtr set, int ordinal, bool for_new
                            fmt::format("create Claim {} Pod {} in StatefulSet {} success", name,
                                        pod, set->metadata().name()));
         } else if (is_ending_namespace(made.error())) {
-            co_return base::cancelled("its namespace goes");
+            co_return base::cancelled("the namespace is terminating");
         } else if (!api::is_already_exists(made.error())) {
             events_.warning(*set, "FailedCreate",
                             fmt::format("create Claim {} for Pod {} in StatefulSet {} failed "

@@ -35,9 +35,8 @@ bool keeps_away(const devices::DeviceTaint& taint, const Wish& wish) {
 // What only newer schedulers can allocate; "" for all else.
 std::string_view beyond_us(const devices::Device& device) {
     if (!device.bindingconditions().empty()) return "devices with binding conditions";
-    if (device.allowmultipleallocations()) return "devices that several claims share";
-    if (!device.nodeallocatableresources().empty())
-        return "devices that take of the node's resources";
+    if (device.allowmultipleallocations()) return "devices with allowMultipleAllocations";
+    if (!device.nodeallocatableresources().empty()) return "devices with nodeAllocatableResources";
     return "";
 }
 

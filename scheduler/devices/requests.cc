@@ -20,7 +20,7 @@ base::Result<Wish> read(const From& from, const std::string& request, const std:
                                                   name, from.deviceclassname()));
     if (!from.capacity().requests().empty())
         return base::invalid_argument(
-            fmt::format("request {}: shares of a device's capacity are not supported", name));
+            fmt::format("request {}: capacity requests are not supported", name));
     for (const auto* selectors : {&out.kind->spec().selectors(), &from.selectors()})
         for (const auto& selector : *selectors)
             out.selectors.push_back(selector.cel().expression());

@@ -218,7 +218,7 @@ base::Result<std::shared_ptr<const Plugin>> make_default_preemption(std::string_
         args.has_mincandidatenodespercentage() ? args.mincandidatenodespercentage() : 10;
     const int least = args.has_mincandidatenodesabsolute() ? args.mincandidatenodesabsolute() : 100;
     if (percentage < 0 || percentage > 100)
-        return base::invalid_argument("minCandidateNodesPercentage: must be 0 to 100");
+        return base::invalid_argument("minCandidateNodesPercentage: must be between 0 and 100");
     if (least < 0) return base::invalid_argument("minCandidateNodesAbsolute: must not be negative");
     if (percentage == 0 && least == 0)
         return base::invalid_argument(

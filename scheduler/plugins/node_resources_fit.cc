@@ -132,14 +132,14 @@ base::Status read_strategy(const file::ScoringStrategy& from, Options* out) {
         TRY(out->shape, ScoreShape::read(from.requestedtocapacityratio().shape(),
                                          "scoringStrategy.requestedToCapacityRatio.shape"));
     } else if (!from.type().empty() && from.type() != "LeastAllocated") {
-        return base::invalid_argument("scoringStrategy.type: there is no strategy " + from.type());
+        return base::invalid_argument("scoringStrategy.type: unknown strategy " + from.type());
     }
     for (int i = 0; i < from.resources_size(); ++i) {
         const auto& resource = from.resources(i);
         const auto field = fmt::format("scoringStrategy.resources[{}]", i);
         if (resource.name().empty()) return base::invalid_argument(field + ".name: must be set");
         if (resource.weight() < 0 || resource.weight() > 100)
-            return base::invalid_argument(field + ".weight: must be 1 to 100");
+            return base::invalid_argument(field + ".weight: must be between 1 and 100");
         out->resources.push_back({resource.name(), std::max<std::int64_t>(1, resource.weight())});
     }
     return {};

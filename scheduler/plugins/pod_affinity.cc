@@ -232,7 +232,7 @@ base::Result<std::shared_ptr<const Plugin>> make_pod_affinity(std::string_view a
         read_arguments<file::InterPodAffinityArgs>(arguments, "InterPodAffinityArgs"));
     const int weight = args.has_hardpodaffinityweight() ? args.hardpodaffinityweight() : 1;
     if (weight < 0 || weight > 100)
-        return base::invalid_argument("hardPodAffinityWeight: must be 0 to 100");
+        return base::invalid_argument("hardPodAffinityWeight: must be between 0 and 100");
     return std::make_shared<PodAffinity>(weight, args.ignorepreferredtermsofexistingpods());
 }
 

@@ -360,8 +360,8 @@ base::Status check(const Message& constraint, const std::string& at) {
                                       "ScheduleAnyway");
     if (constraint.has_labelselector())
         return base::invalid_argument(at +
-                                      ".labelSelector: must not be set, services and owners "
-                                      "say which pods count");
+                                      ".labelSelector: must not be set; it is derived from the "
+                                      "pod's Services and controller");
     return {};
 }
 
@@ -375,7 +375,7 @@ base::Result<std::shared_ptr<const Plugin>> make_topology_spread(std::string_vie
         return base::invalid_argument("defaultingType: must be System or List");
     const bool by_system = type != "List";
     if (by_system && !args.defaultconstraints().empty())
-        return base::invalid_argument("defaultConstraints: need the defaultingType List");
+        return base::invalid_argument("defaultConstraints: requires defaultingType List");
     for (int i = 0; i < args.defaultconstraints_size(); ++i)
         TRY_VOID(check(args.defaultconstraints(i), fmt::format("defaultConstraints[{}]", i)));
     std::vector<Message> defaults(args.defaultconstraints().begin(),

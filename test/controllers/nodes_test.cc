@@ -45,9 +45,9 @@ TEST(AddressBlocks, KnowWhatOverlaps) {
     v6.give();
     EXPECT_EQ(v6.give(), "fd00:1:0:1::/64");
     EXPECT_EQ(AddressBlocks::make("10.0.0.0/8", 30).error().message,
-              "10.0.0.0/8 has more than 2^16 blocks of /30");
+              "10.0.0.0/8 would hold more than 2^16 node CIDRs of size /30");
     EXPECT_EQ(AddressBlocks::make("10.0.0.0/24", 20).error().message,
-              "10.0.0.0/24 has no blocks of /20");
+              "10.0.0.0/24 cannot be divided into node CIDRs of size /20");
     EXPECT_FALSE(AddressBlocks::make("10.0.0.0", 24));
 }
 
@@ -57,7 +57,7 @@ TEST(NodeRanges, AreWhatTheFlagsSay) {
         const char* wanted;  // free blocks of each range, or the error
     };
     const std::string rule =
-        "--allocate-node-cidrs needs --cluster-cidr with one range, or one of each family";
+        "--allocate-node-cidrs requires --cluster-cidr with one CIDR, or one per IP family";
     const Case kCases[] = {
         {{.cidrs = {"10.0.0.0/16"}, .services = "10.96.0.0/12"}, "256"},
         // Services' addresses are no pod's.
@@ -66,7 +66,7 @@ TEST(NodeRanges, AreWhatTheFlagsSay) {
         {{.cidrs = {}, .services = ""}, rule.c_str()},
         {{.cidrs = {"10.0.0.0/16", "10.1.0.0/16"}, .services = ""}, rule.c_str()},
         {{.cidrs = {"10.0.0.0/24"}, .mask_v4 = 20, .services = ""},
-         "--cluster-cidr: 10.0.0.0/24 has no blocks of /20"}};
+         "--cluster-cidr: 10.0.0.0/24 cannot be divided into node CIDRs of size /20"}};
     for (const auto& c : kCases) {
         const auto blocks = controllers::node_blocks(c.ranges);
         std::string got = blocks ? "" : blocks.error().message;
