@@ -223,7 +223,10 @@ class ResourceClaims final : public api::Controller {
         const bool ends = consumers->empty() && (changed || api::is_deleting(*claim));
         const bool is_ours = api::has_finalizer(*claim, kFinalizer);
         // What nobody uses any more may be given to a pod on another node.
-        if (ends && is_ours) next->mutable_status()->clear_allocation();
+        if (ends && is_ours) {
+            next->mutable_status()->clear_allocation();
+            next->mutable_status()->clear_devices();  // valid only for allocated devices
+        }
         api::Ptr<ResourceClaim> now = claim;
         if (!api::same(next->status(), claim->status())) {
             CO_TRY(now, co_await client_->update_status<ResourceClaim>(std::move(next)));

@@ -61,6 +61,11 @@ class ResourceClaimsTest : public test::LiveCluster {
                 result->set_driver("gpu.example.com");
                 result->set_pool("n1");
                 result->set_device("gpu-0");
+                // What a driver reports about the device must not block deallocation.
+                auto* reported = c->mutable_status()->add_devices();
+                reported->set_driver("gpu.example.com");
+                reported->set_pool("n1");
+                reported->set_device("gpu-0");
             },
             true);
     }
