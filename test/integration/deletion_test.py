@@ -128,7 +128,7 @@ def deeply_nested_objects_stop_neither_lists_nor_controllers():
         c.kubectl("create", "--raw", path, "-f", "-", stdin=head + spec + "}")
     c.cluster("stop-member", "m1")
     c.cluster("start-member", "m1")
-    contains(c.kubectl("get", "--raw", path), '"maps"')
+    eventually("the list", lambda: '"maps"' in c.kubectl("get", "--raw", path))
     c.kubectl("create", "configmap", "orphans-nothing")
     c.kubectl("delete", "configmap", "orphans-nothing", "--cascade=orphan", "--timeout=40s")
 
@@ -170,6 +170,18 @@ def a_corrupt_value_is_an_error_until_it_is_removed():
     eventually("garbage collection", lambda: not exists("configmap", "dependent"))
 
 
+def a_corrupt_value_stops_only_the_controllers_that_need_its_resource():
+    key = "/registry/jobs/default/corrupt"
+    c.coxctl("put", key, "garbage")
+    c.cluster("stop-member", "m1")
+    c.cluster("start-member", "m1")
+    eventually("the API", lambda: c.kubectl("create", "deployment", "web", "--image=web", "--replicas=0"))
+    eventually("its ReplicaSet", lambda: c.kubectl_json("get", "replicasets")["items"])
+    c.coxctl("del", key)
+    c.kubectl("create", "job", "late", "--image=web")
+    eventually("the Job controller", lambda: c.kubectl_json("get", "job", "late")["status"].get("startTime"))
+
+
 def the_api_server_does_not_start_on_encrypted_values():
     c.coxctl("put", "/registry/secrets/default/db", "k8s:enc:aescbc:v1:key1:ciphertext")
     c.cluster("kill-member", "m1")
@@ -185,5 +197,6 @@ main([
     owner_references_cross_into_an_aggregated_api,
     a_namespace_waits_only_for_a_server_that_has_objects,
     a_corrupt_value_is_an_error_until_it_is_removed,
+    a_corrupt_value_stops_only_the_controllers_that_need_its_resource,
     the_api_server_does_not_start_on_encrypted_values,
 ])
