@@ -19,6 +19,9 @@ using api::discovery::EndpointSlice;
 using Slices = std::vector<api::Ptr<EndpointSlice>>;
 
 constexpr int kWorkers = 5;
+// Merging can repeat every address for every port. Beyond this total the subsets stay separate, so
+// that one Endpoints object cannot exhaust the controller's memory.
+constexpr std::int64_t kMaxMergedAddresses = 100'000;
 constexpr std::string_view kMirrored = "mirrored";  // an index of slices, by their Service's key
 constexpr const char* kServiceName = "kubernetes.io/service-name";
 constexpr const char* kManagedBy = "endpointslice.kubernetes.io/managed-by";
@@ -34,13 +37,13 @@ using PortKey = std::tuple<std::string, int, std::string, std::optional<std::str
 
 struct MergedSubsets {
     std::map<AddressKey, const api::core::EndpointAddress*> addresses;  // the first mention
-    std::map<Readiness, std::vector<PortKey>> ports;
+    std::map<Readiness, std::set<PortKey>> ports;
 };
 
-MergedSubsets merge_subsets(const Endpoints& endpoints) {
-    MergedSubsets out;
-    // Ports that appear in the same subsets are handled together, so that the work is not
-    // proportional to ports times addresses.
+using PortGroups = std::map<std::set<int>, std::vector<PortKey>>;  // by the indexes of subsets
+
+// Groups the ports that appear in the same subsets.
+PortGroups group_ports(const Endpoints& endpoints) {
     std::map<PortKey, std::set<int>> subsets_of_port;
     for (int i = 0; i < endpoints.subsets_size(); ++i) {
         if (endpoints.subsets(i).ports().empty()) subsets_of_port[PortKey()].insert(i);
@@ -51,10 +54,25 @@ MergedSubsets merge_subsets(const Endpoints& endpoints) {
             subsets_of_port[key].insert(i);
         }
     }
-    std::map<std::set<int>, std::vector<PortKey>> groups;
+    PortGroups groups;
     for (const auto& [port, subsets] : subsets_of_port)
         groups[subsets].push_back(port);
-    for (const auto& [subsets, ports] : groups) {
+    std::int64_t addresses = 0;
+    for (const auto& group : groups)
+        for (const int i : group.first)
+            addresses += endpoints.subsets(i).addresses_size() +
+                         endpoints.subsets(i).notreadyaddresses_size();
+    if (addresses <= kMaxMergedAddresses) return groups;
+    groups.clear();
+    for (const auto& [port, subsets] : subsets_of_port)
+        for (const int i : subsets)
+            groups[std::set<int>{i}].push_back(port);
+    return groups;
+}
+
+MergedSubsets merge_subsets(const Endpoints& endpoints) {
+    MergedSubsets out;
+    for (const auto& [subsets, ports] : group_ports(endpoints)) {
         Readiness readiness;
         for (const int i : subsets)
             for (const bool ready : {true, false})
@@ -64,13 +82,12 @@ MergedSubsets merge_subsets(const Endpoints& endpoints) {
                     out.addresses.emplace(key, &address);
                     readiness.emplace(key, ready).first->second &= ready;
                 }
-        auto& merged = out.ports[std::move(readiness)];
-        merged.insert(merged.end(), ports.begin(), ports.end());
+        out.ports[std::move(readiness)].insert(ports.begin(), ports.end());
     }
     return out;
 }
 
-EndpointSlice empty_slice(const char* address_type, const std::vector<PortKey>& ports) {
+EndpointSlice empty_slice(const char* address_type, const std::set<PortKey>& ports) {
     EndpointSlice slice;
     slice.set_addresstype(address_type);
     for (const auto& [name, number, protocol, app_protocol] : ports) {

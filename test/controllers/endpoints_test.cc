@@ -347,4 +347,20 @@ TEST(EndpointMirroring, CountsTheAddressesOverTheLimit) {
     EXPECT_EQ(mirrored.over_limit, 1);
 }
 
+TEST(EndpointMirroring, DoesNotRepeatManyAddressesForManyPorts) {
+    Endpoints endpoints;
+    endpoints.add_subsets();
+    for (int i = 1; i <= 500; ++i) {
+        endpoints.mutable_subsets(0)->add_addresses()->set_ip(fmt::format("2001:db8::{}", i));
+        endpoints.mutable_subsets(0)->add_ports()->set_port(i);
+        auto* small = endpoints.add_subsets();
+        small->add_addresses()->set_ip(fmt::format("2001:db8::1:{}", i));
+        small->add_ports()->set_port(i);
+    }
+    int mirrored = 0;
+    for (const auto& slice : controllers::mirrored_slices(endpoints).slices)
+        mirrored += slice.endpoints_size();
+    EXPECT_EQ(mirrored, 1000);
+}
+
 }  // namespace
