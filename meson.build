@@ -94,9 +94,8 @@ if with_programs
   dep_json = dependency('boost', version: '>=1.81', modules: ['json'], include_type: 'system')
   dep_crypt = cpp.find_library('crypt', has_headers: 'crypt.h')
   dep_re2 = dependency('re2', include_type: 'system', default_options: others)
-  # The API reads YAML by libyaml, whose rules are those of Go's parser; configuration files are read by yaml-cpp.
+  # libyaml follows the same rules as the Go parser that Kubernetes uses.
   dep_libyaml = dependency('yaml-0.1', include_type: 'system', default_options: others)
-  dep_yaml = dependency('yaml-cpp', include_type: 'system', default_options: others + ['tests=disabled', 'tools=false'])
   dep_cli = dependency('CLI11', include_type: 'system', default_options: others)
   # The programs allocate by jemalloc; sanitizers bring their own allocator.
   dep_jemalloc = get_option('b_sanitize') == 'none' ? dependency('jemalloc', required: false, include_type: 'system') : dependency('', required: false)

@@ -13,7 +13,8 @@ base::Result<AddressRange> parse_range(const std::string& text) {
     if (failure || range != range.canonical() || range.prefix_length() < kLargest ||
         range.prefix_length() > kSmallest)
         return base::invalid_argument(
-            fmt::format("{} is no IPv4 network of /{} to /{}", text, kLargest, kSmallest));
+            fmt::format("{} is not an IPv4 CIDR with a prefix length between /{} and /{}", text,
+                        kLargest, kSmallest));
     return range;
 }
 

@@ -2,7 +2,7 @@
 subdir('proto')
 
 sources = files(
-  'csi_migration.cc', 'pod.cc', 'volume_binding.cc',
+  'csi_migration.cc', 'ip.cc', 'pod.cc', 'volume_binding.cc',
   'address_range.cc', 'bootstrap_token.cc', 'cron_schedule.cc', 'human_duration.cc', 'lease_term.cc', 'names.cc', 'node_affinity.cc', 'object.cc',
   'quantity.cc', 'references.cc', 'scheme.cc', 'selector.cc', 'service_account.cc', 'status.cc', 'util.cc', 'codec/canonical.cc', 'codec/decode.cc',
   'codec/duplicates.cc', 'codec/encode.cc', 'codec/envelope.cc', 'codec/equal.cc', 'codec/proto_files.cc', 'codec/reader.cc', 'codec/scalars.cc',

@@ -6,6 +6,7 @@
 #include <charconv>
 #include <optional>
 
+#include "api/codec/quote.h"
 #include "api/codec/reader.h"
 #include "api/names.h"
 #include "api/proto/meta_v1.pb.h"
@@ -24,17 +25,11 @@ std::optional<std::int64_t> integer(std::string_view s) {
     return v;
 }
 
-std::string quoted(std::string_view s) {
-    std::string out;
-    codec::append_json_string(&out, s);
-    return out;
-}
-
 base::Result<LabelRequirement> requirement(std::string key, Op op,
                                            std::vector<std::string> values) {
     if (auto wrong = bad_qualified_name(key); !wrong.empty())
         return base::invalid_argument(
-            fmt::format("key: Invalid value: {}: {}", quoted(key), wrong));
+            fmt::format("key: Invalid value: {}: {}", json_quote(key), wrong));
     if ((op == Op::kIn || op == Op::kNotIn) && values.empty())
         return base::invalid_argument(
             "values: Invalid value: []: for 'in', 'notin' operators, values set can't be empty");
@@ -45,10 +40,10 @@ base::Result<LabelRequirement> requirement(std::string key, Op op,
             return base::invalid_argument(
                 fmt::format("values[{}]: Invalid value: {}: for 'Gt', 'Lt' operators, the value "
                             "must be an integer",
-                            i, quoted(values[i])));
+                            i, json_quote(values[i])));
         if (auto wrong = bad_label_value(values[i]); !wrong.empty())
             return base::invalid_argument(fmt::format("values[{}][{}]: Invalid value: {}: {}", i,
-                                                      key, quoted(values[i]), wrong));
+                                                      key, json_quote(values[i]), wrong));
     }
     return LabelRequirement{std::move(key), op, std::move(values)};
 }
@@ -315,8 +310,8 @@ base::Result<LabelSelector> LabelSelector::from(const meta::LabelSelector& selec
         else if (e.operator_() == "DoesNotExist")
             op = Op::kDoesNotExist;
         else if (e.operator_() != "In")
-            return base::invalid_argument(
-                fmt::format("{} is not a valid label selector operator", quoted(e.operator_())));
+            return base::invalid_argument(fmt::format("{} is not a valid label selector operator",
+                                                      json_quote(e.operator_())));
         const bool exists = op == Op::kExists || op == Op::kDoesNotExist;
         if (exists && e.values_size() > 0)
             return base::invalid_argument(
@@ -445,7 +440,7 @@ std::string labels_text(const Labels& labels) {
     std::string out = "{";
     for (const auto& [key, value] : sorted) {
         if (out.size() > 1) out += ',';
-        out += quoted(key) + ":" + quoted(value);
+        out += json_quote(key) + ":" + json_quote(value);
     }
     return out + "}";
 }

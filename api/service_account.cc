@@ -128,7 +128,8 @@ base::Result<std::string> sign_token(const base::JwsKey& key, const TokenClaims&
 base::Result<TokenClaims> parse_claims(std::string_view payload) {
     boost::system::error_code bad;
     const auto value = json::parse(payload, bad);
-    if (bad || !value.is_object()) return base::invalid_argument("the token's claims are no JSON");
+    if (bad || !value.is_object())
+        return base::invalid_argument("the token's claims are not a JSON object");
     const auto& from = value.as_object();
     TokenClaims out;
     out.issuer = text(from, "iss");
@@ -154,7 +155,7 @@ base::Result<TokenClaims> parse_claims(std::string_view payload) {
     }
     if (out.namespace_name.empty() || out.account.name.empty() || out.account.uid.empty() ||
         out.subject != service_account_user(out.namespace_name, out.account.name))
-        return base::invalid_argument("the token's claims name no service account");
+        return base::invalid_argument("the token's claims do not name a service account");
     return out;
 }
 

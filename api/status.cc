@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <span>
 
+#include "api/codec/quote.h"
 #include "api/codec/reader.h"
 #include "base/check.h"
 
@@ -15,12 +16,6 @@ using base::Code;
 using base::Error;
 
 namespace {
-
-std::string quoted(std::string_view s) {
-    std::string out;
-    codec::append_json_string(&out, s);
-    return out;
-}
 
 // One row a reason: what it is in HTTP and inside.
 struct Reason {
@@ -131,16 +126,16 @@ const MetaStatus* status_in(const Error& error) {
 }  // namespace
 
 FieldError FieldError::not_found(std::string path, std::string_view value) {
-    return {Type::kNotFound, std::move(path), quoted(value), ""};
+    return {Type::kNotFound, std::move(path), json_quote(value), ""};
 }
 FieldError FieldError::required(std::string path, std::string detail) {
     return {Type::kRequired, std::move(path), "", std::move(detail)};
 }
 FieldError FieldError::duplicate(std::string path, std::string_view value) {
-    return {Type::kDuplicate, std::move(path), quoted(value), ""};
+    return {Type::kDuplicate, std::move(path), json_quote(value), ""};
 }
 FieldError FieldError::invalid(std::string path, std::string_view value, std::string detail) {
-    return {Type::kInvalid, std::move(path), quoted(value), std::move(detail)};
+    return {Type::kInvalid, std::move(path), json_quote(value), std::move(detail)};
 }
 FieldError FieldError::invalid(std::string path, std::int64_t value, std::string detail) {
     return {Type::kInvalid, std::move(path), std::to_string(value), std::move(detail)};
@@ -152,8 +147,8 @@ FieldError FieldError::not_supported(std::string path, std::string_view value,
                                      const std::vector<std::string>& supported) {
     std::string detail;
     for (const auto& s : supported)
-        detail += (detail.empty() ? "supported values: " : ", ") + quoted(s);
-    return {Type::kNotSupported, std::move(path), quoted(value), std::move(detail)};
+        detail += (detail.empty() ? "supported values: " : ", ") + json_quote(s);
+    return {Type::kNotSupported, std::move(path), json_quote(value), std::move(detail)};
 }
 FieldError FieldError::forbidden(std::string path, std::string detail) {
     return {Type::kForbidden, std::move(path), "", std::move(detail)};
@@ -227,13 +222,14 @@ std::string_view FieldError::reason() const {
 }
 
 Error not_found(std::string_view resource, std::string_view name) {
-    auto s = failure("NotFound", fmt::format("{} {} not found", resource, quoted(name)));
+    auto s = failure("NotFound", fmt::format("{} {} not found", resource, json_quote(name)));
     name_it(&s, resource, name);
     return make(std::move(s));
 }
 
 Error already_exists(std::string_view resource, std::string_view name) {
-    auto s = failure("AlreadyExists", fmt::format("{} {} already exists", resource, quoted(name)));
+    auto s =
+        failure("AlreadyExists", fmt::format("{} {} already exists", resource, json_quote(name)));
     name_it(&s, resource, name);
     return make(std::move(s));
 }
@@ -244,7 +240,7 @@ Error conflict(std::string_view resource, std::string_view name, std::string_vie
             "the object has been modified; please apply your changes to the latest version and "
             "try again";
     auto s = failure("Conflict", fmt::format("Operation cannot be fulfilled on {} {}: {}", resource,
-                                             quoted(name), why));
+                                             json_quote(name), why));
     name_it(&s, resource, name);
     return make(std::move(s));
 }
@@ -267,8 +263,9 @@ Error invalid(const TypeMeta& type, std::string_view name,
         texts.push_back(fmt::format("and {} more", all_errors.size() - kMost));
     const std::string all =
         texts.size() == 1 ? texts[0] : fmt::format("[{}]", fmt::join(texts, ", "));
-    auto s = failure("Invalid", fmt::format("{}{}{} {} is invalid: {}", type.kind,
-                                            group.empty() ? "" : ".", group, quoted(name), all));
+    auto s =
+        failure("Invalid", fmt::format("{}{}{} {} is invalid: {}", type.kind,
+                                       group.empty() ? "" : ".", group, json_quote(name), all));
     auto* details = s.mutable_details();
     if (!name.empty()) details->set_name(std::string(name));
     if (!group.empty()) details->set_group(group);
@@ -291,10 +288,10 @@ namespace {
 
 MetaStatus forbidden_status(std::string_view resource, std::string_view name,
                             std::string_view why) {
-    std::string message = resource.empty() ? fmt::format("forbidden: {}", why)
-                          : name.empty()
-                              ? fmt::format("{} is forbidden: {}", resource, why)
-                              : fmt::format("{} {} is forbidden: {}", resource, quoted(name), why);
+    std::string message =
+        resource.empty() ? fmt::format("forbidden: {}", why)
+        : name.empty()   ? fmt::format("{} is forbidden: {}", resource, why)
+                         : fmt::format("{} {} is forbidden: {}", resource, json_quote(name), why);
     auto s = failure("Forbidden", std::move(message));
     name_it(&s, resource, name);
     return s;
@@ -353,7 +350,7 @@ Error too_large_version(std::int64_t requested, std::int64_t current) {
 
 Error method_not_supported(std::string_view resource, std::string_view verb) {
     auto s = failure("MethodNotAllowed", fmt::format("{} is not supported on resources of kind {}",
-                                                     verb, quoted(resource)));
+                                                     verb, json_quote(resource)));
     name_it(&s, resource, "");
     return make(std::move(s));
 }
@@ -479,8 +476,7 @@ Error from_status(MetaStatus status) {
     }
     const Code code = code_of(status.reason(), status.code());
     std::string message = status.message();
-    if (message.empty())
-        message = fmt::format("the server answered with the status code {}", status.code());
+    if (message.empty()) message = fmt::format("the server returned status code {}", status.code());
     return {code, std::move(message), std::make_shared<const StatusDetail>(std::move(status))};
 }
 

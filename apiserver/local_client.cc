@@ -173,7 +173,7 @@ class LocalClient final : public api::Client {
     }
 
     base::Task<boost::json::value> get_json(std::string path) override {
-        if (gave_up_) co_return base::cancelled("the client gave up");
+        if (gave_up_) co_return base::cancelled("the caller cancelled the request");
         co_return co_await aggregated_->get_json(std::move(path));
     }
 
@@ -191,7 +191,7 @@ class LocalClient final : public api::Client {
                 known = server_.definitions().find(asked->group, asked->version, asked->plural);
             return known == nullptr ? refuse<T>(api::no_such_path()) : call(known, write);
         };
-        if (gave_up_) co_return base::cancelled("the client gave up");
+        if (gave_up_) co_return base::cancelled("the caller cancelled the request");
         co_return co_await on_api_loop<T>(&server_.loop(), std::move(make), &calls_);
     }
     template <class T>
@@ -289,7 +289,7 @@ class LocalClient final : public api::Client {
             co_return co_await request_token(server_.registry(), server_.tokens(), ns, name, object,
                                              write);
         co_return api::not_implemented("the subresource " + std::string(r->plural) + "/" + sub +
-                                       " is not served yet");
+                                       " is not implemented");
     }
 
     base::Task<void> do_remove(const api::ResourceInfo* r, std::string ns, std::string name,

@@ -96,7 +96,7 @@ class LocalWatch final : public api::WatchStream {
         : api_loop_(api_loop), watch_(watch) {
         boost::asio::co_spawn(api_loop.context(), fill(box_, std::move(watch)),
                               [box = box_](const std::exception_ptr& failure) {
-                                  if (failure) box->close(base::internal_error("the watch broke"));
+                                  if (failure) box->close(base::internal_error("the watch failed"));
                               });
     }
     ~LocalWatch() override { cancel(); }

@@ -96,7 +96,7 @@ base::Awaitable<void> ApiServer::stop(base::Millis drain) {
     if (endpoints_ && caches_.ready())
         if (auto withdrawn = co_await endpoints_->withdraw(); !withdrawn)
             LOG_DEBUG("apiserver",
-                      "the endpoints of the service kubernetes still name this server: {}",
+                      "cannot remove this server from the endpoints of the kubernetes Service: {}",
                       withdrawn.error().message);
     co_await definitions_.stop();
     proxy_clients_.close();
@@ -116,8 +116,9 @@ base::Awaitable<void> ApiServer::bootstrap() {
         if (done && !std::exchange(bootstrapped_, true)) store_probe_->trouble("");  // it asks
         if (!done && caches_.ready() && !std::exchange(told, true))
             LOG_INFO("apiserver", "{}: {}",
-                     store_->lacks_leader() ? "the store has no leader, and nothing can be written"
-                                            : "the cluster's own objects are not there yet",
+                     store_->lacks_leader()
+                         ? "the datastore has no leader, so writes are not possible"
+                         : "the bootstrap objects have not been created yet",
                      done.error().message);
         const auto pause = bootstrapped_     ? kCheckEvery
                            : caches_.ready() ? kRetry
@@ -131,7 +132,7 @@ base::Awaitable<void> ApiServer::keep_endpoints() {
         if (auto slept = co_await base::sleep_for(MasterEndpoints::kRenewEvery); !slept) co_return;
         if (!bootstrapped_ || !caches_.ready()) continue;
         if (auto published = co_await endpoints_->publish(); !published)
-            LOG_DEBUG("apiserver", "the endpoints of the service kubernetes stay as they are: {}",
+            LOG_DEBUG("apiserver", "cannot update the endpoints of the kubernetes Service: {}",
                       published.error().message);
     }
 }
@@ -163,8 +164,10 @@ void ApiServer::end_watches(const CustomResourceDefinition& of) {
 std::vector<ApiServer::HealthCheck> ApiServer::health_checks(bool readiness) const {
     std::vector<HealthCheck> out{{"ping", [] { return std::string(); }}};
     out.emplace_back("etcd", [this, readiness] {
-        if (!caches_.ready()) return std::string("the store's content is not loaded");
-        return std::string(readiness && store_->lacks_leader() ? "the store has no leader" : "");
+        if (!caches_.ready())
+            return std::string("the caches have not been loaded from the datastore");
+        return std::string(readiness && store_->lacks_leader() ? "the datastore has no leader"
+                                                               : "");
     });
     if (readiness) {
         out.emplace_back("informer-sync",
@@ -188,7 +191,7 @@ void ApiServer::count_request(const RequestContext& context) {
     auto& counter = requests_[{context.resource, verb, code}];
     if (counter == nullptr)
         counter = &base::metrics().counter(
-            "apiserver_request_total", "Requests by verb, resource and status code.",
+            "apiserver_request_total", "Number of API requests, by verb, resource and status code.",
             {{"verb", std::string(verb)},
              {"resource", context.resource == nullptr ? "" : context.resource->qualified()},
              {"code", std::to_string(code)}});
@@ -207,7 +210,8 @@ base::Awaitable<void> ApiServer::serve_outside_api(std::shared_ptr<net::Exchange
 base::Awaitable<void> ApiServer::serve(std::shared_ptr<net::Exchange> exchange, User user) {
     static auto& latency =
         base::metrics().histogram("apiserver_request_duration_seconds",
-                                  "Time from a request's headers to its answer; watches left out.",
+                                  "Latency of API requests in seconds, from the request headers to "
+                                  "the response. Watches are excluded.",
                                   {0.001, 0.005, 0.025, 0.1, 0.5, 1, 5, 30});
     const auto began = std::chrono::steady_clock::now();
     auto context = std::make_shared<RequestContext>();
@@ -252,7 +256,7 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
     if (!caches_.ready()) {
         if (auto loaded = co_await caches_.wait_for(1, base::Millis(10'000)); !loaded)
             co_return api::service_unavailable(
-                "the API server is not ready: the store's content is not loaded");
+                "the API server is not ready: its caches have not been loaded from the datastore");
     }
     CO_TRY_VOID(authorize(*context));
     if (auto other = api_services_->find(context->info.path))

@@ -43,16 +43,16 @@ std::string base64_encode(std::string_view bytes) {
 Result<std::string> base64_decode(std::string_view text) {
     if (text.empty()) return std::string();
     if (text.size() % 4 != 0)
-        return invalid_argument("base64 text has a length that is not a multiple of 4");
+        return invalid_argument("invalid base64: the length is not a multiple of 4");
     const std::size_t padding = text.ends_with("==") ? 2 : text.ends_with("=") ? 1 : 0;
     // OpenSSL leaves some of these out, and takes '-' for the end.
     if (text.substr(0, text.size() - padding).find_first_of("= \n\r\t-") != std::string_view::npos)
-        return invalid_argument("base64 text has a character outside its alphabet");
+        return invalid_argument("invalid base64: illegal character");
     std::string out(text.size() / 4 * 3, '\0');
     int n = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()),
                             reinterpret_cast<const unsigned char*>(text.data()),
                             static_cast<int>(text.size()));
-    if (n < 0) return invalid_argument("base64 text has a character outside its alphabet");
+    if (n < 0) return invalid_argument("invalid base64: illegal character");
     out.resize(static_cast<std::size_t>(n) - padding);
     return out;
 }
@@ -84,7 +84,7 @@ Result<std::string> base64url_decode(std::string_view text) {
     for (const char c : text) {
         const auto value = kUrlAlphabet.find(c);
         if (value == kUrlAlphabet.npos)
-            return invalid_argument("base64 text has a character outside the alphabet for URLs");
+            return invalid_argument("invalid base64url: illegal character");
         held = held << 6 | static_cast<std::uint32_t>(value);
         bits += 6;
         if (bits < 8) continue;

@@ -44,7 +44,7 @@ class Calls {
         void answer(Result<T> result) {
             if (!answered.exchange(true)) resolve(std::move(result));
         }
-        void give_up() override { answer(cancelled("the caller gave up")); }
+        void give_up() override { answer(cancelled("the caller cancelled the request")); }
 
         UniqueFunction<void(Result<T>)> resolve;
         std::atomic<bool> answered{false};

@@ -48,7 +48,8 @@ void TaskGroup::spawn(std::string name, Awaitable<void> task) {
                 std::rethrow_exception(failure);
             } catch (const std::exception& e) {
                 if (!impl->stopping)
-                    LOG_ERROR("base", "task {} ended by an exception: {}", entry->name, e.what());
+                    LOG_ERROR("base", "task {} failed with an exception: {}", entry->name,
+                              e.what());
             }
         }
         impl->tasks.erase(entry);

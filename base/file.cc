@@ -97,7 +97,7 @@ Result<std::string> UnnamedFile::read(std::uint64_t at, std::size_t bytes) const
         const ssize_t n = ::pread(fd_, out.data() + got, bytes - got, static_cast<off_t>(at + got));
         if (n < 0 && errno == EINTR) continue;
         if (n < 0) return errno_error(errno, "read " + path_);
-        if (n == 0) return data_loss(path_ + " is shorter than it was");
+        if (n == 0) return data_loss(path_ + " was truncated while it was being read");
         got += static_cast<std::size_t>(n);
     }
     return out;
@@ -122,7 +122,7 @@ Result<std::unique_ptr<PlaceInUse>> PlaceInUse::claim(const std::string& path) {
     const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + 1 + name.size());
     if (::bind(fd, reinterpret_cast<const sockaddr*>(&address), size) != 0 && errno == EADDRINUSE) {
         ::close(fd);
-        return unavailable(path + " is in use by another process: wait until it has ended");
+        return unavailable(path + " is in use by another process; wait until that process exits");
     }
     return std::unique_ptr<PlaceInUse>(new PlaceInUse(fd));
 }

@@ -220,7 +220,7 @@ Key read_public(std::string_view pem) {
 Result<JwsKey> JwsKey::open(std::string_view name, std::string_view private_pem,
                             std::string_view public_pem) {
     const auto method = parse_method(name);
-    if (!method) return invalid_argument(fmt::format("the method {} is not known", name));
+    if (!method) return invalid_argument(fmt::format("unknown signing method {}", name));
     auto impl = std::make_shared<Impl>();
     impl->method_name = name;
     impl->method = *method;
@@ -252,18 +252,20 @@ Result<std::vector<JwsKey>> JwsKey::read_all(std::string_view pem) {
         // Comes before the EC keys of some tools.
         if (block->name == "EC PARAMETERS") continue;
         Key key = key_of(*block);
-        if (!key) return invalid_argument("a block \"" + block->name + "\" holds no key");
+        if (!key)
+            return invalid_argument("the PEM block \"" + block->name + "\" does not contain a key");
         auto impl = std::make_shared<Impl>();
         impl->method_name = method_of(key.get());
         if (impl->method_name.empty())
-            return invalid_argument("a key is neither RSA nor one of the curves P-256, -384, -521");
+            return invalid_argument(
+                "unsupported key type: expected RSA, or EC with P-256, P-384 or P-521");
         impl->method = *parse_method(impl->method_name);
         impl->id = key_id(key.get());
         if (block->name.ends_with("PRIVATE KEY")) impl->private_key = shared(key);
         impl->public_key = std::move(key);
         out.push_back(JwsKey(std::move(impl)));
     }
-    if (out.empty()) return invalid_argument("there is no key in PEM form");
+    if (out.empty()) return invalid_argument("no PEM key found");
     return out;
 }
 
@@ -284,7 +286,7 @@ Result<std::string> JwsKey::sign(std::string_view text) const {
     const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> ctx(EVP_MD_CTX_new(), EVP_MD_CTX_free);
     EVP_PKEY_CTX* key = nullptr;
     const auto* bytes = reinterpret_cast<const unsigned char*>(text.data());
-    Error failed = internal_error("the token cannot be signed");
+    Error failed = internal_error("cannot sign the token");
     std::size_t size = 0;
     if (EVP_DigestSignInit(ctx.get(), &key, impl_->method.digest, nullptr,
                            impl_->private_key.get()) != 1 ||

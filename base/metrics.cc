@@ -186,11 +186,11 @@ Registry& metrics() {
         r->gauge_callback("process_virtual_memory_bytes", "Virtual memory size in bytes.",
                           [] { return memory().first; });
         r->counter_callback("process_cpu_seconds_total",
-                            "User and system CPU time spent, in seconds.", cpu_seconds);
+                            "Total user and system CPU time, in seconds.", cpu_seconds);
         r->gauge_callback("process_open_fds", "Number of open file descriptors.", open_fds);
-        r->gauge_callback("process_max_fds", "Most file descriptors that may be open.", max_fds);
+        r->gauge_callback("process_max_fds", "Maximum number of open file descriptors.", max_fds);
         r->gauge_callback("process_start_time_seconds",
-                          "Start time of the process since the epoch, in seconds.",
+                          "Start time of the process, as Unix time in seconds.",
                           [start] { return start; });
         return r;
     }();

@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "base/ascii.h"
+
 namespace base {
 
 namespace {
@@ -77,7 +79,8 @@ Result<std::uint64_t> bits_of(const Field& field, std::string_view text) {
     for (std::size_t at = 0; at <= text.size();) {
         const auto comma = std::min(text.find(',', at), text.size());
         const auto part = part_of(field, text.substr(at, comma - at));
-        if (!part) return invalid_argument("\"" + std::string(text) + "\" is no " + field.name);
+        if (!part)
+            return invalid_argument("\"" + std::string(text) + "\" is not a valid " + field.name);
         out |= *part;
         at = comma + 1;
     }
@@ -101,9 +104,7 @@ bool has(std::uint64_t bits, unsigned value) {
 }  // namespace
 
 Result<Schedule> Schedule::parse(std::string_view text, Dialect dialect) {
-    std::string lower(long_form(text));
-    std::transform(lower.begin(), lower.end(), lower.begin(),
-                   [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+    const std::string lower = to_lower(long_form(text));
     std::vector<std::string_view> words;
     const std::string_view all = lower;
     for (std::size_t at = 0; (at = all.find_first_not_of(" \t", at)) != all.npos;) {
@@ -113,7 +114,7 @@ Result<Schedule> Schedule::parse(std::string_view text, Dialect dialect) {
     }
     if (words.size() != fields().size())
         return invalid_argument("\"" + std::string(text) +
-                                "\" has not the five fields of a cron expression: minute, hour, "
+                                "\" must have the five fields of a cron expression: minute, hour, "
                                 "day of the month, month, day of the week");
     Schedule out;
     std::uint64_t* const bits[] = {&out.minutes_, &out.hours_, &out.days_, &out.months_,
@@ -124,7 +125,8 @@ Result<Schedule> Schedule::parse(std::string_view text, Dialect dialect) {
     const bool cron_job = dialect == Dialect::kCronJob;
     if (has(out.weekdays_, 7)) {
         if (cron_job)
-            return invalid_argument('"' + std::string(words[4]) + "\" is no day of the week: 0-6");
+            return invalid_argument('"' + std::string(words[4]) +
+                                    "\" is not a valid day of the week (0-6)");
         out.weekdays_ |= 1;
     }
     const auto is_any = [&](std::string_view word) {

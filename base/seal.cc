@@ -43,13 +43,13 @@ Result<std::string> seal(std::string_view key, std::string_view plain) {
                           static_cast<int>(plain.size())) == 1 &&
         EVP_EncryptFinal_ex(context.get(), bytes_of(tag), &n) == 1 &&
         EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_GCM_GET_TAG, kTagBytes, tag.data()) == 1;
-    if (!done) return internal_error("OpenSSL does not encrypt");
+    if (!done) return internal_error("encryption failed in OpenSSL");
     return nonce + text + tag;
 }
 
 Result<std::string> unseal(std::string_view key, std::string_view sealed) {
     TRY_VOID(check_key(key));
-    Error wrong = invalid_argument("it was sealed with another key, or is damaged");
+    Error wrong = invalid_argument("cannot decrypt: the key is wrong or the data is corrupt");
     if (sealed.size() < kNonceBytes + kTagBytes) return wrong;
     const std::string_view nonce = sealed.substr(0, kNonceBytes);
     std::string tag(sealed.substr(sealed.size() - kTagBytes));

@@ -33,7 +33,7 @@ base::Awaitable<void> Controller::work() {
             const bool ordinary = is_conflict(result.error()) || is_not_found(result.error()) ||
                                   result.error().code == base::Code::kCancelled;
             base::log(ordinary ? base::LogLevel::kDebug : base::LogLevel::kWarn, name_,
-                      "{} failed, will be tried again: {}", *key, result.error().to_string());
+                      "{} failed and will be retried: {}", *key, result.error().to_string());
             queue_.add_rate_limited(*key);
         }
         queue_.done(*key);

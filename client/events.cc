@@ -109,7 +109,8 @@ base::Awaitable<void> EventRecorder::run() {
         auto event = std::move(queue_.front());
         queue_.pop_front();
         const auto written = co_await write(std::move(event));
-        if (!written) LOG_DEBUG("events", "an event was lost: {}", written.error().to_string());
+        if (!written)
+            LOG_DEBUG("events", "cannot record an event: {}", written.error().to_string());
     }
 }
 

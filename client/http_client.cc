@@ -48,7 +48,7 @@ base::Error error_of(int status, std::string_view body) {
     s.Clear();
     s.set_status("Failure");
     s.set_code(status);
-    s.set_message(fmt::format("the API answered {}: {}", status, body.substr(0, 200)));
+    s.set_message(fmt::format("the API server returned HTTP {}: {}", status, body.substr(0, 200)));
     return from_status(std::move(s));
 }
 
@@ -95,7 +95,8 @@ base::Result<std::unique_ptr<Message>> read_object(std::string_view body,
     // A stored object may use all of the default limit, and a list adds a level.
     in.SetRecursionLimit(2 * in.GetDefaultRecursionLimit());
     if (!out->ParseFromCodedStream(&in) || !in.ConsumedEntireMessage())
-        return base::internal_error("the API's answer is no " + std::string(message_name));
+        return base::internal_error("cannot decode the API server's response as " +
+                                    std::string(message_name));
     return out;
 }
 

@@ -132,7 +132,7 @@ base::Task<void> Informer::watch_on() {
     // A server that ends each watch at once must not make this loop hot.
     if (std::chrono::steady_clock::now() - began < std::chrono::seconds(1))
         co_return base::Error(empty ? base::Code::kAborted : base::Code::kUnavailable,
-                              "the watch ended at once");
+                              "the watch closed immediately");
     co_return base::Status();
 }
 

@@ -60,7 +60,7 @@ base::Awaitable<void> LeaderElector::stop() {
     co_await stopped_();
     const auto released = co_await release();
     if (!released)
-        LOG_INFO("election", "the lease {} could not be given back: {}", options_.name,
+        LOG_INFO("election", "cannot release the Lease {}: {}", options_.name,
                  released.error().to_string());
 }
 
@@ -82,9 +82,9 @@ base::Awaitable<void> LeaderElector::run() {
             if (in_time && !leading_ && !handing_over_) became_leader();
             if (leading_)
                 watchdog_.after(std::chrono::ceil<base::Millis>(std::max(left, left.zero())),
-                                [this] { lose("not renewed in time"); });
+                                [this] { lose("the Lease was not renewed in time"); });
         } else if (leading_ && held_by_other()) {
-            lose("another took it");
+            lose("another candidate acquired the Lease");
         }
         if (!won) LOG_DEBUG("election", "{}: {}", options_.name, won.error().to_string());
         // A cluster that only just begins has no namespace for the lease yet.
@@ -123,7 +123,7 @@ base::Millis LeaderElector::retry_delay() {
 
 void LeaderElector::became_leader() {
     leading_ = true;
-    LOG_INFO("election", "{} leads {}", options_.identity, options_.name);
+    LOG_INFO("election", "{} became the leader of {}", options_.identity, options_.name);
     client_->write_in(term());
     started_();
 }
@@ -139,7 +139,8 @@ void LeaderElector::lose(std::string_view why) {
     leading_ = false;
     handing_over_ = true;
     watchdog_.cancel();
-    LOG_WARN("election", "{} leads {} no longer: {}", options_.identity, options_.name, why);
+    LOG_WARN("election", "{} is no longer the leader of {}: {}", options_.identity, options_.name,
+             why);
     tasks_.spawn("hand-over of " + options_.name, hand_over());
 }
 

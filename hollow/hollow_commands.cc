@@ -36,7 +36,7 @@ base::Task<void> run_by_websocket(std::shared_ptr<net::Exchange> exchange, std::
     constexpr const char* kOld = "v4.channel.k8s.io";
     const bool is_new = net::list_has_token(offered, kNew);
     if (!is_new && !net::list_has_token(offered, kOld))
-        co_return base::invalid_argument("none of the offered subprotocols is spoken here");
+        co_return base::invalid_argument("none of the requested subprotocols is supported");
     const Wanted wanted = wanted_by(*exchange);
     std::string protocol = is_new ? kNew : kOld;
     CO_TRY(auto socket, co_await net::WebSocket::accept(exchange, std::move(protocol)));
@@ -94,7 +94,7 @@ base::Task<void> run_hollow_command(std::shared_ptr<net::Exchange> exchange, std
         co_return co_await run_by_websocket(std::move(exchange), std::move(text));
     if (net::equals_ignoring_case(exchange->header("upgrade"), "SPDY/3.1"))
         co_return co_await run_by_spdy(std::move(exchange), std::move(text));
-    co_return base::invalid_argument("an upgrade to WebSocket or SPDY/3.1 is needed");
+    co_return base::invalid_argument("the request must upgrade to WebSocket or SPDY/3.1");
 }
 
 }  // namespace tools

@@ -78,7 +78,7 @@ HollowPorts read_ports(const std::string& to) {
     if (ec == std::errc() && end == to.data() + to.size())
         out.port = port;
     else
-        out.text = text_of(to, "this pod is hollow: nothing listens").value_or("");
+        out.text = text_of(to, "this pod is simulated: nothing is listening").value_or("");
     return out;
 }
 
@@ -159,7 +159,7 @@ base::Task<void> HollowKubelets::answer(Kubelet* kubelet, std::shared_ptr<net::E
     const bool may_look = options_.authority.empty() || (peer != nullptr && peer->verified);
     if (!out && !may_look)
         co_return base::Error(base::Code::kPermissionDenied,
-                              "a certificate of the API server's authority is needed");
+                              "a client certificate signed by the API server's CA is required");
     if (path == "/pods" || path == "/pods/")
         out = net::Response::of(200, pod_list(pods_.on_node(kubelet->node)), "application/json");
     if (out) {
@@ -187,7 +187,8 @@ base::Task<void> HollowKubelets::answer_for_pod(std::shared_ptr<net::Exchange> e
     if (!has_container(*pod, container))
         co_return base::not_found(fmt::format("container not found (\"{}\")", container));
     if (what == "containerLogs") co_return co_await send_logs(exchange, pod, container);
-    CO_TRY(std::string text, text_of(options_.exec_file, "this pod is hollow: nothing runs"));
+    CO_TRY(std::string text,
+           text_of(options_.exec_file, "this pod is simulated: no command was run"));
     co_return co_await run_hollow_command(exchange, std::move(text));
 }
 

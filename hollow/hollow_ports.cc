@@ -34,7 +34,7 @@ struct Forwarded {
 
     void close() {
         closed = true;
-        inbox.fail(base::cancelled("the client has gone"));
+        inbox.fail(base::cancelled("the client disconnected"));
         error_code ec;
         socket.close(ec);
     }
@@ -90,7 +90,7 @@ base::Awaitable<void> serve(std::shared_ptr<net::SpdySession> session, Forwarded
 base::Task<void> forward_hollow_ports(std::shared_ptr<net::Exchange> exchange, HollowPorts to) {
     // By WebSocket clients ask an API server for this; kubelets do not know it, and they go on.
     if (!net::equals_ignoring_case(exchange->header("upgrade"), "SPDY/3.1"))
-        co_return base::invalid_argument("an upgrade to SPDY/3.1 is needed");
+        co_return base::invalid_argument("the request must upgrade to SPDY/3.1");
     CO_TRY(auto session, co_await net::SpdySession::accept(exchange, "portforward.k8s.io"));
     const auto executor = co_await asio::this_coro::executor;
     std::map<std::string, ForwardedPtr, std::less<>> waiting;  // by the request's id

@@ -143,10 +143,10 @@ base::Result<Lifetimes> parse_lifetimes(const std::string& certificate_lifetime,
     out.certificate = std::chrono::duration_cast<seconds>(certificate);
     out.authority = std::chrono::duration_cast<seconds>(authority);
     if (out.certificate < seconds(10))
-        return base::invalid_argument("--certificate-lifetime must be 10s at least");
+        return base::invalid_argument("--certificate-lifetime must be at least 10s");
     if (out.authority < 3 * out.certificate)
         return base::invalid_argument(
-            "--authority-lifetime must be three times --certificate-lifetime at least");
+            "--authority-lifetime must be at least three times --certificate-lifetime");
     return out;
 }
 

@@ -37,7 +37,7 @@ base::Result<T> decode(std::string_view text, const char* what, Read read) {
         read(root, &out);
         return out;
     } catch (const std::exception&) {
-        return base::invalid_argument(std::string("this is no ") + what);
+        return base::invalid_argument(std::string("malformed ") + what);
     }
 }
 
@@ -52,7 +52,7 @@ std::string encode(const AuthorityAnswer& a) {
 }
 
 base::Result<AuthorityAnswer> decode_authority(std::string_view text) {
-    return decode<AuthorityAnswer>(text, "answer of a Coxswain master",
+    return decode<AuthorityAnswer>(text, "CA response from the control plane",
                                    [](const json::value& root, AuthorityAnswer* out) {
                                        out->certificates = text_of(root, "certificates");
                                        out->time = root.at("time").to_number<std::int64_t>();
@@ -67,13 +67,12 @@ std::string encode(const JoinRequest& r) {
 }
 
 base::Result<JoinRequest> decode_join_request(std::string_view text) {
-    return decode<JoinRequest>(text, "request to join",
-                               [](const json::value& root, JoinRequest* out) {
-                                   out->token = text_of(root, "token");
-                                   out->name = text_of(root, "name");
-                                   out->addresses = list_of(root, "addresses");
-                                   out->request = text_of(root, "request");
-                               });
+    return decode<JoinRequest>(text, "join request", [](const json::value& root, JoinRequest* out) {
+        out->token = text_of(root, "token");
+        out->name = text_of(root, "name");
+        out->addresses = list_of(root, "addresses");
+        out->request = text_of(root, "request");
+    });
 }
 
 std::string encode(const JoinAnswer& a) {
@@ -84,13 +83,12 @@ std::string encode(const JoinAnswer& a) {
 }
 
 base::Result<JoinAnswer> decode_join_answer(std::string_view text) {
-    return decode<JoinAnswer>(
-        text, "answer to a request to join", [](const json::value& root, JoinAnswer* out) {
-            out->certificate = text_of(root, "certificate");
-            out->cluster_key = base::base64_decode(text_of(root, "clusterKey")).value_or("");
-            out->keyring = base::base64_decode(text_of(root, "keyring")).value_or("");
-            out->stores = list_of(root, "stores");
-        });
+    return decode<JoinAnswer>(text, "join response", [](const json::value& root, JoinAnswer* out) {
+        out->certificate = text_of(root, "certificate");
+        out->cluster_key = base::base64_decode(text_of(root, "clusterKey")).value_or("");
+        out->keyring = base::base64_decode(text_of(root, "keyring")).value_or("");
+        out->stores = list_of(root, "stores");
+    });
 }
 
 base::Status check_master_name(const std::string& name) {
@@ -98,9 +96,8 @@ base::Status check_master_name(const std::string& name) {
     const bool is_plain =
         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-") == name.npos;
     if (!name.empty() && name.size() <= kMost && is_plain && name.front() != '-') return {};
-    return base::invalid_argument("the name \"" + name +
-                                  "\" is none for a master: up to 40 lower-case letters, digits, "
-                                  "dots and dashes");
+    return base::invalid_argument("invalid node name \"" + name +
+                                  "\": use up to 40 lower-case letters, digits, dots and dashes");
 }
 
 NewToken make_token(int uses) {
@@ -122,13 +119,14 @@ std::string encode(const JoinToken& t) {
 }
 
 base::Result<JoinToken> decode_token(std::string_view text) {
-    return decode<JoinToken>(text, "token's record", [](const json::value& root, JoinToken* out) {
-        out->id = text_of(root, "id");
-        out->digest = text_of(root, "digest");
-        out->uses = root.at("uses").to_number<int>();
-        for (const auto& use : root.at("used").as_array())
-            out->used.push_back({text_of(use, "name"), text_of(use, "key")});
-    });
+    return decode<JoinToken>(
+        text, "join token record", [](const json::value& root, JoinToken* out) {
+            out->id = text_of(root, "id");
+            out->digest = text_of(root, "digest");
+            out->uses = root.at("uses").to_number<int>();
+            for (const auto& use : root.at("used").as_array())
+                out->used.push_back({text_of(use, "name"), text_of(use, "key")});
+        });
 }
 
 base::Result<std::string> token_id(std::string_view text) {
@@ -136,14 +134,14 @@ base::Result<std::string> token_id(std::string_view text) {
     const bool is_plain = text.find_first_not_of("0123456789abcdef.") == text.npos;
     if (dot == text.npos || dot == 0 || dot + 1 == text.size() || !is_plain)
         return base::invalid_argument(
-            "the token is none: it looks like 0a1b2c.0123456789abcdef0123456789abcdef");
+            "invalid token: expected the format 0a1b2c.0123456789abcdef0123456789abcdef");
     return std::string(text.substr(0, dot));
 }
 
 base::Status use(JoinToken* token, std::string_view text, JoinToken::Use by) {
     const std::string_view secret = text.substr(std::min(text.find('.') + 1, text.size()));
     if (digest_of(secret) != token->digest)
-        return base::Error(base::Code::kPermissionDenied, "the token is wrong");
+        return base::Error(base::Code::kPermissionDenied, "invalid join token");
     const auto known = std::find_if(token->used.begin(), token->used.end(),
                                     [&](const auto& u) { return u.key == by.key; });
     if (known != token->used.end()) return {};
@@ -154,9 +152,9 @@ base::Status use(JoinToken* token, std::string_view text, JoinToken::Use by) {
     std::string names;
     for (const auto& u : token->used)
         names += (names.empty() ? "" : ", ") + u.name;
-    return base::Error(
-        base::Code::kPermissionDenied,
-        "the token is used up, by " + names + ": coxctl token create on a master makes another");
+    return base::Error(base::Code::kPermissionDenied,
+                       "the join token has no uses left; it was used by " + names +
+                           ". Run coxctl token create on a control-plane node to get a new one");
 }
 
 }  // namespace hosts

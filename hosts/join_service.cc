@@ -51,9 +51,9 @@ base::Awaitable<void> JoinService::serve(std::shared_ptr<net::Exchange> exchange
         co_return exchange->respond(net::Response::of(200, encode(answer), kJson));
     }
     if (target != kJoinPath)
-        co_return exchange->respond(net::Response::of(404, "there is nothing at " + target));
+        co_return exchange->respond(net::Response::of(404, "no such path: " + target));
     if (method != "POST")
-        co_return exchange->respond(net::Response::of(405, "a request to join is a POST"));
+        co_return exchange->respond(net::Response::of(405, "a join request must use POST"));
     auto body = co_await exchange->read_body(kMaxBody);
     if (!body)
         co_return exchange->respond(
@@ -63,8 +63,8 @@ base::Awaitable<void> JoinService::serve(std::shared_ptr<net::Exchange> exchange
         // The client is not authenticated: it must not be able to flood the log.
         if (const auto now = std::chrono::steady_clock::now(); now >= quiet_until_) {
             quiet_until_ = now + std::chrono::seconds(1);
-            LOG_WARN("join", "{} may not join: {}", exchange->request().remote_address,
-                     answer.error().message);
+            LOG_WARN("join", "rejected a join request from {}: {}",
+                     exchange->request().remote_address, answer.error().message);
         }
         co_return exchange->respond(
             net::Response::of(status_of(answer.error()), answer.error().message));
@@ -91,7 +91,7 @@ base::Task<JoinAnswer> JoinService::join(std::string body) {
     // Last: a request that is refused for something else has not used it.
     const std::string name = request.name;
     CO_TRY_VOID(co_await use_token(std::move(request)));
-    LOG_INFO("join", "{} has a certificate, and may join", name);
+    LOG_INFO("join", "accepted the join request of {} and issued its certificate", name);
     co_return out;
 }
 
@@ -104,8 +104,8 @@ base::Task<void> JoinService::use_token(JoinRequest request) {
         CO_TRY(const auto found, co_await store_->range(std::move(range)));
         if (found.kvs_size() == 0)
             co_return base::Error(base::Code::kPermissionDenied,
-                                  "there is no such token: it has run out, or never was (coxctl "
-                                  "token create on a master makes one)");
+                                  "the join token is unknown or has expired; run coxctl token "
+                                  "create on a control-plane node to get a new one");
         CO_TRY(JoinToken token, decode_token(found.kvs(0).value()));
         JoinToken::Use by;
         by.name = request.name;
@@ -115,7 +115,7 @@ base::Task<void> JoinService::use_token(JoinRequest request) {
         CO_TRY(const auto done, co_await store_->txn(std::move(txn)));
         if (done.succeeded()) co_return base::Status();
     }
-    co_return base::unavailable("too many hosts use the token at once");
+    co_return base::unavailable("too many hosts are using the join token concurrently; try again");
 }
 
 }  // namespace hosts

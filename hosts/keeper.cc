@@ -26,7 +26,7 @@ base::Status refresh_from(const Keyring& keyring, const KeeperOptions& options) 
     host.api_url = api_url(keyring, options.own_api_url);
     TRY(const auto written, options.files.refresh(keyring, host, options.lifetimes, Clock::now()));
     for (const auto& file : written)
-        LOG_INFO("keys", "{}/{} is new", options.files.directory(), file);
+        LOG_INFO("keys", "updated {}/{}", options.files.directory(), file);
     return {};
 }
 
@@ -53,7 +53,7 @@ base::Awaitable<void> Keeper::run() {
         base::Status done =
             keyring ? refresh_from(*keyring, options_) : base::Status(keyring.error());
         if (!done && !tasks_.stopping())
-            LOG_ERROR("keys", "this host's certificates are not kept up: {}", done.error().message);
+            LOG_ERROR("keys", "cannot renew this node's certificates: {}", done.error().message);
         if (auto slept = co_await base::sleep_for(pause); !slept) co_return;
     }
 }
@@ -75,7 +75,7 @@ base::Task<Keyring> Keeper::follow() {
     }
     const auto& kv = stored->kvs(0);
     auto keyring = open_keyring(kv.value(), cluster_key);
-    if (!keyring) co_return keyring.error().with_context("the store's keyring");
+    if (!keyring) co_return keyring.error().with_context("the keyring in the datastore");
     if (kv.value() != own) CO_TRY_VOID(options_.files.write_keyring(kv.value()));
     CO_TRY(const bool is_new, renew(&*keyring, options_.lifetimes, Clock::now()));
     if (!is_new) co_return std::move(*keyring);

@@ -135,9 +135,9 @@ base::Result<Keyring> open_keyring(std::string_view sealed, std::string_view clu
         out.settings = strings_of(root.at("settings"));
         if (!out.masters.empty() && !out.users.empty()) return out;
     } catch (const std::exception& e) {
-        return base::data_loss(std::string("the keyring cannot be read: ") + e.what());
+        return base::data_loss(std::string("cannot parse the keyring: ") + e.what());
     }
-    return base::data_loss("the keyring has no authorities");
+    return base::data_loss("the keyring contains no CAs");
 }
 
 base::Status repair_dates(Keyring* k, Clock::time_point now) {

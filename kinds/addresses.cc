@@ -1,69 +1,8 @@
 #include "kinds/addresses.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 
-#include <charconv>
-
 namespace kinds {
-
-std::string Address::text() const {
-    char out[INET6_ADDRSTRLEN];
-    return inet_ntop(v4 ? AF_INET : AF_INET6, bytes.data(), out, sizeof out);
-}
-
-Address Address::network(int length) const {
-    Address out = *this;
-    for (int bit = length; bit < bits(); ++bit)
-        out.bytes[static_cast<std::size_t>(bit / 8)] &=
-            static_cast<unsigned char>(~(0x80 >> (bit % 8)));
-    return out;
-}
-
-std::optional<WrittenAddress> read_ip(std::string_view text) {
-    WrittenAddress out;
-    Address& ip = out.address;
-    ip.v4 = !is_ipv6(text);
-    std::string plain;
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        const bool begins = plain.empty() || plain.back() == '.';
-        const bool goes_on = i + 1 < text.size() && text[i + 1] >= '0' && text[i + 1] <= '9';
-        if (ip.v4 && text[i] == '0' && begins && goes_on)
-            out.has_zeros = true;
-        else
-            plain += text[i];
-    }
-    if (plain.find('\0') != plain.npos ||
-        inet_pton(ip.v4 ? AF_INET : AF_INET6, plain.c_str(), ip.bytes.data()) != 1)
-        return std::nullopt;
-    constexpr std::array<unsigned char, 12> kMapped{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
-    out.is_mapped = !ip.v4 && std::equal(kMapped.begin(), kMapped.end(), ip.bytes.begin());
-    if (!out.is_mapped) return out;
-    Address v4;
-    std::copy(ip.bytes.begin() + 12, ip.bytes.end(), v4.bytes.begin());
-    ip = v4;
-    return out;
-}
-
-std::optional<WrittenNetwork> read_cidr(std::string_view text) {
-    const auto slash = text.find('/');
-    if (slash == text.npos) return std::nullopt;
-    const auto ip = text.substr(0, slash);
-    const auto digits = text.substr(slash + 1);
-    WrittenNetwork out;
-    const auto [end, error] =
-        std::from_chars(digits.data(), digits.data() + digits.size(), out.length);
-    const auto address = read_ip(ip);
-    if (!address || error != std::errc() || end != digits.data() + digits.size() ||
-        digits.starts_with('-'))
-        return std::nullopt;
-    out.address = address->address;
-    out.is_mapped = address->is_mapped;
-    if (out.is_mapped) out.length -= 96;
-    if (out.length < 0 || out.length > out.address.bits()) return std::nullopt;
-    out.has_zeros = (digits.size() > 1 && digits[0] == '0') || address->has_zeros;
-    return out;
-}
 
 bool is_ipv6(std::string_view text) {
     return text.find(':') != text.npos;

@@ -2,43 +2,18 @@
 // IP addresses and networks in objects: what is refused, and what their writers are warned of.
 // Pure.
 
-#include <array>
-#include <optional>
 #include <string>
 #include <string_view>
 
+#include "api/ip.h"
 #include "kinds/kind_rules.h"
 
 namespace kinds {
 
-struct Address {
-    bool v4 = true;
-    std::array<unsigned char, 16> bytes{};
-
-    int bits() const { return v4 ? 32 : 128; }
-    std::string text() const;
-    // Without the bits behind the first `length`.
-    Address network(int length) const;
-    bool operator==(const Address&) const = default;
-};
-// As it was written, with what is wrong for whoever wants it in one form.
-struct WrittenAddress {
-    Address address;         // of a mapped one, the IPv4 address that it stands for
-    bool has_zeros = false;  // in front of a number, which some read as octal
-    bool is_mapped = false;  // ::ffff:10.0.0.1
-};
-std::optional<WrittenAddress> read_ip(std::string_view text);
-struct WrittenNetwork {
-    Address address;  // also behind the prefix
-    int length = 0;
-    bool has_zeros = false;
-    bool is_mapped = false;
-
-    bool holds(const Address& one) const {
-        return one.v4 == address.v4 && one.network(length) == address.network(length);
-    }
-};
-std::optional<WrittenNetwork> read_cidr(std::string_view text);
+using Address = api::IpAddress;
+using api::read_cidr;
+using api::read_ip;
+using api::WrittenNetwork;
 
 bool is_ipv6(std::string_view text);
 // As the rules of api/names.h. Addresses alone: bad_ip() in kinds/shared.h.

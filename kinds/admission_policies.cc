@@ -8,11 +8,11 @@
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/admissionregistration_v1.pb.h"
+#include "base/ascii.h"
 #include "kinds/admission_rules.h"
 #include "kinds/cells.h"
 #include "kinds/conditions.h"
 #include "kinds/shared.h"
-#include "kinds/text.h"
 #include "schema/structural/json_path.h"
 
 namespace kinds {
@@ -42,7 +42,7 @@ void check_param_kind(const admission::ParamKind& kind, const Place& at) {
             version.obeys(rest, api::bad_dns1035_label);
     }
     if (!(at / "kind").needs(kind.kind())) return;
-    if (const auto wrong = api::bad_dns1035_label(lowered(kind.kind())); !wrong.empty())
+    if (const auto wrong = api::bad_dns1035_label(base::to_lower(kind.kind())); !wrong.empty())
         (at / "kind")
             .invalid(kind.kind(), "may have mixed case, but should otherwise match: " + wrong);
 }

@@ -7,6 +7,7 @@
 
 #include "api/names.h"
 #include "api/proto/admissionregistration_v1.pb.h"
+#include "base/ascii.h"
 #include "kinds/shared.h"
 
 namespace kinds {
@@ -62,7 +63,7 @@ void check_resources(const List& list, const Place& at) {
 }  // namespace
 
 bool is_blank(std::string_view text) {
-    return text.find_first_not_of(" \t\r\n\v\f") == text.npos;
+    return base::trim(text).empty();
 }
 
 void check_admission_rule(const admission::RuleWithOperations& rule, const Place& at) {

@@ -6,11 +6,11 @@
 #include "api/proto/apps_v1.pb.h"
 #include "api/quantity.h"
 #include "api/util.h"
+#include "base/ascii.h"
 #include "kinds/apps_status.h"
 #include "kinds/cells.h"
 #include "kinds/go_json.h"
 #include "kinds/groups.h"
-#include "kinds/text.h"
 #include "kinds/workloads.h"
 
 namespace kinds {
@@ -121,7 +121,7 @@ Cells controller_revision_cells(const api::apps::ControllerRevision& r, const Ce
         const auto slash = owner->apiversion().find('/');
         const std::string group =
             slash == std::string::npos ? "" : "." + owner->apiversion().substr(0, slash);
-        name = lowered(owner->kind()) + group + "/" + owner->name();
+        name = base::to_lower(owner->kind()) + group + "/" + owner->name();
     }
     return {r.metadata().name(), name, r.revision(), age_of(r, c)};
 }

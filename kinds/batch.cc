@@ -13,6 +13,7 @@
 #include "api/proto/batch_v1.pb.h"
 #include "api/selector.h"
 #include "api/util.h"
+#include "base/ascii.h"
 #include "base/index_set.h"
 #include "kinds/batch.h"
 #include "kinds/core/pod_spec.h"
@@ -20,7 +21,6 @@
 #include "kinds/groups.h"
 #include "kinds/hosts.h"
 #include "kinds/job_status.h"
-#include "kinds/text.h"
 #include "kinds/workloads.h"
 
 namespace kinds {

@@ -7,8 +7,8 @@
 #include "api/codec/json.h"
 #include "api/cron_schedule.h"
 #include "api/proto/batch_v1.pb.h"
+#include "base/ascii.h"
 #include "kinds/batch.h"
-#include "kinds/text.h"
 #include "kinds/workloads.h"
 
 namespace kinds {
@@ -19,7 +19,7 @@ using api::batch::CronJob;
 
 void check_zone(const std::string& zone, const Place& at) {
     if (zone.empty()) return at.invalid(zone, "timeZone must be nil or non-empty string");
-    if (lowered(zone) == "local")
+    if (base::to_lower(zone) == "local")
         at.invalid(zone,
                    "timeZone must be an explicit time zone as defined in "
                    "https://www.iana.org/time-zones");

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/codec/json.h"
+#include "api/codec/quote.h"
 #include "api/codec/reader.h"
 #include "api/codec/types.h"
 #include "base/bytes.h"
@@ -34,19 +35,13 @@ std::string go_name(const std::string& name) {
     return out;
 }
 
-std::string quoted(const std::string& text) {
-    std::string out;
-    api::codec::append_json_string(&out, text);
-    return out;
-}
-
 std::string scalar(const api::Message& m, const FieldInfo& f) {
     const auto* r = m.GetReflection();
     switch (f.cpp_type) {
         case FieldDescriptor::CPPTYPE_STRING:
             if (f.field->type() == FieldDescriptor::TYPE_BYTES)
-                return quoted(base::base64_encode(r->GetString(m, f.field)));
-            return quoted(r->GetString(m, f.field));
+                return api::json_quote(base::base64_encode(r->GetString(m, f.field)));
+            return api::json_quote(r->GetString(m, f.field));
         case FieldDescriptor::CPPTYPE_BOOL:
             return r->GetBool(m, f.field) ? "true" : "false";
         case FieldDescriptor::CPPTYPE_INT32:
@@ -64,7 +59,7 @@ std::string element(const api::Message& m, const FieldInfo& f, int i) {
     const auto* r = m.GetReflection();
     switch (f.cpp_type) {
         case FieldDescriptor::CPPTYPE_STRING:
-            return quoted(r->GetRepeatedString(m, f.field, i));
+            return api::json_quote(r->GetRepeatedString(m, f.field, i));
         case FieldDescriptor::CPPTYPE_BOOL:
             return r->GetRepeatedBool(m, f.field, i) ? "true" : "false";
         case FieldDescriptor::CPPTYPE_INT32:
@@ -82,12 +77,12 @@ std::string map_json(const api::Message& m, const FieldInfo& f) {
     std::map<std::string, std::string> sorted;
     const auto end = api::codec::map_end(m, f.field);
     for (auto it = api::codec::map_begin(m, f.field); it != end; ++it)
-        sorted[it.GetKey().GetStringValue()] = f.message == nullptr
-                                                   ? quoted(it.GetValueRef().GetStringValue())
-                                                   : go_json(it.GetValueRef().GetMessageValue());
+        sorted[it.GetKey().GetStringValue()] =
+            f.message == nullptr ? api::json_quote(it.GetValueRef().GetStringValue())
+                                 : go_json(it.GetValueRef().GetMessageValue());
     std::string out;
     for (const auto& [key, value] : sorted)
-        out += (out.empty() ? "" : ",") + quoted(key) + ":" + value;
+        out += (out.empty() ? "" : ",") + api::json_quote(key) + ":" + value;
     return "{" + out + "}";
 }
 
@@ -113,7 +108,7 @@ std::string fields_json(const api::Message& m) {
         if (f.inlined)
             out += fields_json(m.GetReflection()->GetMessage(m, f.field));
         else if (!f.name.empty())
-            out += quoted(go_name(f.name)) + ":" + value(m, f);
+            out += api::json_quote(go_name(f.name)) + ":" + value(m, f);
     }
     return out;
 }

@@ -1,12 +1,9 @@
 #include "kinds/hosts.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <cctype>
-#include <charconv>
 
 #include "api/names.h"
 #include "kinds/addresses.h"
@@ -15,25 +12,6 @@
 namespace kinds {
 
 namespace {
-
-// Of an address without faults.
-std::array<unsigned char, 16> bytes_of(std::string_view ip) {
-    std::array<unsigned char, 16> out{};
-    inet_pton(is_ipv6(ip) ? AF_INET6 : AF_INET, std::string(ip).c_str(), out.data());
-    return out;
-}
-
-std::string canonical(std::string_view ip) {
-    char out[INET6_ADDRSTRLEN];
-    return inet_ntop(is_ipv6(ip) ? AF_INET6 : AF_INET, bytes_of(ip).data(), out, sizeof out);
-}
-
-int length_of(std::string_view cidr) {
-    const auto digits = cidr.substr(cidr.find('/') + 1);
-    int out = 0;
-    std::from_chars(digits.data(), digits.data() + digits.size(), out);
-    return out;
-}
 
 std::string not_in_form(std::string_view text, const std::string& form) {
     return text == form ? std::string() : fmt::format("must be in canonical form (\"{}\")", form);
@@ -62,30 +40,23 @@ std::string bad_path(std::string_view text) {
 }  // namespace
 
 bool is_ip(std::string_view text) {
-    return bad_ip(text).find("valid IP") == std::string::npos;
+    return read_ip(text).has_value();
 }
 
 std::string bad_canonical_ip(std::string_view text) {
     if (auto wrong = bad_ip(text); !wrong.empty()) return wrong;
-    return not_in_form(text, canonical(text));
+    return not_in_form(text, read_ip(text)->address.text());
 }
 
 std::string bad_canonical_cidr(std::string_view text) {
     if (auto wrong = bad_cidr(text); !wrong.empty()) return wrong;
-    const auto slash = text.find('/');
-    return not_in_form(text, canonical(text.substr(0, slash)) + std::string(text.substr(slash)));
+    const auto cidr = read_cidr(text);
+    return not_in_form(text, fmt::format("{}/{}", cidr->address.text(), cidr->length));
 }
 
 bool is_part_of(std::string_view part, std::string_view whole) {
-    const int length = length_of(whole);
-    if (is_ipv6(part) != is_ipv6(whole) || length_of(part) <= length) return false;
-    const auto inner = bytes_of(part.substr(0, part.find('/')));
-    const auto outer = bytes_of(whole.substr(0, whole.find('/')));
-    for (int bit = 0; bit < length; ++bit) {
-        const auto byte = static_cast<std::size_t>(bit / 8);
-        if (((inner[byte] ^ outer[byte]) & (0x80 >> (bit % 8))) != 0) return false;
-    }
-    return true;
+    const auto inner = read_cidr(part), outer = read_cidr(whole);
+    return inner && outer && inner->length > outer->length && outer->holds(inner->address);
 }
 
 std::string bad_host(std::string_view text) {

@@ -7,12 +7,12 @@
 #include "api/names.h"
 #include "api/proto/networking_v1.pb.h"
 #include "api/util.h"
+#include "base/ascii.h"
 #include "kinds/addresses.h"
 #include "kinds/cells.h"
 #include "kinds/go_json.h"
 #include "kinds/groups.h"
 #include "kinds/hosts.h"
-#include "kinds/text.h"
 
 namespace kinds {
 
@@ -110,8 +110,8 @@ Cells service_cidr_cells(const api::networking::ServiceCIDR& object, const CellC
 
 Cells ip_address_cells(const api::networking::IPAddress& object, const CellContext& c) {
     const auto& parent = object.spec().parentref();
-    std::string text = lowered(parent.resource());
-    if (!parent.group().empty()) text += "." + lowered(parent.group());
+    std::string text = base::to_lower(parent.resource());
+    if (!parent.group().empty()) text += "." + base::to_lower(parent.group());
     if (!parent.namespace_().empty()) text += "/" + parent.namespace_();
     return {object.metadata().name(), text + "/" + parent.name(), age_of(object, c)};
 }

@@ -13,12 +13,12 @@
 #include "api/proto/storage_v1.pb.h"
 #include "api/quantity.h"
 #include "api/util.h"
+#include "base/ascii.h"
 #include "kinds/cells.h"
 #include "kinds/conditions.h"
 #include "kinds/go_json.h"
 #include "kinds/groups.h"
 #include "kinds/shared.h"
-#include "kinds/text.h"
 
 namespace kinds {
 
@@ -235,7 +235,7 @@ void check_driver_name(std::string_view name, const Place& at) {
     constexpr std::size_t kLongest = 63;
     if (!at.needs(name)) return;
     if (name.size() > kLongest) at.too_long(kLongest);
-    if (auto wrong = api::bad_dns1123_subdomain(lowered(name)); !wrong.empty())
+    if (auto wrong = api::bad_dns1123_subdomain(base::to_lower(name)); !wrong.empty())
         at.invalid(name, std::move(wrong));
 }
 
@@ -244,7 +244,7 @@ void check_caseless_name(std::string_view name, const Place& at) {
     if (!at.needs(name)) return;
     if (name.size() > kLongest)
         at.note(api::FieldError::Type::kTooLong, "", "may not be more than 63 characters");
-    if (!api::bad_dns1123_subdomain(lowered(name)).empty())
+    if (!api::bad_dns1123_subdomain(base::to_lower(name)).empty())
         at.invalid(name,
                    "an RFC 1123 subdomain must consist of alphanumeric characters, '-' or '.', and "
                    "must start and end with an alphanumeric character (e.g. 'Example.com', regex "

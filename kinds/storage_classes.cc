@@ -7,10 +7,10 @@
 #include "api/proto/core_v1_reference.pb.h"
 #include "api/proto/storage_v1.pb.h"
 #include "api/selector.h"
+#include "base/ascii.h"
 #include "kinds/cells.h"
 #include "kinds/go_json.h"
 #include "kinds/storage.h"
-#include "kinds/text.h"
 
 namespace kinds {
 
@@ -21,7 +21,7 @@ using api::storage::VolumeAttributesClass;
 
 // Names of provisioners may have capitals.
 void check_provisioner(std::string_view name, const Place& at) {
-    at.needs(lowered(name), api::bad_qualified_name);
+    at.needs(base::to_lower(name), api::bad_qualified_name);
 }
 
 void check_parameters(const api::Labels& parameters, const Place& at) {

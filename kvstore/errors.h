@@ -6,6 +6,12 @@
 
 namespace kvstore::errors {
 
+// Whether `error` is the etcd error `expected`, one of those below. The etcd protocol identifies an
+// error only by its text, so this is the one place that compares messages.
+inline bool is(const base::Error& error, const base::Error& expected) {
+    return error.message == expected.message;
+}
+
 inline base::Error empty_key() {
     return base::invalid_argument("etcdserver: key is not provided");
 }
@@ -145,6 +151,10 @@ inline base::Error member_not_found() {
 }
 inline base::Error not_learner() {
     return {base::Code::kFailedPrecondition, "etcdserver: can only promote a learner member"};
+}
+inline base::Error learner_not_ready() {
+    return {base::Code::kFailedPrecondition,
+            "etcdserver: can only promote a learner member which is in sync with leader"};
 }
 inline base::Error too_many_learners() {
     return {base::Code::kFailedPrecondition, "etcdserver: too many learner members in cluster"};

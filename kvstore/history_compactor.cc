@@ -12,8 +12,7 @@ base::Awaitable<void> compact_history(std::shared_ptr<Client> store, base::Milli
         auto claim = shared.claim();
         auto answer = co_await store->txn(std::move(claim));
         if (!answer) {
-            LOG_WARN("compaction", "the store's history is not compacted: {}",
-                     answer.error().message);
+            LOG_WARN("compaction", "cannot compact the datastore: {}", answer.error().message);
             continue;
         }
         const auto revision = shared.claimed(*answer);
@@ -22,9 +21,9 @@ base::Awaitable<void> compact_history(std::shared_ptr<Client> store, base::Milli
         request.set_revision(*revision);
         auto done = co_await store->compact(std::move(request));
         if (done)
-            LOG_INFO("compaction", "the store's history is compacted to revision {}", *revision);
+            LOG_INFO("compaction", "compacted the datastore to revision {}", *revision);
         else if (done.error().code != base::Code::kOutOfRange)  // it is already
-            LOG_WARN("compaction", "not compacted to revision {}: {}", *revision,
+            LOG_WARN("compaction", "cannot compact to revision {}: {}", *revision,
                      done.error().message);
     }
 }

@@ -126,7 +126,7 @@ base::Result<std::unique_ptr<Machine>> Machine::open(Options options) {
 
 base::Status Machine::set_damaged_aside(const std::string& damage) const {
     const std::string aside = options_.directory + ".damaged";
-    LOG_ERROR("kvstore", "the database is damaged and is set aside as {}: {}", aside, damage);
+    LOG_ERROR("kvstore", "the database is corrupt and was moved to {}: {}", aside, damage);
     ballast_->give_up();
     TRY_VOID(files().remove_all(aside));
     return files().rename(options_.directory, aside);
@@ -159,7 +159,7 @@ base::Status Machine::load() {
     // Whoever starts it again finds the mark, and does not run into the same damage for ever.
     db_->on_failure = [mark = damage_mark(), &files = files(),
                        end = options_.on_failure](const base::Error& error) {
-        LOG_ERROR("kvstore", "the database failed, and what it holds is unknown: {}",
+        LOG_ERROR("kvstore", "fatal database error; its contents are in an unknown state: {}",
                   error.message);
         if (error.code == base::Code::kDataLoss)
             (void)files.write_atomic(mark, error.message + "\n");
@@ -169,7 +169,7 @@ base::Status Machine::load() {
     TRY_VOID(check_format());
     applied_ = {};
     if (auto bytes = db_->get(schema::kMetaApplied)) {
-        if (bytes->size() != 16) return base::data_loss("the database's applied index is damaged");
+        if (bytes->size() != 16) return base::data_loss("the database's applied index is corrupt");
         applied_.index = raft::Index(base::load_le<std::uint64_t>(bytes->data()));
         applied_.term = raft::Term(base::load_le<std::uint64_t>(bytes->data() + 8));
     }
@@ -184,7 +184,7 @@ base::Status Machine::load() {
     }
     TRY_VOID(undo_unfinished(*db_, store_->revision()));
     if (!alarms_.decode(db_->get(schema::kMetaAlarms).value_or("")))
-        return base::data_loss("the database's list of alarms is damaged");
+        return base::data_loss("the database's alarm list is corrupt");
     lessor_.clear();
     for (const auto id : store_->leases())
         lessor_.grant(id, store_->lease_ttl(id), now_ms(), store_->lease_remaining(id));
@@ -198,11 +198,11 @@ base::Status Machine::check_format() {
     const auto cursor = db_->cursor();
     cursor->seek("");
     if (cursor->valid())
-        return base::Error(base::Code::kFailedPrecondition,
-                           options_.directory +
-                               " was written by another version of coxswain, in a format that "
-                               "this one does not read: start it with that version, and copy "
-                               "it with coxctl import --from");
+        return base::Error(
+            base::Code::kFailedPrecondition,
+            options_.directory +
+                " was written by another version of coxswain in an unsupported format; start it "
+                "with that version and copy the data with coxctl import --from");
     db_->put(schema::kMetaFormat, ours);
     db_->commit();
     return {};
@@ -236,7 +236,7 @@ ApplyResult Machine::apply(const ApplyContext& context, std::string_view payload
     const auto act = [&]() -> base::Result<Response> {
         Command command;
         if (!command.ParseFromArray(payload.data(), static_cast<int>(payload.size())))
-            return base::invalid_argument("an entry of the log is not a command");
+            return base::invalid_argument("cannot decode the command in a Raft log entry");
         operation = command.op_case();
         TRY_VOID(admits(command, context.term));
         return run(command);
@@ -271,7 +271,8 @@ base::Result<Response> Machine::change(MvccStore& store, const Command& command)
             break;
     }
     // Written by a newer version: every member of this version passes over it alike.
-    return base::unimplemented("a command that this version does not know");
+    return base::unimplemented(
+        "the Raft log contains a command that this version does not support");
 }
 
 base::Result<Response> Machine::run(const Command& command) {

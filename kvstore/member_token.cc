@@ -37,7 +37,7 @@ class MemberCalls : public std::enable_shared_from_this<MemberCalls> {
         auto answered = [self = shared_from_this(), used = token_,
                          c = std::move(call)](base::Result<std::string> answer) mutable {
             const bool unknown =
-                !answer && answer.error().message == errors::invalid_auth_token().message;
+                !answer && errors::is(answer.error(), errors::invalid_auth_token());
             if (!unknown || std::exchange(c.again, true)) return c.done(std::move(answer));
             if (self->token_ == used) self->token_.clear();
             self->begin(std::move(c));

@@ -53,7 +53,7 @@ kv_restore_dep = declare_dependency(link_with: kv_restore_lib, dependencies: [kv
 
 sources = files(
   'admin/identity.cc', 'admin/import.cc', 'admin/member_id.cc', 'admin/snapshot_source.cc', 'admin/snapshots.cc', 'admin/store_call.cc',
-  'admin/store_session.cc')
+  'admin/find_identity.cc', 'admin/store_session.cc')
 kv_admin_lib = static_library('kvstore_admin', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: cold, dependencies: [kv_restore_dep, kv_password_dep, net_dep])
 kv_admin_dep = declare_dependency(link_with: kv_admin_lib, dependencies: [kv_restore_dep, kv_password_dep, net_dep])

@@ -66,7 +66,8 @@ void ask_leader(const Node::Options& options, const std::optional<Member>& leade
                            T response;
                            if (!bytes) return d(bytes.error());
                            if (!response.ParseFromString(*bytes))
-                               return d(base::internal_error("the leader's answer cannot be read"));
+                               return d(base::internal_error(
+                                   "cannot decode the leader's response to a forwarded request"));
                            d(std::move(response));
                        });
 }

@@ -181,7 +181,7 @@ void Node::revoke_expired() {
             [this, alive = alive_, id](base::Result<pb::LeaseRevokeResponse> revoked) {
                 if (*alive) answer_ending();
                 if (!revoked && revoked.error().code != base::Code::kNotFound)
-                    LOG_DEBUG("kvstore", "lease {} is expired but not revoked yet: {}", id,
+                    LOG_DEBUG("kvstore", "cannot revoke expired lease {} yet: {}", id,
                               revoked.error().message);
             });
     }
@@ -201,7 +201,7 @@ void Node::checkpoint_leases() {
         std::move(command), [this, due, mark = machine_.lessor().mark()](
                                 base::Result<pb::LeaseCheckpointResponse> done) {
             if (!done)
-                return LOG_DEBUG("kvstore", "leases not checkpointed: {}", done.error().message);
+                return LOG_DEBUG("kvstore", "cannot checkpoint leases: {}", done.error().message);
             for (const auto& point : due)
                 machine_.lessor().settle(point.id, mark);
         });

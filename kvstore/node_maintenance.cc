@@ -123,7 +123,7 @@ void Node::auto_compact() {
         if (done)
             LOG_INFO("kvstore", "compacted to revision {}", at);
         else
-            LOG_WARN("kvstore", "not compacted to revision {}: {}", at, done.error().message);
+            LOG_WARN("kvstore", "cannot compact to revision {}: {}", at, done.error().message);
     });
 }
 

@@ -36,8 +36,8 @@ base::Histogram& apply_histogram(std::size_t operation, bool success) {
     std::string name = field == nullptr ? "other" : field->camelcase_name();
     name[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(name[0])));
     auto& made = base::metrics().histogram(
-        "etcd_server_apply_duration_seconds",
-        "How long commands of the log took to be carried out.", doubling(0.0001, 20),
+        "etcd_server_apply_duration_seconds", "Latency of applying a Raft log entry, in seconds.",
+        doubling(0.0001, 20),
         {{"op", name}, {"success", success ? "true" : "false"}, {"version", "v3"}});
     place.store(&made, std::memory_order_release);
     return made;
@@ -46,8 +46,8 @@ base::Histogram& apply_histogram(std::size_t operation, bool success) {
 base::Histogram& range_histogram(bool success) {
     static const auto make = [](const char* label) -> base::Histogram& {
         return base::metrics().histogram("etcd_server_range_duration_seconds",
-                                         "How long ranges took to be read.", doubling(0.0001, 20),
-                                         {{"success", label}});
+                                         "Latency of range requests, in seconds.",
+                                         doubling(0.0001, 20), {{"success", label}});
     };
     static base::Histogram& good = make("true");
     static base::Histogram& bad = make("false");
@@ -55,15 +55,17 @@ base::Histogram& range_histogram(bool success) {
 }
 
 base::Counter& slow_applies() {
-    static base::Counter& out = base::metrics().counter(
-        "etcd_server_slow_apply_total", "Commands of the log that took more than 100 ms.");
+    static base::Counter& out =
+        base::metrics().counter("etcd_server_slow_apply_total",
+                                "Number of Raft log entries that took more than 100 ms to apply.");
     return out;
 }
 
 base::Histogram& compaction_histogram() {
     static base::Histogram& out = base::metrics().histogram(
         "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
-        "How long it took to free what a compaction had made unreachable.", doubling(100, 14));
+        "Time taken to remove compacted revisions from the database, in milliseconds.",
+        doubling(100, 14));
     return out;
 }
 

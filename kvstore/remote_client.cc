@@ -44,13 +44,13 @@ class RemoteWatcher final : public Watcher {
     base::Task<WatchUpdate> next() override {
         auto stream = stream_;
         CO_TRY(auto message, co_await stream->read());
-        if (!message) co_return base::unavailable("the store ended the watch");
+        if (!message) co_return base::unavailable("the datastore closed the watch");
         pb::WatchResponse response;
         if (!response.ParseFromString(*message))
-            co_return base::internal_error("the store's watch response cannot be read");
+            co_return base::internal_error("cannot decode the datastore's Watch response");
         if (response.compact_revision() > 0) co_return errors::compacted();
         if (response.canceled())
-            co_return base::unavailable("the store cancelled the watch: " +
+            co_return base::unavailable("the datastore cancelled the watch: " +
                                         response.cancel_reason());
         WatchUpdate update;
         // The header says how far the store is, though more events may follow.
@@ -68,7 +68,7 @@ class RemoteWatcher final : public Watcher {
         pb::WatchRequest request;
         request.mutable_progress_request();
         if (auto sent = stream_->write(request.SerializeAsString()); !sent)
-            LOG_DEBUG("kvstore", "no progress request: {}", sent.error().message);
+            LOG_DEBUG("kvstore", "cannot request watch progress: {}", sent.error().message);
     }
 
   private:
@@ -118,7 +118,7 @@ class RemoteClient final : public Client {
         CO_TRY(auto message, co_await stream->read());
         pb::LeaseKeepAliveResponse response;
         if (!message || !response.ParseFromString(*message))
-            co_return base::internal_error("the store's keep-alive response cannot be read");
+            co_return base::internal_error("cannot decode the datastore's LeaseKeepAlive response");
         co_return response;
     }
 
@@ -141,10 +141,11 @@ class RemoteClient final : public Client {
         CO_TRY(auto message, co_await stream->read());
         pb::WatchResponse created;
         if (!message || !created.ParseFromString(*message))
-            co_return base::internal_error("the store's watch response cannot be read");
+            co_return base::internal_error("cannot decode the datastore's Watch response");
         if (created.compact_revision() > 0) co_return errors::compacted();
         if (!created.created() || created.canceled())
-            co_return base::unavailable("the store refused the watch: " + created.cancel_reason());
+            co_return base::unavailable("the datastore rejected the watch: " +
+                                        created.cancel_reason());
         auto watcher =
             std::make_shared<RemoteWatcher>(std::move(stream), created.header().revision());
         if (options.progress) progress_.push_back(watcher);
@@ -183,11 +184,10 @@ class RemoteClient final : public Client {
 
     template <class T>
     base::Task<T> once(std::string path, std::string message) {
-        CO_TRY(std::string bytes,
-               co_await channel_.call(std::move(path), std::move(message), timeout_));
+        CO_TRY(std::string bytes, co_await channel_.call(path, std::move(message), timeout_));
         T response;
         if (!response.ParseFromString(bytes))
-            co_return base::internal_error("the store's response cannot be read");
+            co_return base::internal_error("cannot decode the datastore's response to " + path);
         co_return response;
     }
 

@@ -228,7 +228,7 @@ void HttpClient::Impl::connected(base::Result<std::shared_ptr<Transport>> result
             transport->abort();
             speaks_h2.reset();
             return fail_waiting(
-                not_processed(base::unavailable("the server does not speak HTTP/2")));
+                not_processed(base::unavailable("the server does not support HTTP/2")));
         }
     }
     std::weak_ptr<Impl> weak = weak_from_this();
@@ -377,7 +377,7 @@ base::Task<std::shared_ptr<ResponseStream>> HttpClient::open(Request request, ba
         auto call = std::make_shared<ClientCall>(request);
         const auto token = impl->deadlines.add(until, [weak = std::weak_ptr<ClientCall>(call)] {
             if (auto late = weak.lock())
-                late->cancel(base::deadline_exceeded("no response in time"));
+                late->cancel(base::deadline_exceeded("timed out waiting for a response"));
         });
         if (give_up && give_up->asked_) co_return base::cancelled("the call was cancelled");
         if (give_up)
@@ -437,14 +437,14 @@ base::Task<Response> HttpClient::send(Request request, base::Millis deadline) {
         auto piece = co_await stream->read_some();
         if (!piece) {
             error =
-                late ? base::deadline_exceeded("the response did not end in time") : piece.error();
+                late ? base::deadline_exceeded("timed out reading the response") : piece.error();
             break;
         }
         if (!*piece) break;
         if (body.size() + (*piece)->size() > impl->options.max_response_bytes) {
             error = base::Error(
                 base::Code::kResourceExhausted,
-                fmt::format("the response is over {} bytes", impl->options.max_response_bytes));
+                fmt::format("the response exceeds {} bytes", impl->options.max_response_bytes));
             break;
         }
         if (body.empty())

@@ -224,7 +224,7 @@ void Duplex::on_eof() {
 void Duplex::at_eof() {
     if (complete_ || failure_) return;
     if (!upgraded_ && (status_ == 0 || parser_.end_of_input() != H1Parser::Event::kEnd))
-        return transport_->end(base::unavailable("the server closed the connection"));
+        return transport_->end(closed_by_server());
     complete_ = true;
     inbox_.end();
     transport_->close_when_flushed();

@@ -66,7 +66,7 @@ void H1ClientConnection::fill(std::string* out) {
 }
 
 void H1ClientConnection::on_data(std::string_view bytes) {
-    if (!call_) return close(base::unavailable("the server sent bytes that nobody asked for"));
+    if (!call_) return close(base::unavailable("the server sent unexpected data"));
     answered_ = true;
     if (!stash_.empty()) {
         stash_.append(bytes);
@@ -133,7 +133,7 @@ void H1ClientConnection::finish_call(bool keep) {
 void H1ClientConnection::on_eof() {
     if (call_ && call_->head_done && parser_.end_of_input() == H1Parser::Event::kEnd)
         return finish_call(false);
-    close(base::unavailable("the server closed the connection"));
+    close(closed_by_server());
 }
 
 void H1ClientConnection::close(const base::Error& why) {

@@ -76,7 +76,7 @@ void H2ClientStream::on_stream_close(std::uint32_t code) {
         on_closed({}, std::move(fields_));
         return;
     }
-    base::Error error = base::unavailable("the connection ended");
+    base::Error error = base::unavailable("the connection was closed");
     if (connection && connection->ended()) {
         error = connection->end_error();
         if (!headers_sent()) error = not_processed(error);
@@ -110,7 +110,8 @@ void H2ClientConnection::begin(base::UniqueFunction<void()> on_change) {
 
 base::Status H2ClientConnection::submit(const std::shared_ptr<H2ClientStream>& stream,
                                         const std::vector<nghttp2_nv>& fields, bool body) {
-    if (!usable()) return not_processed(base::unavailable("the connection takes no more calls"));
+    if (!usable())
+        return not_processed(base::unavailable("the connection accepts no new requests"));
     if (const base::Status status = submit_request(stream.get(), fields, body); !status) {
         goaway_ = true;  // out of stream ids, most likely: the next call gets a new connection
         return not_processed(status.error());
@@ -122,7 +123,7 @@ base::Status H2ClientConnection::submit(const std::shared_ptr<H2ClientStream>& s
 
 void H2ClientConnection::on_data(std::string_view bytes) {
     if (const base::Status status = receive(bytes); !status) return close(status.error());
-    if (finished()) return close(base::unavailable("the server ended the connection"));
+    if (finished()) return close(base::unavailable("the server shut down the connection"));
     if (retired_ && open_streams() == 0) transport_->close_when_flushed();
 }
 
@@ -167,7 +168,7 @@ void H2ClientConnection::changed() {
 void H2ClientConnection::tick(base::SteadyTime now) {
     if (ended_) return;
     if (!check_alive(now, transport_->last_read(), options_.ping_interval, options_.ping_timeout))
-        close(base::unavailable("the server does not answer PING"));
+        close(base::unavailable("the server did not respond to a PING"));
 }
 
 // ---- a ClientCall on a stream

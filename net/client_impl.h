@@ -108,7 +108,7 @@ class H2ClientConnection final : public TransportOwner,
 
     void on_open() override {}
     void on_data(std::string_view bytes) override;
-    void on_eof() override { close(base::unavailable("the server closed the connection")); }
+    void on_eof() override { close(closed_by_server()); }
     void fill(std::string* out) override;
     void on_end(const base::Error& why) override;
     void session_has_output() override {

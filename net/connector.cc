@@ -7,6 +7,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 
+#include "net/call_failure.h"
 #include "net/client.h"
 
 namespace net {
@@ -16,13 +17,20 @@ using asio::ip::tcp;
 using boost::system::error_code;
 
 base::Error not_processed(base::Error error) {
-    static const auto detail = std::make_shared<const NotProcessed>();
-    error.detail = detail;
+    auto failure = std::make_shared<CallFailure>(call_failure(error));
+    failure->not_processed = true;
+    error.detail = std::move(failure);
     return error;
 }
 
+base::Error closed_by_server() {
+    auto failure = std::make_shared<CallFailure>();
+    failure->closed_by_server = true;
+    return {base::Code::kUnavailable, "the server closed the connection", std::move(failure)};
+}
+
 bool maybe_processed(const base::Error& error) {
-    return dynamic_cast<const NotProcessed*>(error.detail.get()) == nullptr;
+    return !call_failure(error).not_processed;
 }
 
 namespace {

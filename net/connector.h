@@ -9,9 +9,10 @@
 
 namespace net {
 
-// Base of what a failed call carries when the server surely has not seen it (maybe_processed()).
-struct NotProcessed final : base::ErrorDetail {};
+// Marks `error` as that of a request which the server cannot have seen (maybe_processed()).
 base::Error not_processed(base::Error error);
+// The error for a connection that the server closed.
+base::Error closed_by_server();
 
 class ConnectAttempt {
   public:

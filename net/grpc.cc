@@ -138,7 +138,7 @@ std::string grpc_format_timeout(base::Millis timeout) {
 GrpcCall::GrpcCall(std::shared_ptr<Exchange> exchange) : exchange_(std::move(exchange)) {}
 
 GrpcCall::~GrpcCall() {
-    if (!closed()) fail(base::internal_error("the call was not answered"));
+    if (!closed()) fail(base::internal_error("the handler returned no response"));
 }
 
 void GrpcCall::respond(std::string_view message) {
@@ -174,7 +174,7 @@ GrpcStream::GrpcStream(std::shared_ptr<Exchange> exchange, std::size_t max_messa
     : exchange_(std::move(exchange)), max_message_(max_message) {}
 
 GrpcStream::~GrpcStream() {
-    if (!closed()) finish(base::internal_error("the call was not answered"));
+    if (!closed()) finish(base::internal_error("the handler returned no response"));
 }
 
 base::Task<std::optional<std::string>> GrpcStream::read() {
@@ -195,7 +195,7 @@ base::Task<std::optional<std::string>> GrpcStream::read() {
         CO_TRY(auto piece, co_await exchange->read_some());
         if (!piece) {
             if (buffer_at_ != buffer_.size())
-                co_return base::internal_error("the stream ended inside a message");
+                co_return base::internal_error("the stream ended in the middle of a message");
             co_return std::optional<std::string>();
         }
         buffer_.erase(0, buffer_at_);
@@ -218,7 +218,7 @@ base::Status GrpcStream::write(std::string_view message) {
 }
 
 base::Status GrpcStream::write_frame(SharedBytes frame) {
-    if (closed()) return base::cancelled("the call is over");
+    if (closed()) return base::cancelled("the call has finished");
     send_headers();
     witness_.sent(frame->size() - kGrpcPrefix);
     return exchange_->write(std::move(frame));
@@ -343,9 +343,10 @@ void GrpcService::Impl::unary_request(const std::shared_ptr<Exchange>& exchange,
     auto message = grpc_take_frame(&rest, max_message, &is_compressed);
     if (!message) return answer_error(*exchange, message.error());
     if (!*message)
-        return answer_error(*exchange, base::internal_error("the request's message is incomplete"));
+        return answer_error(*exchange, base::internal_error("the request message is incomplete"));
     if (!rest.empty())
-        return answer_error(*exchange, base::internal_error("more than one message in the call"));
+        return answer_error(*exchange,
+                            base::internal_error("a unary call received more than one message"));
     std::string plain;
     if (is_compressed) {
         auto text = grpc_decompress(**message, exchange->header("grpc-encoding"), max_message);

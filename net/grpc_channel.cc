@@ -118,7 +118,7 @@ class UnaryCall final : public Call {
         taken(bytes.size());
         if (body_.size() + bytes.size() > limit_ + kGrpcPrefix)
             return fail({base::Code::kResourceExhausted,
-                         fmt::format("a message is over the limit of {} bytes", limit_)});
+                         fmt::format("a message exceeds the limit of {} bytes", limit_)});
         body_.append(bytes);
     }
 
@@ -133,7 +133,7 @@ class UnaryCall final : public Call {
         auto message = grpc_take_frame(&rest, limit_);
         if (!message) return fail(message.error());
         if (!*message || !rest.empty())
-            return fail(base::internal_error("the server's answer is not one message"));
+            return fail(base::internal_error("the server did not return exactly one message"));
         auto done = std::move(done_);
         done_ = nullptr;
         if (on_over) on_over(*this);
@@ -176,7 +176,7 @@ class StreamCall final : public Call {
 
     base::Status write(std::string_view message) {
         if (over_ || half_closed_ || !stream_session())
-            return base::cancelled("the call takes no more messages");
+            return base::cancelled("the stream is closed for sending");
         if (stream_queued() + message.size() > queue_limit_)
             return base::Error(base::Code::kResourceExhausted, "the server reads too slowly");
         push_body(share(grpc_frame(message)));
@@ -292,10 +292,11 @@ void GrpcChannel::Impl::expire(Call& call) {
     const bool was_waiting = call.waiting;
     unlist(call);
     if (was_waiting)
-        call.fail(not_processed(base::unavailable(
-            fmt::format("no connection before the deadline: {}", last_error.message))));
+        call.fail(not_processed(base::Error(
+            base::Code::kUnavailable, "no connection before the deadline: " + last_error.message,
+            last_error.detail)));
     else
-        call.fail(base::deadline_exceeded("the call's deadline has passed"));
+        call.fail(base::deadline_exceeded("deadline exceeded"));
 }
 
 void GrpcChannel::Impl::unlist(Call& call) {
@@ -370,7 +371,7 @@ void GrpcChannel::Impl::connected(base::Result<std::shared_ptr<Transport>> resul
     if (tls && transport->alpn() != "h2") {
         transport->abort();
         return endpoint_failed(base::unavailable(
-            fmt::format("{} does not speak HTTP/2", options.endpoints[index].to_string())));
+            fmt::format("{} does not support HTTP/2", options.endpoints[index].to_string())));
     }
     H2ClientConnection::Options o;
     o.stream_window = options.stream_window;
@@ -521,7 +522,7 @@ base::Task<std::shared_ptr<GrpcClientStream>> GrpcChannel::open(std::string path
 
 void GrpcChannel::rotate() {
     if (impl_->closed) return;
-    impl_->drop_connection(base::unavailable("the channel goes on with another endpoint"));
+    impl_->drop_connection(base::unavailable("switching to another endpoint"));
     impl_->index = (impl_->index + 1) % impl_->options.endpoints.size();
     impl_->pump();
 }

@@ -15,7 +15,7 @@ constexpr int kGzipOnly = 15 + 16;
 base::Result<std::string> gunzip(std::string_view bytes, std::size_t limit) {
     z_stream stream{};
     if (inflateInit2(&stream, kGzipOnly) != Z_OK)
-        return base::internal_error("zlib does not begin");
+        return base::internal_error("cannot initialize zlib");
     stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(bytes.data()));
     stream.avail_in = static_cast<uInt>(bytes.size());
     std::string out;
@@ -33,7 +33,8 @@ base::Result<std::string> gunzip(std::string_view bytes, std::size_t limit) {
         return base::Error(
             base::Code::kResourceExhausted,
             fmt::format("grpc: received message after decompression larger than max {}", limit));
-    if (result != Z_STREAM_END) return base::internal_error("grpc: the message is no gzip");
+    if (result != Z_STREAM_END)
+        return base::internal_error("grpc: the message is not valid gzip data");
     out.resize(size);
     return out;
 }
@@ -42,7 +43,7 @@ Gzip::Gzip() : stream_(std::make_unique<z_stream>()) {
     constexpr int kUsualMemory = 8;
     const int begun = deflateInit2(stream_.get(), Z_BEST_SPEED, Z_DEFLATED, kGzipOnly, kUsualMemory,
                                    Z_DEFAULT_STRATEGY);
-    CHECK(begun == Z_OK, "zlib does not begin");
+    CHECK(begun == Z_OK, "cannot initialize zlib");
 }
 
 Gzip::~Gzip() {

@@ -5,23 +5,14 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/ascii.h"
+
 namespace net {
 namespace {
 
-char lower(char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-}
-
-std::string lower_case(std::string_view text) {
-    std::string out(text);
-    for (char& c : out)
-        c = lower(c);
-    return out;
-}
-
 int hex_digit(char c) {
     if (c >= '0' && c <= '9') return c - '0';
-    c = lower(c);
+    c = base::to_lower(c);
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
@@ -50,19 +41,12 @@ std::string decode_leniently(std::string_view text) {
     return out;
 }
 
-std::string_view trim(std::string_view s) {
-    while (!s.empty() && (s.front() == ' ' || s.front() == '\t'))
-        s.remove_prefix(1);
-    while (!s.empty() && (s.back() == ' ' || s.back() == '\t'))
-        s.remove_suffix(1);
-    return s;
-}
-
 }  // namespace
 
 bool equals_ignoring_case(std::string_view a, std::string_view b) {
-    return a.size() == b.size() && std::equal(a.begin(), a.end(), b.begin(),
-                                              [](char x, char y) { return lower(x) == lower(y); });
+    return a.size() == b.size() && std::equal(a.begin(), a.end(), b.begin(), [](char x, char y) {
+               return base::to_lower(x) == base::to_lower(y);
+           });
 }
 
 Headers::Headers(std::initializer_list<std::pair<std::string_view, std::string_view>> fields) {
@@ -72,7 +56,7 @@ Headers::Headers(std::initializer_list<std::pair<std::string_view, std::string_v
 }
 
 void Headers::add(std::string_view name, std::string_view value) {
-    fields_.emplace_back(lower_case(name), std::string(value));
+    fields_.emplace_back(base::to_lower(name), std::string(value));
 }
 
 void Headers::set(std::string_view name, std::string_view value) {
@@ -136,7 +120,7 @@ base::Result<std::string> percent_decode(std::string_view text, bool plus_is_spa
             c = ' ';
         } else if (c == '%') {
             if (!take_escape(text, i, &c))
-                return base::invalid_argument(fmt::format("bad escape in \"{}\"", text));
+                return base::invalid_argument(fmt::format("invalid URL escape in \"{}\"", text));
             i += 2;
         }
         out.push_back(c);
@@ -251,7 +235,7 @@ std::string_view reason_phrase(int status) {
 bool list_has_token(std::string_view list, std::string_view token) {
     while (!list.empty()) {
         const auto comma = list.find(',');
-        if (equals_ignoring_case(trim(list.substr(0, comma)), token)) return true;
+        if (equals_ignoring_case(base::trim(list.substr(0, comma), " \t"), token)) return true;
         if (comma == std::string_view::npos) break;
         list.remove_prefix(comma + 1);
     }

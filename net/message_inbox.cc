@@ -44,7 +44,7 @@ base::Task<std::optional<std::string>> MessageInbox::take() {
         }
         if (error_) co_return *error_;
         if (ended_ && !rest.empty())
-            co_return base::internal_error("the stream ended inside a message");
+            co_return base::internal_error("the stream ended in the middle of a message");
         if (ended_) co_return std::optional<std::string>();
         auto start = [this](base::UniqueFunction<void(bool)> resolve) {
             waiter_ = std::move(resolve);

@@ -29,7 +29,7 @@ std::string bio_text(BIO* bio) {
 template <class Write>
 base::Result<std::string> written_by(Write write) {
     BioPtr bio(BIO_new(BIO_s_mem()));
-    if (!bio || write(bio.get()) != 1) return tls_error("cannot encode it");
+    if (!bio || write(bio.get()) != 1) return tls_error("cannot encode PEM");
     return bio_text(bio.get());
 }
 
@@ -41,7 +41,7 @@ base::Result<std::string> key_pem(EVP_PKEY* key) {
 
 base::Result<KeyPtr> new_key() {
     KeyPtr key(EVP_EC_gen("P-256"));
-    if (!key) return tls_error("cannot make a P-256 key");
+    if (!key) return tls_error("cannot generate a P-256 key");
     return key;
 }
 
@@ -90,7 +90,8 @@ base::Status copy_names(X509_NAME* name, X509_REQ* request, std::initializer_lis
 base::Result<CertPtr> blank_certificate(EVP_PKEY* key, std::chrono::seconds validity) {
     CertPtr cert(X509_new());
     unsigned char serial[16];
-    if (!cert || RAND_bytes(serial, sizeof serial) != 1) return tls_error("no randomness");
+    if (!cert || RAND_bytes(serial, sizeof serial) != 1)
+        return tls_error("cannot generate a serial number");
     serial[0] = static_cast<unsigned char>((serial[0] & 0x7f) | 0x40);
     BIGNUM* number = BN_bin2bn(serial, sizeof serial, nullptr);
     BN_to_ASN1_INTEGER(number, X509_get_serialNumber(cert.get()));
@@ -105,7 +106,7 @@ base::Result<CertPtr> blank_certificate(EVP_PKEY* key, std::chrono::seconds vali
 }
 
 base::Result<std::string> sign(X509* cert, EVP_PKEY* signer) {
-    if (X509_sign(cert, signer, EVP_sha256()) == 0) return tls_error("cannot sign");
+    if (X509_sign(cert, signer, EVP_sha256()) == 0) return tls_error("cannot sign the certificate");
     return written_by([&](BIO* b) { return PEM_write_bio_X509(b, cert); });
 }
 
@@ -247,7 +248,7 @@ base::Result<CertificateRequest> make_request(const std::string& common_name) {
     TRY_VOID(add_name(X509_REQ_get_subject_name(request.get()), "CN", common_name));
     if (X509_REQ_set_pubkey(request.get(), key.get()) != 1 ||
         X509_REQ_sign(request.get(), key.get(), EVP_sha256()) == 0)
-        return tls_error("cannot sign the request");
+        return tls_error("cannot sign the CSR");
     CertificateRequest out;
     TRY(out.request, written_by([&](BIO* b) { return PEM_write_bio_X509_REQ(b, request.get()); }));
     TRY(out.key, key_pem(key.get()));
@@ -261,7 +262,7 @@ base::Result<std::string> sign_request(const KeyPair& ca, const CertificateSpec&
     EVP_PKEY* key = request ? X509_REQ_get0_pubkey(request.get()) : nullptr;
     if (key == nullptr || X509_REQ_verify(request.get(), key) != 1) {
         ERR_clear_error();
-        return base::invalid_argument("not a request for a certificate, signed with its own key");
+        return base::invalid_argument("not a PEM CSR with a valid signature");
     }
     return certify(ca, spec, key, spec.keep_request_details ? request.get() : nullptr);
 }

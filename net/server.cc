@@ -23,7 +23,7 @@ constexpr base::Millis kReloadEvery{2'000};
 
 base::Status upgrade(Exchange& exchange, Headers headers) {
     auto* own = dynamic_cast<ExchangeBase*>(&exchange);
-    if (own == nullptr) return base::unimplemented("this is no connection of HTTP");
+    if (own == nullptr) return base::unimplemented("not an HTTP connection");
     return own->upgrade(std::move(headers));
 }
 
@@ -54,7 +54,7 @@ base::Task<std::string> ExchangeBase::read_body(std::size_t limit) {
         if (!piece) co_return body;
         if (body.size() + piece->size() > limit)
             co_return base::Error(base::Code::kResourceExhausted,
-                                  fmt::format("the request body is over {} bytes", limit));
+                                  fmt::format("the request body exceeds {} bytes", limit));
         if (body.empty())
             body = std::move(*piece);
         else
@@ -228,7 +228,8 @@ void ServerConnection::tick(base::SteadyTime now) {
     const auto stalled = transport_->stalled_since();
     const bool patient = protocol_ && protocol_->is_patient();
     if (!patient && stalled && now - *stalled >= o.stall_timeout)
-        return transport_->end(base::deadline_exceeded("the peer takes no output"));
+        return transport_->end(
+            base::deadline_exceeded("the peer is not reading from the connection"));
     // Such a client would not pass the handshake any more.
     if (peer_ && requires_certificate() && !draining_ && !peer()->verified) return drain();
     if (lost_trust_ && !retiring_) retire();
@@ -239,11 +240,11 @@ void ServerConnection::tick(base::SteadyTime now) {
                 since_ = now;
                 return drain();
             }
-            return transport_->end(base::deadline_exceeded("no request in time"));
+            return transport_->end(base::deadline_exceeded("timed out waiting for a request"));
         }
     }
     if (protocol_ && !protocol_->tick(now))
-        transport_->end(base::deadline_exceeded("the peer does not answer"));
+        transport_->end(base::deadline_exceeded("the peer is not responding"));
 }
 
 namespace {
@@ -253,7 +254,7 @@ namespace {
 void settle(const std::shared_ptr<ExchangeBase>& exchange, long held) {
     if (exchange->closed() || exchange.use_count() > held) return;
     if (!exchange->started())
-        refuse(*exchange, 500, "the request was not answered");
+        refuse(*exchange, 500, "the handler returned no response");
     else
         exchange->reset(ResetCode::kInternalError);
 }

@@ -231,14 +231,14 @@ void H1Exchange::done() {
     auto self = shared_from_this();
     H1Protocol* protocol = protocol_;
     const bool keep = keep_alive_;
-    conclude(true, base::cancelled("the request is answered"));
+    conclude(true, base::cancelled("the response is already complete"));
     if (!keep) protocol->close();
     protocol->exchange_done(*this);
 }
 
 base::Status H1Exchange::upgrade(Headers headers) {
     if (over_ || started_) return base::cancelled("the exchange is closed");
-    if (!protocol_->upgrade()) return base::invalid_argument("the request's body is not read");
+    if (!protocol_->upgrade()) return base::invalid_argument("the request body has not been read");
     begin_answer(101, &headers);
     keep_alive_ = no_body_ = false;
     std::string head;
@@ -361,8 +361,7 @@ void H1Protocol::begin_request() {
     if (bad_host || foreign_expectation) {
         exchange->keep_alive_ = false;
         if (bad_host)
-            refuse(*exchange, 400,
-                   hosts == 0 ? "the Host field is missing" : "there are several Host fields");
+            refuse(*exchange, 400, hosts == 0 ? "missing Host header" : "multiple Host headers");
         else
             refuse(*exchange, 417, "unknown expectation");
         return;
@@ -413,7 +412,7 @@ void H1Protocol::bad_input() {
     }
     if (!discarding_) {
         const bool large = parser_.header_too_large();
-        const std::string body = large ? "the request's header is too large\n"
+        const std::string body = large ? "the request headers are too large\n"
                                        : fmt::format("bad request: {}\n", parser_.error());
         std::string head;
         h1_append_status(&head, HttpVersion::kHttp11, large ? 431 : 400);
@@ -482,7 +481,7 @@ void H1Protocol::on_eof() {
     if (!current_) return close();
     if (upgraded_) return current_->inbox().end();
     if (in_request_ || current_->started()) {
-        c_.transport().end(base::cancelled("the client is gone"));
+        c_.transport().end(base::cancelled("the client disconnected"));
         return;
     }
     // It may wait for the answer with its sending half closed, or have gone.

@@ -102,7 +102,7 @@ class H2Protocol final : public ServerProtocol, public H2Session {
     explicit H2Protocol(ServerConnection& c) : H2Session(settings(c)), c_(c) {}
 
     void on_data(std::string_view bytes) override;
-    void on_eof() override { c_.transport().end(base::cancelled("the client is gone")); }
+    void on_eof() override { c_.transport().end(base::cancelled("the client disconnected")); }
     void fill(std::string* out) override {
         produce(out, Transport::kBurst);
         if (queued_frames() <= kMaxQueuedFrames) c_.transport().resume_reading();
@@ -228,9 +228,9 @@ void H2Exchange::on_headers_end() {
     auto keep = base_pointer();
     malformed_ = malformed_ || method_.view().empty() || path_.view().empty();
     if (header_bytes_ > connection_->core().options.max_header_bytes)
-        refuse(*this, 431, "the request's header is too large");
+        refuse(*this, 431, "the request headers are too large");
     else if (malformed_)
-        refuse(*this, 400, "the request's header is malformed");
+        refuse(*this, 400, "the request headers are malformed");
     else
         connection_->dispatch(keep);
 }

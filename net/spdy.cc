@@ -127,7 +127,7 @@ base::Result<net::Headers> read_pairs(std::string_view block) {
     for (std::uint32_t i = 0; count && i < *count; ++i) {
         const auto name = take_text();
         const auto value = name ? take_text() : std::nullopt;
-        if (!value) return base::invalid_argument("a SPDY header block ends too early");
+        if (!value) return base::invalid_argument("truncated SPDY header block");
         out.add(*name, *value);
     }
     return out;
@@ -167,7 +167,7 @@ struct SpdyCodec::Impl {
             code = inflate(&in, Z_SYNC_FLUSH);
         }
         if ((code != Z_OK && code != Z_BUF_ERROR) || in.avail_in > 0)
-            return base::invalid_argument("a SPDY header block cannot be read");
+            return base::invalid_argument("cannot decompress a SPDY header block");
         text.resize(text.size() - in.avail_out);
         return text;
     }
@@ -219,7 +219,7 @@ base::Result<std::optional<SpdyFrame>> SpdyCodec::next() {
         constexpr std::size_t kBeforeHeaders = 10;
         if (type == kSynStream) {
             if (payload.size() < kBeforeHeaders)
-                return base::invalid_argument("a SPDY stream begins without a number");
+                return base::invalid_argument("a SPDY stream has no ID");
             frame.type = SpdyFrame::Type::kOpen;
             TRY(const std::string block,
                 impl_->unpack(std::string_view(payload).substr(kBeforeHeaders)));

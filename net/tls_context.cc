@@ -64,17 +64,17 @@ base::Result<std::int64_t> use_certificate(SSL_CTX* ctx, const PemSource& cert_s
     std::vector<CertPtr> chain = all_certificates(cert_pem);
     if (chain.empty())
         return base::invalid_argument(
-            fmt::format("{}: no PEM certificate in it", source_name(cert_source)));
+            fmt::format("{}: no PEM certificate found", source_name(cert_source)));
     bool is_encrypted = false;
     KeyPtr key(
         PEM_read_bio_PrivateKey(reader(key_pem).get(), nullptr, no_passphrase, &is_encrypted));
     if (!key) {
         ERR_clear_error();
-        return base::invalid_argument(
-            source_name(key_source) +
-            (is_encrypted ? ": the private key is encrypted; it has to be there without a "
-                            "passphrase (openssl pkey -in FILE -out FILE)"
-                          : ": no PEM private key in it"));
+        return base::invalid_argument(source_name(key_source) +
+                                      (is_encrypted
+                                           ? ": the private key is encrypted; remove its "
+                                             "passphrase with openssl pkey -in FILE -out NEWFILE"
+                                           : ": no PEM private key found"));
     }
     if (SSL_CTX_use_certificate(ctx, chain[0].get()) != 1)
         return tls_error(source_name(cert_source));
@@ -82,7 +82,7 @@ base::Result<std::int64_t> use_certificate(SSL_CTX* ctx, const PemSource& cert_s
         SSL_CTX_add1_chain_cert(ctx, chain[i].get());
     if (SSL_CTX_use_PrivateKey(ctx, key.get()) != 1 || SSL_CTX_check_private_key(ctx) != 1) {
         ERR_clear_error();
-        return base::invalid_argument(fmt::format("{} does not fit the certificate {}",
+        return base::invalid_argument(fmt::format("{} does not match the certificate {}",
                                                   source_name(key_source),
                                                   source_name(cert_source)));
     }
@@ -97,7 +97,7 @@ base::Status use_ca(SSL_CTX* ctx, const PemSource& source, bool tell_clients) {
     const std::vector<CertPtr> list = all_certificates(pem);
     if (list.empty())
         return base::invalid_argument(
-            fmt::format("{}: no PEM certificate in it", source_name(source)));
+            fmt::format("{}: no PEM certificate found", source_name(source)));
     for (const CertPtr& cert : list) {
         X509_STORE_add_cert(SSL_CTX_get_cert_store(ctx), cert.get());
         if (tell_clients) SSL_CTX_add_client_CA(ctx, cert.get());
@@ -113,7 +113,7 @@ base::Status use_limits(SSL_CTX* ctx, const TlsLimits& limits) {
         const std::string own = OPENSSL_cipher_name(name.c_str());
         if (own == "(NONE)")
             return base::invalid_argument(
-                fmt::format("\"{}\" is no cipher suite that OpenSSL has", name));
+                fmt::format("OpenSSL does not support the cipher suite \"{}\"", name));
         // Those of TLS 1.3 are called by it as by everybody.
         std::string& list = own == name ? of_tls13 : of_tls12;
         list += (list.empty() ? "" : ":") + own;
@@ -123,7 +123,7 @@ base::Status use_limits(SSL_CTX* ctx, const TlsLimits& limits) {
         of_tls13 = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
     if ((!of_tls12.empty() && SSL_CTX_set_cipher_list(ctx, of_tls12.c_str()) != 1) ||
         SSL_CTX_set_ciphersuites(ctx, of_tls13.c_str()) != 1)
-        return tls_error("the cipher suites");
+        return tls_error("cannot set the cipher suites");
     return {};
 }
 
@@ -167,7 +167,7 @@ TlsContext::~TlsContext() {
 base::Status TlsContext::load() {
     const std::string before = stamp();
     ContextPtr ctx(SSL_CTX_new(server_ ? TLS_server_method() : TLS_client_method()));
-    if (!ctx) return tls_error("cannot make a TLS context");
+    if (!ctx) return tls_error("cannot create a TLS context");
     SSL_CTX_set_options(ctx.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
                                        SSL_OP_CIPHER_SERVER_PREFERENCE |
                                        SSL_OP_IGNORE_UNEXPECTED_EOF);
@@ -188,7 +188,7 @@ base::Status TlsContext::load() {
     if (end_ != 0 && shown.pem.empty())
         base::metrics()
             .gauge("coxswain_certificate_end_timestamp_seconds",
-                   "When a certificate of the file ends, in seconds since 1970.",
+                   "Earliest expiry of a certificate in the file, as Unix time in seconds.",
                    {{"file", shown.file}})
             .set(end_);
     return {};
@@ -202,7 +202,7 @@ base::Status TlsContext::load_server(SSL_CTX* ctx) {
     SSL_CTX_set_alpn_select_cb(ctx, choose_alpn, nullptr);
     if (server_tls_.client_auth == ClientAuth::kNone) return {};
     if (server_tls_.client_ca.empty())
-        return base::invalid_argument("client certificates are asked for without a CA");
+        return base::invalid_argument("verifying client certificates requires a CA");
     for (const PemSource& ca : server_tls_.client_ca)
         TRY_VOID(use_ca(ctx, ca, true));
     TRY_VOID(load_revoked());
@@ -224,8 +224,8 @@ base::Status TlsContext::load_client(SSL_CTX* ctx) {
         TRY_VOID(use_end(client_tls_.certificate, end));
         if (X509_check_purpose(SSL_CTX_get0_certificate(ctx), X509_PURPOSE_SSL_CLIENT, 0) != 1)
             LOG_WARN("net",
-                     "{}: the certificate is not for clients (extendedKeyUsage has no clientAuth): "
-                     "who asks for one will refuse it",
+                     "{}: the certificate's extendedKeyUsage lacks clientAuth, so servers that "
+                     "require a client certificate will reject it",
                      source_name(client_tls_.certificate));
     }
     SSL_CTX_set_verify(ctx, client_tls_.skip_verify ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
@@ -241,7 +241,7 @@ base::Status TlsContext::load_revoked() {
     if (!list) list.reset(d2i_X509_CRL_bio(reader(bytes).get(), nullptr));
     ERR_clear_error();
     if (!list)
-        return base::invalid_argument(fmt::format("{}: no list of revoked certificates in it",
+        return base::invalid_argument(fmt::format("{}: no certificate revocation list found",
                                                   source_name(server_tls_.revoked)));
     revoked_ = std::move(list);
     return {};
@@ -303,9 +303,11 @@ base::Status TlsContext::use_end(const PemSource& source, std::int64_t end) {
     const bool is_over = end <= std::time(nullptr);
     if (is_over && context_ != nullptr)
         return base::invalid_argument(
-            fmt::format("{}: a certificate ended on {}", source_name(source), day_of(end)));
+            fmt::format("{}: a certificate expired on {}", source_name(source), day_of(end)));
     if (is_over)
-        LOG_ERROR("net", "{}: a certificate ended on {}; who checks it refuses this process",
+        LOG_ERROR("net",
+                  "{}: a certificate expired on {}; peers and clients that verify it will reject "
+                  "this process",
                   source_name(source), day_of(end));
     next_end_ = end;
     return {};
@@ -317,10 +319,10 @@ void TlsContext::warn_of_end() {
     if (!server_ || end_ == 0 || end_ - now > 30 * kDay || now - warned_ < kDay) return;
     warned_ = now;
     if (end_ > now)
-        LOG_WARN("net", "{}: a certificate ends on {}, in {} days: replace it",
+        LOG_WARN("net", "{}: a certificate expires on {}, in {} days; renew it",
                  source_name(server_tls_.certificate), day_of(end_), (end_ - now) / kDay);
     else
-        LOG_ERROR("net", "{}: a certificate ended on {}: replace it",
+        LOG_ERROR("net", "{}: a certificate expired on {}; renew it",
                   source_name(server_tls_.certificate), day_of(end_));
 }
 
@@ -347,10 +349,11 @@ void TlsContext::reload_if_changed() {
     if (now == stamp_) return;
     if (const base::Status status = load(); !status) {
         // Tried once for each change: files are often replaced one after the other.
-        LOG_WARN("net", "the changed TLS files are not used: {}", status.error().message);
+        LOG_WARN("net", "cannot reload the changed TLS files; keeping the previous ones: {}",
+                 status.error().message);
         stamp_ = now;
     } else {
-        LOG_INFO("net", "TLS files were read again after a change");
+        LOG_INFO("net", "reloaded the changed TLS files");
     }
 }
 

@@ -29,7 +29,7 @@ base::Result<std::optional<WebSocketMessage>> WebSocketReader::next() {
         std::size_t size = second & ~kMasked;
         if ((second & kMasked) == 0 || (first & kReserved) != 0 ||
             (control && (!last || size > kMaxControl)))
-            return base::invalid_argument("not a WebSocket client's frame");
+            return base::invalid_argument("invalid WebSocket client frame");
         const std::size_t wide = size == 126 ? 2 : size == 127 ? 8 : 0;
         const std::size_t head = 2 + wide + kMaskSize;
         if (input_.size() < head) return more;
@@ -46,7 +46,8 @@ base::Result<std::optional<WebSocketMessage>> WebSocketReader::next() {
         input_.erase(0, head + size);
         if (control) return std::optional(WebSocketMessage{kind, std::move(bytes)});
         if ((kind == WebSocketKind::kContinuation) != begun_.has_value())
-            return base::invalid_argument("a WebSocket message begins within another");
+            return base::invalid_argument(
+                "a WebSocket message began before the previous one ended");
         if (begun_)
             begun_->bytes += bytes;
         else
@@ -93,7 +94,7 @@ base::Task<std::shared_ptr<WebSocket>> WebSocket::accept(std::shared_ptr<Exchang
     const Headers& asked = exchange->request().headers;
     const auto key = asked.get("sec-websocket-key");
     if (exchange->method() != "GET" || key.empty() || asked.get("sec-websocket-version") != "13")
-        co_return base::invalid_argument("not a WebSocket handshake of version 13");
+        co_return base::invalid_argument("not a WebSocket version 13 handshake");
     CO_TRY_VOID(co_await exchange->read_body(0));
     Headers headers{{"upgrade", "websocket"}};
     headers.add("sec-websocket-accept", websocket_accept(key));

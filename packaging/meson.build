@@ -17,13 +17,13 @@ version = meson.project_version()
 archives = [static_library('coxswain-raft', install: true, build_by_default: false,
   link_whole: [base_lib, net_lib, raft_core_lib, raft_wal_lib, raft_wire_lib, raft_transport_lib, kv_replica_lib, kv_host_lib])]
 # There are no shared libraries of these, so that whoever links them needs what they need: none of it is private.
-pkg.generate(filebase: 'coxswain-raft', name: 'Coxswain Raft', description: 'A replicated state machine by Raft', version: version,
+pkg.generate(filebase: 'coxswain-raft', name: 'Coxswain Raft', description: 'A Raft replicated state machine', version: version,
   subdirs: 'coxswain', extra_cflags: ['-pthread'] + asio_args, libraries: ['-L${libdir}', '-lcoxswain-raft', '-pthread'],
   requires: ['openssl >= 3.0', 'spdlog', 'fmt', 'libnghttp2', 'zlib'])
 if with_store
   archives += static_library('coxswain-kvstore', install: true, build_by_default: false,
     link_whole: [kv_proto_lib, kv_core_lib, kv_node_lib, kv_embedded_lib])
-  pkg.generate(filebase: 'coxswain-kvstore', name: 'Coxswain store', description: 'An embedded store with revisions, leases and watches', version: version,
+  pkg.generate(filebase: 'coxswain-kvstore', name: 'Coxswain store', description: 'An embedded key-value datastore with revisions, leases and watches', version: version,
     subdirs: 'coxswain', libraries: ['-L${libdir}', '-lcoxswain-kvstore', '-lleveldb'],
     requires: ['coxswain-raft = ' + version, 'protobuf >= 3.21'])
 endif

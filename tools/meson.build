@@ -4,7 +4,7 @@ describe_lib = static_library('describe', 'describe.cc', override_options: cold,
 
 sources = files(
   'coxswain/api_config.cc', 'coxswain/auto_tls.cc', 'coxswain/config.cc', 'coxswain/config_file.cc', 'coxswain/config_flags.cc',
-  'coxswain/control_config.cc', 'coxswain/envtest_flags.cc', 'coxswain/find_identity.cc', 'coxswain/flag_values.cc',
+  'coxswain/control_config.cc', 'coxswain/envtest_flags.cc', 'coxswain/flag_values.cc',
   'coxswain/hollow_config.cc', 'coxswain/store_config.cc')
 flags_lib = static_library('flags', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: cold, dependencies: [lifecycle_dep, dep_cli])

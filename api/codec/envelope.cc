@@ -168,13 +168,13 @@ base::Result<bool> take_watch_frame(std::string_view* in, ProtobufWatchEvent* ou
     Field field;
     while (!body.empty()) {
         if (!take_field(&body, &field))
-            return base::invalid_argument("a watch frame cannot be read");
+            return base::invalid_argument("cannot decode a watch frame");
         if (field.number == 1) out->type = field.bytes;
         if (field.number != 2) continue;
         std::string_view extension = field.bytes;
         while (!extension.empty()) {
             if (!take_field(&extension, &field))
-                return base::invalid_argument("the object of a watch frame cannot be read");
+                return base::invalid_argument("cannot decode the object in a watch frame");
             if (field.number == 1) out->envelope = field.bytes;
         }
     }

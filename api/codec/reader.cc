@@ -8,6 +8,7 @@
 #include <cstdlib>
 
 #include "api/codec/json.h"
+#include "api/codec/quote.h"
 
 namespace api::codec {
 namespace {
@@ -481,3 +482,9 @@ bool Reader::at_end() {
 }
 
 }  // namespace api::codec
+
+std::string api::json_quote(std::string_view text) {
+    std::string out;
+    codec::append_json_string(&out, text);
+    return out;
+}

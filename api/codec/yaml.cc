@@ -123,7 +123,7 @@ json::value scalar(std::string_view tag, bool plain, const std::string& s) {
 
 std::string key_text(const json::value& key) {
     if (key.is_string()) return std::string(key.get_string());
-    if (key.is_array() || key.is_object()) throw Refused{"a map's key is no scalar"};
+    if (key.is_array() || key.is_object()) throw Refused{"a mapping key is not a scalar"};
     if (key.is_null()) throw Refused{"a map's key is null"};
     return json_text(key);
 }

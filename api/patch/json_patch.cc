@@ -88,6 +88,7 @@ class JsonPatcher {
 
     base::Status apply(const json::value& operation);
     json::value take() { return std::move(document_); }
+    bool test_failed() const { return test_failed_; }
 
   private:
     json::value* find(const Tokens& path, std::size_t depth) {
@@ -103,7 +104,7 @@ class JsonPatcher {
     base::Status shift(std::size_t elements) {
         shifted_ += elements;
         if (shifted_ <= kMaxShifted) return {};
-        return request_entity_too_large("the JSON patch moves too many elements of arrays");
+        return request_entity_too_large("the JSON patch shifts too many array elements");
     }
     base::Error missing(std::string_view op, const Tokens& path) const {
         return does_not_apply(fmt::format(
@@ -111,6 +112,7 @@ class JsonPatcher {
     }
 
     json::value document_;
+    bool test_failed_ = false;
     std::size_t copied_ = 0;
     std::size_t shifted_ = 0;
 };
@@ -165,13 +167,14 @@ base::Status JsonPatcher::test(const Tokens& path, const json::value& value) {
     // What is not there is null.
     const bool same = at == nullptr ? value.is_null() : *at == value;
     if (same) return {};
+    test_failed_ = true;
     return does_not_apply(
         fmt::format("testing value /{} failed: test failed", fmt::join(path, "/")));
 }
 
 base::Status JsonPatcher::apply(const json::value& operation) {
     const auto* o = operation.if_object();
-    if (o == nullptr) return no_patch("an operation is no object");
+    if (o == nullptr) return no_patch("an operation is not an object");
     const auto text = [&](std::string_view key) -> base::Result<std::string> {
         const auto* v = o->if_contains(key);
         if (v == nullptr || !v->is_string())
@@ -203,7 +206,8 @@ base::Status JsonPatcher::apply(const json::value& operation) {
     if (op == "copy") {
         copied_ += json_text(*source).size();
         if (copied_ > kMaxCopied)
-            return request_entity_too_large("the copies of the JSON patch are too large");
+            return request_entity_too_large(
+                "the JSON patch's copy operations exceed the size limit");
         return add(path, *source);
     }
     json::value moved = std::move(*source);
@@ -213,16 +217,21 @@ base::Status JsonPatcher::apply(const json::value& operation) {
 
 }  // namespace
 
-base::Result<json::value> json_patch(const json::value& document, const json::value& patch) {
+base::Result<json::value> json_patch(const json::value& document, const json::value& patch,
+                                     OnFailedTest on_failed_test) {
     const auto* operations = patch.if_array();
-    if (operations == nullptr) return no_patch("a JSON patch is an array of operations");
+    if (operations == nullptr) return no_patch("a JSON patch must be an array of operations");
     if (operations->size() > kMaxOperations)
         return request_entity_too_large(
             fmt::format("The allowed maximum operations in a JSON patch is {}, got {}",
                         kMaxOperations, operations->size()));
     JsonPatcher patcher(document);
-    for (const auto& operation : *operations)
-        TRY_VOID(patcher.apply(operation));
+    for (const auto& operation : *operations) {
+        const auto applied = patcher.apply(operation);
+        if (applied) continue;
+        if (patcher.test_failed() && on_failed_test == OnFailedTest::kKeepDocument) return document;
+        return applied.error();
+    }
     return patcher.take();
 }
 

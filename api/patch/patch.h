@@ -10,9 +10,13 @@
 
 namespace api {
 
+// The result of a JSON patch whose `test` operation does not hold.
+enum class OnFailedTest { kError, kKeepDocument };
+
 // RFC 6902. BadRequest when the patch is none; Invalid (422) when it does not apply.
 base::Result<boost::json::value> json_patch(const boost::json::value& document,
-                                            const boost::json::value& patch);
+                                            const boost::json::value& patch,
+                                            OnFailedTest on_failed_test = OnFailedTest::kError);
 
 // RFC 7386.
 boost::json::value merge_patch(const boost::json::value& document, const boost::json::value& patch);

@@ -88,17 +88,18 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
         for (const auto& name : *names)
             if (!known.contains(name))
                 return base::invalid_argument(
-                    fmt::format("{}: {} is none of {}", flag, name, fmt::join(known, ", ")));
+                    fmt::format("{}: unknown plugin {}; the known plugins are {}", flag, name,
+                                fmt::join(known, ", ")));
     for (const auto& name : disabled) {
         if (name == kNeeded)
-            return base::invalid_argument(
-                fmt::format("--disable-admission-plugins: nothing works without {}", name));
+            return base::invalid_argument(fmt::format(
+                "--disable-admission-plugins: {} is required and cannot be disabled", name));
         disabled_.insert(name);
     }
     for (const auto& name : enabled) {
         if (std::ranges::count(kMissing, name) > 0)
             return base::invalid_argument(
-                fmt::format("--enable-admission-plugins: {} is missing here", name));
+                fmt::format("--enable-admission-plugins: {} is not implemented", name));
         disabled_.erase(name);
     }
     plugins_by_type_.clear();
@@ -225,8 +226,9 @@ base::Awaitable<void> Admission::release(Reserved reserved, api::ObjectPtr holde
             txn.add_success()->mutable_request_delete_range()->set_key(*key);
         auto released = co_await registry_.store().txn(std::move(txn));
         if (!released)
-            LOG_WARN("apiserver", "{} and others were not given back: {}", *reserved.begin(),
-                     released.error().message);
+            LOG_WARN("apiserver",
+                     "cannot release {} and the other reserved cluster IPs or node ports: {}",
+                     *reserved.begin(), released.error().message);
     }
 }
 

@@ -58,7 +58,7 @@ base::Result<json::value> applied(const json::value& object, json::value config,
     const auto fail = [](const std::string& why) {
         return base::internal_error("error applying patch: " + why);
     };
-    if (!config.is_object()) return fail("it is no object");
+    if (!config.is_object()) return fail("the result is not an object");
     for (const char* name : {"apiVersion", "kind"})
         config.get_object()[name] = object.at(name);
     if (const auto faults = apply::faults_of(config, type); !faults.empty())
@@ -210,12 +210,11 @@ base::Result<json::value> MutatingPolicy::carry_out(const Mutation& mutation,
         return base::internal_error(broken(mutation.expression, outcome.value.error_message()));
     auto made = cel::to_json(outcome.value);
     if (!made)
-        return base::internal_error(broken(mutation.expression, "its value is not one of JSON"));
+        return base::internal_error(
+            broken(mutation.expression, "its value cannot be converted to JSON"));
     if (!mutation.patches) return applied(input.object, std::move(*made), type);
-    auto patched = api::json_patch(input.object, *made);
+    auto patched = api::json_patch(input.object, *made, api::OnFailedTest::kKeepDocument);
     if (patched) return patched;
-    // A test that does not hold leaves the object as it is.
-    if (patched.error().message.ends_with("test failed")) return input.object;
     return base::internal_error("JSON Patch: " + patched.error().message);
 }
 

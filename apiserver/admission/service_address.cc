@@ -80,7 +80,7 @@ base::Result<net::Endpoint> address_of_service(CacheSet& caches, const std::stri
         return base::unavailable(fmt::format("no endpoints available for service \"{}\"", name));
     if (all.empty())
         return base::unavailable(
-            fmt::format("the pods of service \"{}\" are hollow: nothing listens", name));
+            fmt::format("the pods of service \"{}\" are simulated: nothing is listening", name));
     return all[base::entropy64() % all.size()];
 }
 

@@ -134,7 +134,7 @@ base::Task<std::optional<Verdict>> Webhooks::ask(std::shared_ptr<const Webhook> 
             audit_key(round != nullptr ? "failed-open.mutation" : "failed-open.validating",
                       *webhook, round),
             webhook->name);
-    LOG_WARN("apiserver", "failed calling webhook {}, which may be left out: {}", webhook->name,
+    LOG_WARN("apiserver", "failed calling webhook {}, failing open: {}", webhook->name,
              error->message);
     co_return std::optional<Verdict>();
 }
@@ -201,7 +201,7 @@ base::Task<void> Webhooks::validate(AdmittedWrite write, const WriteContext& con
 
 base::Task<Verdict> Webhooks::call(std::shared_ptr<const Webhook> webhook, json::object request) {
     if (webhook->review_version.empty())
-        co_return base::internal_error("none of its admissionReviewVersions is known here");
+        co_return base::internal_error("none of its admissionReviewVersions is supported");
     const std::string uid = base::random_uuid();
     request["uid"] = uid;
     std::string body =

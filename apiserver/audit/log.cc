@@ -10,9 +10,11 @@ namespace apiserver::audit {
 namespace {
 
 struct Counters {
-    base::Counter& events = base::metrics().counter("apiserver_audit_event_total", "Audit events.");
+    base::Counter& events =
+        base::metrics().counter("apiserver_audit_event_total", "Number of audit events generated.");
     base::Counter& errors = base::metrics().counter(
-        "apiserver_audit_error_total", "Audit events that were lost.", {{"plugin", "log"}});
+        "apiserver_audit_error_total", "Number of audit events that could not be written.",
+        {{"plugin", "log"}});
 };
 const Counters& counters() {
     static const Counters kCounters;
@@ -26,7 +28,8 @@ base::Result<std::unique_ptr<Log>> Log::open(const Options& options) {
     if (options.path.empty() || options.policy_file.empty()) {
         if (options.path != options.policy_file)
             LOG_WARN("audit",
-                     "nothing is logged without both --audit-log-path and --audit-policy-file");
+                     "audit logging is disabled: it requires both --audit-log-path and "
+                     "--audit-policy-file");
         return std::unique_ptr<Log>();
     }
     const auto text = base::read_file(options.policy_file);
@@ -40,7 +43,9 @@ base::Result<std::unique_ptr<Log>> Log::open(const Options& options) {
 
 void Log::add(std::string line) {
     constexpr std::size_t kMostWaitingBytes = std::size_t{64} << 20;
-    if (waiting_bytes_ > kMostWaitingBytes) return count(base::unavailable("the disk is too slow"));
+    if (waiting_bytes_ > kMostWaitingBytes)
+        return count(
+            base::unavailable("the audit log's write buffer is full because the disk is too slow"));
     waiting_bytes_ += line.size();
     writer_.submit([this, line = std::move(line)] {
         count(file_.append(line));
@@ -53,7 +58,7 @@ void Log::count(const base::Status& written) {
     if (written) return;
     counters().errors.add();
     if (const auto lost = ++lost_; std::has_single_bit(lost))
-        LOG_ERROR("audit", "events lost so far: {}: {}", lost, written.error().message);
+        LOG_ERROR("audit", "{} audit events lost so far: {}", lost, written.error().message);
 }
 
 }  // namespace apiserver::audit

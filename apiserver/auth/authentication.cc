@@ -45,8 +45,8 @@ base::Awaitable<void> label_as_used(Registry* registry, std::string namespace_na
     auto done = co_await registry->update(api::resource_of<api::core::Secret>(), namespace_name,
                                           name, "", std::move(label), std::move(context));
     if (!done)
-        LOG_WARN("apiserver", "the secret {}/{} was not labelled as used: {}", namespace_name, name,
-                 done.error().message);
+        LOG_WARN("apiserver", "cannot update the last-used label of Secret {}/{}: {}",
+                 namespace_name, name, done.error().message);
 }
 
 // `text` has the form of a bootstrap token.
@@ -100,7 +100,7 @@ base::Task<Authenticated> ApiServer::authenticate_service_account(
         common_audiences(claims->audiences.empty() ? own : claims->audiences, audiences);
     if (out.audiences.empty())
         co_return base::Error(base::Code::kUnauthenticated,
-                              "the token is for none of the target audiences");
+                              "the token is not valid for any of the target audiences");
     const FindObject find = [this](const api::ResourceInfo& resource, std::string_view ns,
                                    std::string_view name) -> api::ObjectPtr {
         const auto found = caches_.of(resource).find(resource.storage_key(ns, name));
@@ -133,7 +133,7 @@ base::Task<Authenticated> ApiServer::authenticate_token(std::string token,
     out.audiences = audiences.empty() ? own : common_audiences(own, audiences);
     if (out.audiences.empty() && !audiences.empty())
         co_return base::Error(base::Code::kUnauthenticated,
-                              "the token is for none of the target audiences");
+                              "the token is not valid for any of the target audiences");
     co_return out;
 }
 
@@ -152,7 +152,7 @@ base::Task<User> ApiServer::authenticate(std::shared_ptr<net::Exchange> exchange
     if (found) co_return std::move(found->user);
     // A store that does not answer says nothing of the token.
     if (found.error().code == base::Code::kUnavailable) co_return found.error();
-    LOG_DEBUG("apiserver", "a bearer token was refused: {}", found.error().message);
+    LOG_DEBUG("apiserver", "rejected a bearer token: {}", found.error().message);
     co_return known.error();
 }
 

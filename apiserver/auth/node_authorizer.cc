@@ -248,11 +248,11 @@ AccessDecision NodeAuthorizer::pod_certificates(const std::string& node,
 AccessDecision NodeAuthorizer::nodes(const std::string& node, const AccessRequest& request) const {
     const bool own = request.name == node;
     if (request.subresource == "status" && is_one_of(request.verb, {"update", "patch"}))
-        return own ? allowed() : denied(fmt::format("node '{}' cannot change another", node));
+        return own ? allowed() : denied(fmt::format("node '{}' cannot modify other nodes", node));
     if (!request.subresource.empty()) return denied("");
     if (request.verb == "create") return allowed();
     if (is_one_of(request.verb, {"update", "patch"}))
-        return own ? allowed() : denied(fmt::format("node '{}' cannot change another", node));
+        return own ? allowed() : denied(fmt::format("node '{}' cannot modify other nodes", node));
     if (!is_one_of(request.verb, {"get", "list", "watch"})) return denied("");
     if (own) return allowed();
     if (request.name.empty())

@@ -216,7 +216,7 @@ std::string not_held(const std::vector<api::ObjectPtr>& held, const Rules& rules
             if (!holds(request, rule.resourcenames().empty())) missing.add(request);
             return true;
         });
-        if (!all) return "\nmore combinations than can be checked";
+        if (!all) return "\ntoo many rule combinations to check";
     }
     return missing.empty() ? "" : missing.text();
 }

@@ -50,7 +50,7 @@ base::Result<ServiceAccountTokens> ServiceAccountTokens::open(TokenSettings sett
         if (!keys) return keys.error().with_context("--service-account-signing-key-file");
         if (!keys->front().can_sign())
             return base::invalid_argument(
-                "--service-account-signing-key-file: the key is a public one");
+                "--service-account-signing-key-file: expected a private key, found a public key");
         out.signer_ = keys->front();
     }
     for (const auto& pem : settings.keys) {
@@ -61,7 +61,7 @@ base::Result<ServiceAccountTokens> ServiceAccountTokens::open(TokenSettings sett
     if (out.keys_.empty() && out.signer_) out.keys_.push_back(*out.signer_);
     if (!out.keys_.empty() && settings.issuers.empty())
         return base::invalid_argument(
-            "--service-account-issuer is needed with keys of service accounts");
+            "--service-account-issuer is required when service account keys are set");
     if (settings.audiences.empty()) settings.audiences = settings.issuers;
     out.settings_ = std::move(settings);
     return out;
@@ -70,19 +70,19 @@ base::Result<ServiceAccountTokens> ServiceAccountTokens::open(TokenSettings sett
 base::Result<std::string> ServiceAccountTokens::sign(api::TokenClaims claims) const {
     if (!signer_)
         return base::Error(base::Code::kFailedPrecondition,
-                           "no tokens are signed: --service-account-signing-key-file is not set");
+                           "cannot issue tokens: --service-account-signing-key-file is not set");
     claims.issuer = settings_.issuers.front();
     return api::sign_token(*signer_, claims);
 }
 
 base::Result<std::shared_ptr<const api::TokenClaims>> ServiceAccountTokens::read(
     std::string_view token) {
-    if (keys_.empty()) return refused("tokens of service accounts are not taken");
+    if (keys_.empty()) return refused("service account tokens are not enabled");
     const std::string digest = base::sha256(token);
     if (const auto known = known_.find(digest); known != known_.end()) return known->second;
 
     const auto parts = base::split_jws(token);
-    if (!parts) return refused("the token is none of a service account");
+    if (!parts) return refused("not a service account token");
     TRY(auto claims, api::parse_claims(parts->payload));
     if (!claims.legacy() &&
         std::ranges::find(settings_.issuers, claims.issuer) == settings_.issuers.end())

@@ -142,7 +142,7 @@ api::ObjectPtr Cached::object() const {
         if (source_ != nullptr)
             return kinds::rules_of(resource_).shown(resource_, source_->object(), revision_);
         auto decoded = decode();
-        CHECK(decoded != nullptr, "{} was an object when it came", key_);
+        CHECK(decoded != nullptr, "{} decoded successfully when it was cached", key_);
         return decoded;
     });
 }

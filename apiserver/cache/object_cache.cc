@@ -214,7 +214,7 @@ base::Awaitable<void> CacheSet::feed() {
             continue;
         }
         if (!ended)
-            LOG_WARN("apiserver", "the watch of the store ended, loading again: {}",
+            LOG_WARN("apiserver", "the datastore watch ended; reloading the caches: {}",
                      ended.error().message);
         if (std::chrono::steady_clock::now() - began > kRetryMax) pause = kRetryMin;
         if (auto slept = co_await base::sleep_for(pause); !slept) co_return;
@@ -308,7 +308,7 @@ base::Task<void> CacheSet::load_and_watch() {
     for (auto& [prefix, cache] : caches_)
         cache->loaded(at);
     if (auto recalled = co_await recall(at); !recalled)
-        LOG_INFO("apiserver", "watches cannot go on from before revision {}: {}", at,
+        LOG_INFO("apiserver", "watches cannot resume from before revision {}: {}", at,
                  recalled.error().message);
     if (tasks_.stopping()) co_return base::cancelled("the cache was stopped");
     kvstore::WatchOptions options;
@@ -344,7 +344,7 @@ base::Task<void> CacheSet::wait_for(std::int64_t revision, base::Millis timeout)
     const bool reached = co_await base::suspend<bool>(std::move(start));
     timer->cancel();
     if (!reached)
-        co_return base::unavailable("the watch cache did not catch up with the store in time");
+        co_return base::unavailable("the watch cache did not catch up with the datastore in time");
     co_return base::Status();
 }
 

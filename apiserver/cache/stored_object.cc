@@ -10,6 +10,7 @@
 #include "api/codec/json.h"
 #include "api/codec/server_json.h"
 #include "api/status.h"
+#include "base/ascii.h"
 #include "kinds/defaults.h"
 #include "schema/conversion/conversion.h"
 
@@ -34,10 +35,7 @@ void set_missing(json::object* object, std::string_view key, json::value value) 
 
 json::value lower(const json::value* text) {
     if (text == nullptr || !text->is_string()) return nullptr;
-    std::string out(text->as_string());
-    std::transform(out.begin(), out.end(), out.begin(),
-                   [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-    return json::value(out);
+    return json::value(base::to_lower(text->as_string()));
 }
 
 void rename_paths(json::object* version) {

@@ -24,10 +24,11 @@ base::Awaitable<std::string> store_trouble(ApiServer& server, std::string cluste
         const auto status = co_await server.registry().store().status();
         if (status && !cluster.empty() &&
             fmt::format("{:x}", status->header().cluster_id()) != cluster)
-            co_return fmt::format("this is cluster {:x}", status->header().cluster_id());
+            co_return fmt::format("cluster ID mismatch: this server belongs to cluster {:x}",
+                                  status->header().cluster_id());
         if (status && status->leader() != 0) break;
         if (std::chrono::steady_clock::now() > until)
-            co_return status ? "the store has no leader" : status.error().message;
+            co_return status ? "the datastore has no leader" : status.error().message;
         if (auto slept = co_await base::sleep_for(kPause); !slept) co_return slept.error().message;
     }
     const auto fresh = co_await server.caches().wait_fresh();
@@ -85,7 +86,7 @@ void respond_to_balancer(ApiServer& server, RequestContext& context) {
     int status = trouble.empty() ? 200 : 503;
     if (server.leaving()) {
         status = 404;
-        trouble = "this server is about to stop";
+        trouble = "this server is shutting down";
     } else if (!server.ready()) {
         status = 503;
         trouble = "not ready yet";

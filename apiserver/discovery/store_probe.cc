@@ -10,9 +10,9 @@ std::string StoreProbe::trouble(const std::string& cluster) {
     const std::string known = cluster_;
     if (!waits_since_) waits_since_ = now;
     if (!std::exchange(asking_, true)) tasks_.spawn("probe of the store", ask());
-    if (known.empty()) return "the store has not answered yet";
+    if (known.empty()) return "the datastore has not responded yet";
     if (!cluster.empty() && cluster != known) return "this server belongs to another cluster";
-    return waits ? "the store does not answer" : "";
+    return waits ? "the datastore is not responding" : "";
 }
 
 base::Awaitable<void> StoreProbe::ask() {

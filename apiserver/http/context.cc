@@ -150,9 +150,9 @@ namespace {
 base::Status check_kind(const api::TypeMeta& got, const api::TypeMeta& expected) {
     if (got.kind.empty() && got.api_version.empty()) return {};
     if (!got.kind.empty() && got.kind != expected.kind)
-        return api::bad_request(
-            fmt::format("the kind of the object in the body ({}) is not the one of the path ({})",
-                        got.kind, expected.kind));
+        return api::bad_request(fmt::format(
+            "the kind of the object in the body ({}) does not match the kind of the URL ({})",
+            got.kind, expected.kind));
     if (!got.api_version.empty() && !expected.api_version.empty() &&
         got.api_version != expected.api_version)
         return api::bad_request(fmt::format(
@@ -258,7 +258,7 @@ base::Result<api::DeleteOptions> decode_delete_options(RequestContext& context,
         out.uid = options.preconditions().uid();
         out.resource_version = options.preconditions().resourceversion();
         for (const auto& value : options.dryrun()) {
-            if (value != "All") return api::bad_request("dryRun must be All, and is " + value);
+            if (value != "All") return api::bad_request("dryRun must be All, not " + value);
             context.info.query.emplace_back("dryRun", value);
         }
         if (options.has_orphandependents()) {

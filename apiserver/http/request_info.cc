@@ -6,6 +6,7 @@
 
 #include "api/names.h"
 #include "api/selector.h"
+#include "base/ascii.h"
 
 namespace apiserver {
 namespace {
@@ -16,13 +17,6 @@ std::vector<std::string> split_path(std::string path) {
     boost::trim_if(path, [](char c) { return c == '/'; });
     std::vector<std::string> out;
     boost::split(out, path, [](char c) { return c == '/'; });
-    return out;
-}
-
-std::string lower(std::string_view text) {
-    std::string out(text);
-    std::transform(out.begin(), out.end(), out.begin(),
-                   [](unsigned char c) { return std::tolower(c); });
     return out;
 }
 
@@ -61,7 +55,7 @@ base::Result<RequestInfo> parse_request(std::string_view method, std::string_vie
     TRY(info.path, net::percent_decode(target.substr(0, question)));
     if (question != std::string_view::npos)
         info.query = net::parse_query(target.substr(question + 1));
-    info.verb = lower(method);
+    info.verb = base::to_lower(method);
     const auto parts = split_path(info.path);
 
     std::size_t at = 0;

@@ -121,7 +121,7 @@ base::Task<void> handle_subresource(ApiServer& server, std::shared_ptr<RequestCo
         if (info.subresource == "eviction") co_return co_await handle_eviction(server, context);
     }
     co_return api::not_implemented("the subresource " + std::string(context->resource->plural) +
-                                   "/" + info.subresource + " is not served yet");
+                                   "/" + info.subresource + " is not implemented");
 }
 
 }  // namespace apiserver

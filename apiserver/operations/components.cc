@@ -11,14 +11,14 @@ namespace {
 std::string lease_trouble(CacheSet& caches, std::string_view name) {
     const auto& leases = api::resource_of<api::coordination::Lease>();
     const auto found = caches.of(leases).find(leases.storage_key("kube-system", name));
-    if (!found) return "no leader was elected yet";
+    if (!found) return "no leader has been elected yet";
     const auto lease = api::as<api::coordination::Lease>(found->object());
     const auto& spec = lease->spec();
     if (spec.holderidentity().empty()) return "there is no leader";
     const auto until =
         api::from_time(spec.renewtime()) + std::chrono::seconds(spec.leasedurationseconds());
     if (until < std::chrono::system_clock::now())
-        return "the leader " + spec.holderidentity() + " does not renew its lease";
+        return "the leader " + spec.holderidentity() + " is not renewing its Lease";
     return {};
 }
 

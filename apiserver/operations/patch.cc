@@ -95,7 +95,7 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(const api::Message& curr
             problem.insert(0, "json patch ");
     // RFC 7386 would have it replace the whole object.
     if (patch_type == api::PatchType::kMerge && !patch.is_object())
-        return api::bad_request("error decoding patch: it is no object");
+        return api::bad_request("error decoding patch: expected an object");
     auto out = api::clone(current);
     // managedFields make much JSON, and who sends none keeps those that are there.
     if (body.find("managedFields") == body.npos)

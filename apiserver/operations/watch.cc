@@ -84,7 +84,8 @@ void CacheWatch::push(WatchItem item) {
     if (queue_.size() - initial_ >= kMaxQueued ||
         (!queue_.empty() && queued_bytes_ + bytes > kMaxQueuedBytes)) {
         queue_.clear();
-        return end(base::Error(base::Code::kResourceExhausted, "the watch is read too slowly"));
+        return end(
+            base::Error(base::Code::kResourceExhausted, "the client reads the watch too slowly"));
     }
     queued_bytes_ += bytes;
     if (item.object) item.kept = item.object->keep();

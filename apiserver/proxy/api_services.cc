@@ -293,7 +293,7 @@ base::Task<void> ApiServices::pass_on(std::shared_ptr<RequestContext> context,
                                       api::Ptr<APIService> service, std::string target) {
     auto exchange = context->exchange;
     auto client = is_available(*service) ? client_of(*service)
-                                         : base::unavailable("the condition Available is not met");
+                                         : base::unavailable("the APIService is not Available");
     if (!client) {
         exchange->respond(net::Response::of(503, "service unavailable\n"));
         co_return base::Status();

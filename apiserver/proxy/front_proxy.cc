@@ -117,8 +117,7 @@ base::Result<FrontProxyAuthority> FrontProxyAuthority::from_json(std::string_vie
         out.believed = root.at("believed").as_string();
         return out;
     } catch (const std::exception& e) {
-        return base::data_loss(std::string("the front proxy's authority cannot be read: ") +
-                               e.what());
+        return base::data_loss(std::string("cannot parse the front-proxy CA: ") + e.what());
     }
 }
 

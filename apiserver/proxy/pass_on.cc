@@ -108,7 +108,7 @@ base::Task<void> wait_for_answer(base::Loop* loop, std::shared_ptr<net::DuplexSt
         if (auto slow = weak.lock()) slow->cancel();
     });
     const auto answered = co_await server->answered();
-    if (!answered && late) co_return base::deadline_exceeded("no response in time");
+    if (!answered && late) co_return base::deadline_exceeded("timed out waiting for a response");
     co_return answered;
 }
 

@@ -127,7 +127,7 @@ base::Task<void> kubelet_error(std::shared_ptr<net::ResponseStream> answer, std:
     status.set_status("Failure");
     status.set_code(answer->status());
     if (answer->status() == 404) status.set_reason("NotFound");
-    status.set_message(fmt::format("the server could not answer for the pod {}: {}", pod, text));
+    status.set_message(fmt::format("the kubelet returned an error for pod {}: {}", pod, text));
     co_return api::from_status(std::move(status));
 }
 

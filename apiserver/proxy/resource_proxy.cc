@@ -72,7 +72,7 @@ base::Result<std::uint16_t> port_number(std::string_view text) {
     std::uint16_t out = 0;
     const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), out);
     if (ec == std::errc() && end == text.data() + text.size() && out != 0) return out;
-    return api::bad_request(fmt::format("\"{}\" is not the number of a port", text));
+    return api::bad_request(fmt::format("\"{}\" is not a port number", text));
 }
 
 // Pods and services are reached by addresses, which are in no certificate.
@@ -134,7 +134,7 @@ base::Result<Destination> find_pod(ApiServer& server, const std::string& namespa
         pod->status().podips_size() > 0 ? pod->status().podips(0).ip() : pod->status().podip();
     TRY_VOID(allow(address));
     if (is_hollow(server.caches(), pod->spec().nodename()))
-        return api::service_unavailable("the pod is hollow: nothing listens");
+        return api::service_unavailable("the pod is simulated: nothing is listening");
     Destination out{{address, 0}, tls_of(name)};
     if (!name.port.empty()) {
         TRY(out.endpoint.port, port_number(name.port));

@@ -104,7 +104,7 @@ class JsonVersions final : public apply::Versions {
         const auto* source = in_version(resource_, from);
         const auto* target = in_version(resource_, to);
         if (source == nullptr || target == nullptr)
-            return api::bad_request("there is no version " + (source == nullptr ? from : to));
+            return api::bad_request("unknown version " + (source == nullptr ? from : to));
         const std::unique_ptr<api::Message> message(source->prototype().New());
         TRY_VOID(api::from_value(object, message.get()));
         return api::to_value(*api::convert(*message, *target), type_meta(*target));
@@ -170,7 +170,7 @@ bool renew(ManagedFields* entries, const apply::Author& by, const apply::Differe
 }
 
 base::Status check_configuration(const api::ResourceInfo& asked, const boost::json::value& value) {
-    if (!value.is_object()) return api::bad_request("error decoding patch: it is no object");
+    if (!value.is_object()) return api::bad_request("error decoding patch: expected an object");
     const auto& object = value.get_object();
     const std::string version = text_of(object, "apiVersion");
     const std::string kind = text_of(object, "kind");

@@ -18,9 +18,8 @@ bool goes_on(const CachedPtr& found, const api::LeaseTerm& term) {
 }
 
 base::Error is_over(const api::LeaseTerm& term) {
-    return api::forbidden(
-        "leases.coordination.k8s.io", term.name,
-        term.holder + " holds it no longer, and may write nothing on its strength");
+    return api::forbidden("leases.coordination.k8s.io", term.name,
+                          term.holder + " no longer holds the Lease, so its write is rejected");
 }
 
 }  // namespace

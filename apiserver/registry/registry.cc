@@ -20,6 +20,7 @@
 #include "kinds/defaults.h"
 #include "kinds/gated.h"
 #include "kinds/kind.h"
+#include "kvstore/errors.h"
 #include "schema/custom_resource.h"
 
 namespace apiserver {
@@ -209,10 +210,10 @@ base::Task<std::optional<std::int64_t>> Registry::write(const api::ResourceInfo&
         // The events' lease may have been lost with a restored store: the next attempt makes
         // another.
         if (is_event(resource) && answer.error().code == base::Code::kNotFound) lease_id_ = 0;
-        if (answer.error().message == "etcdserver: request is too large")
+        if (kvstore::errors::is(answer.error(), kvstore::errors::request_too_large()))
             co_return api::request_entity_too_large(answer.error().message);
         // Not busy: it takes nothing until somebody makes room, and clients are to say so at once.
-        if (answer.error().message == "etcdserver: mvcc: database space exceeded")
+        if (kvstore::errors::is(answer.error(), kvstore::errors::no_space()))
             co_return base::internal_error(answer.error().message);
     }
     co_return answer;

@@ -52,7 +52,8 @@ base::Awaitable<api::ObjectPtr> Registry::last_seen(CachedPtr current,
     if (!asked.converted_by_webhook) co_return current->object();
     const auto shown = co_await converter_->show(current, asked);
     if (shown) co_return (*shown)->object();
-    LOG_WARN("apiserver", "{} is deleted unconverted: {}", current->key(), shown.error().message);
+    LOG_WARN("apiserver", "deleting {} without converting it: {}", current->key(),
+             shown.error().message);
     std::shared_ptr<api::Message> out(asked.prototype().New());
     *api::mutable_meta(out.get()) = api::meta_of(*current->object());
     co_return api::ObjectPtr(std::move(out));

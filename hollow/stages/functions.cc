@@ -11,6 +11,7 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/scheme.h"
+#include "base/ascii.h"
 
 namespace tools::stages {
 namespace {
@@ -73,7 +74,7 @@ Answer format(const Arguments& a, const Surroundings&) {
             continue;
         }
         const std::size_t end = pattern.find_first_not_of("-+0123456789.", i + 1);
-        if (end == pattern.npos) return base::invalid_argument("bad format " + pattern);
+        if (end == pattern.npos) return base::invalid_argument("invalid format string " + pattern);
         const std::string flags = pattern.substr(i + 1, end - i - 1);
         i = end;
         if (pattern[end] == '%') {
@@ -102,7 +103,7 @@ Answer format(const Arguments& a, const Surroundings&) {
                 out += padded(to_text(given), std::atoi(flags.c_str()));
                 break;
             default:
-                return base::invalid_argument("bad format " + pattern);
+                return base::invalid_argument("invalid format string " + pattern);
         }
     }
     return value(out);
@@ -176,7 +177,7 @@ Answer dict(const Arguments& a, const Surroundings&) {
 
 Answer until(const Arguments& a, const Surroundings&) {
     const std::int64_t count = whole(a[0]);
-    if (count > kMostElements) return base::invalid_argument("a list that is too long");
+    if (count > kMostElements) return base::invalid_argument("the list is too long");
     json::array out;
     for (std::int64_t i = 0; i < count; ++i)
         out.push_back(i);
@@ -219,12 +220,6 @@ std::string each(std::string text, int (*change)(int)) {
         c = static_cast<char>(change(static_cast<unsigned char>(c)));
     return text;
 }
-std::string trimmed(const std::string& text) {
-    const auto begin = text.find_first_not_of(" \t\r\n");
-    return begin == text.npos ? ""
-                              : text.substr(begin, text.find_last_not_of(" \t\r\n") - begin + 1);
-}
-
 template <class Op>
 Answer fold(const Arguments& a, Op op) {
     std::int64_t out = whole(a[0]);
@@ -342,7 +337,7 @@ constexpr Function kFunctions[] = {
     {"quote", 1, 1, [](A a, S) -> Answer { return value(api::json_text(value(text(a[0])))); }},
     {"lower", 1, 1, [](A a, S) -> Answer { return value(each(text(a[0]), std::tolower)); }},
     {"upper", 1, 1, [](A a, S) -> Answer { return value(each(text(a[0]), std::toupper)); }},
-    {"trim", 1, 1, [](A a, S) -> Answer { return value(trimmed(text(a[0]))); }},
+    {"trim", 1, 1, [](A a, S) -> Answer { return value(std::string(base::trim(text(a[0])))); }},
     {"trimPrefix", 2, 2,
      [](A a, S) -> Answer {
          const std::string t = text(a[1]);

@@ -271,7 +271,7 @@ base::Task<void> StagePlayer::apply(const ApplyStep* step, api::ObjectPtr object
     CO_TRY(const api::TypeMeta type, api::peek_type(api::json_text(wanted)));
     const auto* resource = api::find_kind(type.api_version, type.kind);
     if (resource == nullptr)
-        co_return base::invalid_argument("no kind " + type.kind + " in " + type.api_version);
+        co_return base::invalid_argument("unknown kind " + type.kind + " in " + type.api_version);
     std::shared_ptr<api::Message> made(resource->prototype().New());
     CO_TRY_VOID(api::from_value(wanted, made.get()));
     auto* m = api::mutable_meta(made.get());

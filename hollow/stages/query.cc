@@ -67,7 +67,7 @@ class Parser {
 
   private:
     base::Error fault() const {
-        return base::invalid_argument(fmt::format("the query {} is not understood at \"{}\"", text_,
+        return base::invalid_argument(fmt::format("cannot parse the query {} at \"{}\"", text_,
                                                   text_.substr(std::min(at_, text_.size()))));
     }
     void skip() {

@@ -30,7 +30,7 @@ class Part {
     // Refuses what is not among `fields`.
     base::Status has_only(std::initializer_list<std::string_view> fields) const {
         if (!is_there()) return {};
-        if (!value_->is_object()) return fault("is no map");
+        if (!value_->is_object()) return fault("must be a mapping");
         for (const auto& entry : value_->get_object())
             if (std::find(fields.begin(), fields.end(), std::string_view(entry.key())) ==
                 fields.end())
@@ -54,7 +54,7 @@ class Part {
     base::Result<std::optional<std::int64_t>> number() const {
         if (!is_there()) return std::optional<std::int64_t>();
         if (const auto* n = value_->if_int64()) return std::optional(*n);
-        return fault("is no whole number");
+        return fault("must be an integer");
     }
     std::map<std::string, std::string> texts() const {
         std::map<std::string, std::string> out;
@@ -119,7 +119,8 @@ base::Result<Requirement> read_requirement(const Part& part) {
     for (const auto& value : jq.at("values").items())
         out.values.push_back(value.text());
     if (out.values.empty() == (out.op == Op::kIn || out.op == Op::kNotIn))
-        return jq.fault(out.values.empty() ? "has no values" : "has values that mean nothing");
+        return jq.fault(out.values.empty() ? "requires values"
+                                           : "must not have values with this operator");
     return out;
 }
 
@@ -202,7 +203,7 @@ base::Result<const api::ResourceInfo*> read_resource(const Part& part) {
     const std::string version = part.at("apiGroup").is_there() ? part.at("apiGroup").text() : "v1";
     const auto* out = api::find_kind(version, part.at("kind").text());
     if (out != nullptr) return out;
-    return part.fault("no kind " + part.at("kind").text() + " in " + version);
+    return part.fault("unknown kind " + part.at("kind").text() + " in " + version);
 }
 
 base::Result<std::optional<Stage>> read_stage(const json::value& document) {
@@ -251,10 +252,10 @@ base::Result<std::vector<Stage>> read_stages(std::string_view text) {
     for (const auto& document : documents) {
         const Part part(&document, "");
         if (part.at("apiVersion").text().find("kwok.x-k8s.io/") == std::string::npos)
-            return base::invalid_argument("a document that is none of kwok.x-k8s.io");
+            return base::invalid_argument(
+                "a document's apiVersion is not in the group kwok.x-k8s.io");
         if (const std::string kind = part.at("kind").text(); kind != "Stage") {
-            LOG_WARN("stages", "ignoring a document of kind \"{}\": only the kind Stage is played",
-                     kind);
+            LOG_WARN("stages", "ignoring a document of kind \"{}\": only Stage is supported", kind);
             continue;
         }
         TRY(auto stage, read_stage(document));

@@ -82,7 +82,7 @@ class Parser {
 
     // Up to {{end}} or {{else}}, which are left.
     base::Result<std::shared_ptr<const Block>> block() {
-        if (++depth_ > kMostDepth) return fault("too many blocks in each other");
+        if (++depth_ > kMostDepth) return fault("blocks are nested too deeply");
         auto out = std::make_shared<Block>();
         while (peek() != nullptr) {
             if (peek()->kind == Kind::kText) {
@@ -127,7 +127,7 @@ class Parser {
         std::string second;
         if (take(Kind::kSign, ",")) {
             if (peek() == nullptr || peek()->kind != Kind::kVariable)
-                return fault("no variable after ,");
+                return fault("expected a variable after the comma");
             second = tokens_[at_++].text;
         }
         const bool declares = take(Kind::kSign, ":=");
@@ -149,7 +149,7 @@ class Parser {
         TRY(out.pipeline, pipeline());
         TRY_VOID(close());
         TRY(out.then, block());
-        if (!take(Kind::kOpen)) return fault("a block without {{end}}");
+        if (!take(Kind::kOpen)) return fault("missing {{end}}");
         if (take(Kind::kWord, "else")) {
             if (take(Kind::kWord, "if")) {
                 auto inner = std::make_shared<Block>();
@@ -160,15 +160,15 @@ class Parser {
             }
             TRY_VOID(close());
             TRY(out.otherwise, block());
-            if (!take(Kind::kOpen)) return fault("a block without {{end}}");
+            if (!take(Kind::kOpen)) return fault("missing {{end}}");
         }
-        if (!take(Kind::kWord, "end")) return fault("a block without {{end}}");
+        if (!take(Kind::kWord, "end")) return fault("missing {{end}}");
         TRY_VOID(close());
         return out;
     }
 
     base::Result<Pipeline> pipeline() {
-        if (++depth_ > kMostDepth) return fault("too many parentheses in each other");
+        if (++depth_ > kMostDepth) return fault("parentheses are nested too deeply");
         Pipeline out;
         do {
             Command command;
@@ -250,7 +250,7 @@ class Run {
         for (const auto& node : block.nodes) {
             TRY_VOID(run(node, dot));
             if (out.size() > Template::kMostBytes)
-                return base::invalid_argument("a template writes more than 3 MiB");
+                return base::invalid_argument("the template's output exceeds 3 MiB");
         }
         variables_.resize(scope);
         return {};

@@ -137,7 +137,7 @@ class Lexer {
         if (mark == '"') {
             // Go's escapes that JSON lacks are not in use.
             auto read = api::parse_json(whole);
-            if (!read) return fault(std::string(whole) + " is no text");
+            if (!read) return fault(std::string(whole) + " is not a valid string");
             value = std::move(*read);
         }
         at_ = end + 1;

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <unistd.h>
-#include <yaml-cpp/yaml.h>
 
 #include <algorithm>
 #include <boost/json.hpp>
@@ -10,6 +9,8 @@
 #include <sstream>
 #include <thread>
 
+#include "api/codec/quote.h"
+#include "api/codec/yaml.h"
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/ports.h"
@@ -41,11 +42,6 @@ std::string full_path(const std::string& directory) {
     return path.has_filename() ? path : path.parent_path();
 }
 
-// As YAML's own quotes want it: paths may hold anything.
-std::string quoted(const std::string& text) {
-    return boost::json::serialize(boost::json::value(text));
-}
-
 base::Result<net::Response> http_get(const std::string& url, std::optional<net::ClientTls> tls) {
     return http_call(url, std::move(tls), kCallTimeout);
 }
@@ -74,13 +70,14 @@ std::optional<net::ClientTls> Cluster::admin_tls() const {
 base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
     if (options.members < 1 || options.members % 2 == 0)
         return base::invalid_argument(
-            fmt::format("--members must be odd (a majority of an even number is no better), not {}",
+            fmt::format("--members must be odd, not {}: an even number tolerates no more failures "
+                        "than one member fewer",
                         options.members));
     std::error_code ec;
     if (std::filesystem::exists(options.directory, ec) &&
         !std::filesystem::is_empty(options.directory, ec))
         return base::invalid_argument("--dir " + options.directory +
-                                      " is not empty and holds no cluster");
+                                      " is not empty and does not contain a cluster");
     Cluster cluster(options);
     cluster.options_.directory = full_path(options.directory);
     TRY_VOID(base::make_directories(cluster.options_.directory, 0700));
@@ -90,7 +87,7 @@ base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
         TRY(ports, base::free_loopback_ports(count));
     } else {
         if (options.base_port + count > 65535)
-            return base::invalid_argument("--base-port leaves too few ports");
+            return base::invalid_argument("--base-port is too high for the number of members");
         for (std::size_t i = 0; i < count; ++i)
             ports.push_back(static_cast<std::uint16_t>(options.base_port + i));
     }
@@ -166,21 +163,21 @@ base::Status Cluster::make_configurations() const {
             "name: {}\ndata-dir: {}\ncluster-token: \"{}\"\nlisten-peer: {}:{}\nlisten-client: "
             "{}:{}\nlisten-api: {}:{}\n"
             "initial-cluster:\n{}",
-            m.name, quoted(path(m.name, "data")), token(), kHost, m.peer_port, kHost, m.client_port,
-            kHost, m.api_port, initial);
+            m.name, api::json_quote(path(m.name, "data")), token(), kHost, m.peer_port, kHost,
+            m.client_port, kHost, m.api_port, initial);
         if (options_.insecure)
             text += "insecure: true\n";
         else
             text += fmt::format(
                 "ca-file: {}\ncert-file: {}\nkey-file: {}\nclient-ca-file: {}\n"
                 "cluster-signing-cert-file: {}\ncluster-signing-key-file: {}\n",
-                quoted(pki("ca.crt")), quoted(pki(m.name + ".crt")), quoted(pki(m.name + ".key")),
-                quoted(pki("users-ca.crt")), quoted(pki("users-ca.crt")),
-                quoted(pki("users-ca.key")));
+                api::json_quote(pki("ca.crt")), api::json_quote(pki(m.name + ".crt")),
+                api::json_quote(pki(m.name + ".key")), api::json_quote(pki("users-ca.crt")),
+                api::json_quote(pki("users-ca.crt")), api::json_quote(pki("users-ca.key")));
         text += fmt::format(
             "service-account-issuer: https://kubernetes.default.svc.cluster.local\n"
             "service-account-signing-key-file: {}\n",
-            quoted(pki("sa.key")));
+            api::json_quote(pki("sa.key")));
         for (const auto& line : options_.extra_flags)
             text = without_key(text, line.substr(0, line.find(':'))) + line + "\n";
         TRY_VOID(base::write_file_atomic(path(m.name, "config.yaml"), text));
@@ -203,9 +200,10 @@ base::Status Cluster::make_configurations() const {
         if (options_.insecure)
             text += "insecure: true\n";
         else
-            text += fmt::format("ca-file: {}\ncert-file: {}\nkey-file: {}\n", quoted(pki("ca.crt")),
-                                quoted(pki("kubernetes-admin.crt")),
-                                quoted(pki("kubernetes-admin.key")));
+            text += fmt::format("ca-file: {}\ncert-file: {}\nkey-file: {}\n",
+                                api::json_quote(pki("ca.crt")),
+                                api::json_quote(pki("kubernetes-admin.crt")),
+                                api::json_quote(pki("kubernetes-admin.key")));
         TRY_VOID(base::write_file_atomic(path("hollow-nodes", "config.yaml"), text));
     }
     std::string authority;
@@ -232,24 +230,29 @@ base::Result<Cluster> Cluster::open(const std::string& directory) {
     ClusterOptions options;
     options.directory = full_path(directory);
     auto text = base::read_file(options.directory + "/cluster.yaml");
-    if (!text) return base::not_found("--dir " + directory + " holds no cluster (no cluster.yaml)");
+    if (!text)
+        return base::not_found("--dir " + directory +
+                               " does not contain a cluster (no cluster.yaml)");
+    const auto root = api::parse_yaml(*text);
+    if (!root) return root.error().with_context(directory + "/cluster.yaml");
     try {
-        const YAML::Node root = YAML::Load(*text);
-        options.insecure = root["insecure"].as<bool>();
-        options.haproxy = root["haproxy"].as<bool>();
-        options.hollow_nodes = root["hollow-nodes"].as<int>();
+        options.insecure = boost::json::value_to<bool>(root->at("insecure"));
+        options.haproxy = boost::json::value_to<bool>(root->at("haproxy"));
+        options.hollow_nodes = boost::json::value_to<int>(root->at("hollow-nodes"));
         Cluster cluster(options);
-        cluster.haproxy_port_ = root["haproxy-port"].as<std::uint16_t>();
-        for (const auto& m : root["members"])
-            cluster.members_.push_back(
-                {m["name"].as<std::string>(), m["client"].as<std::uint16_t>(),
-                 m["peer"].as<std::uint16_t>(), m["api"].as<std::uint16_t>()});
+        cluster.haproxy_port_ = boost::json::value_to<std::uint16_t>(root->at("haproxy-port"));
+        for (const auto& m : root->at("members").as_array())
+            cluster.members_.push_back({boost::json::value_to<std::string>(m.at("name")),
+                                        boost::json::value_to<std::uint16_t>(m.at("client")),
+                                        boost::json::value_to<std::uint16_t>(m.at("peer")),
+                                        boost::json::value_to<std::uint16_t>(m.at("api"))});
         cluster.options_.members = static_cast<int>(cluster.members_.size());
         if (cluster.members_.empty())
-            return base::data_loss(directory + "/cluster.yaml names no member");
+            return base::data_loss(directory + "/cluster.yaml lists no members");
         return cluster;
-    } catch (const YAML::Exception& e) {
-        return base::data_loss(directory + "/cluster.yaml: " + e.what());
+    } catch (const std::exception& e) {
+        return base::data_loss(directory +
+                               "/cluster.yaml has a missing or invalid field: " + e.what());
     }
 }
 
@@ -332,8 +335,8 @@ base::Result<const ClusterMember*> Cluster::find(const std::string& wanted) cons
         const auto s = status(m);
         if ((wanted == "leader" && s.leader) || wanted == fmt::format("{:x}", s.id)) return &m;
     }
-    if (wanted == "leader") return base::unavailable("no member leads now");
-    return base::invalid_argument("no member is called " + wanted);
+    if (wanted == "leader") return base::unavailable("the cluster has no leader");
+    return base::invalid_argument("no such member: " + wanted);
 }
 
 base::Status Cluster::wait_ready(base::Millis timeout) const {
@@ -341,9 +344,8 @@ base::Status Cluster::wait_ready(base::Millis timeout) const {
     for (const auto& m : members_) {
         for (;;) {
             if (daemon(m.name).pid() == 0)
-                return base::unavailable(
-                    fmt::format("member {} has ended; the end of its log, {}, says why", m.name,
-                                daemon(m.name).log()));
+                return base::unavailable(fmt::format("member {} exited; see the end of {}", m.name,
+                                                     daemon(m.name).log()));
             const auto ready = http_get(member_url(m, "api") + "/readyz", admin_tls());
             if (ready && ready->status == 200) break;
             if (std::chrono::steady_clock::now() > until)
@@ -362,9 +364,10 @@ base::Status Cluster::wait_api(base::Millis timeout) const {
         const auto ready = http_get(api_url() + "/readyz", admin_tls());
         if (ready && ready->status == 200) return {};
         if (options_.haproxy && daemon("haproxy").pid() == 0)
-            return base::unavailable("haproxy has ended; " + daemon("haproxy").log() + " says why");
+            return base::unavailable("haproxy exited; see " + daemon("haproxy").log() +
+                                     " for the cause");
         if (std::chrono::steady_clock::now() > until)
-            return base::unavailable(api_url() + " does not answer: " +
+            return base::unavailable(api_url() + " is not ready: " +
                                      (ready ? std::string(ready->text()) : ready.error().message));
         std::this_thread::sleep_for(base::Millis(50));
     }

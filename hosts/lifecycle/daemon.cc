@@ -83,8 +83,7 @@ base::Result<bool> Daemon::stop(int signal) const {
         const auto waited = std::chrono::steady_clock::now() - began;
         if (waited > kStopPatience) ::kill(process, SIGKILL);
         if (waited > 2 * kStopPatience)
-            return base::unavailable(name_ + " does not stop (pid " + std::to_string(process) +
-                                     ")");
+            return base::unavailable(name_ + " did not stop (pid " + std::to_string(process) + ")");
         std::this_thread::sleep_for(base::Millis(10));
     }
     std::filesystem::remove(pid_file());

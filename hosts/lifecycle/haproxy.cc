@@ -24,7 +24,7 @@ std::uint64_t most_connections() {
 // may be on another host at the moment. After a reload the old worker checks no servers, so its
 // connections would not fail over: `hard-stop-after` moves them to the new one.
 constexpr const char* kHaproxy =
-    R"(# API servers are active-active: connections are spread over those that say they are ready.
+    R"(# API servers are active-active: connections are balanced across those that are ready.
 global
     maxconn {connections}
     hard-stop-after 10s
@@ -60,7 +60,7 @@ constexpr const char* kPatient = "inter 2s fastinter 500ms downinter 500ms fall 
 
 constexpr int kAlivePort = 6444, kPeersPort = 6445;
 
-constexpr const char* kAlive = R"(# Keepalived asks here.
+constexpr const char* kAlive = R"(# Health check endpoint for Keepalived.
 frontend alive
     mode http
     timeout client 5s
@@ -76,7 +76,7 @@ constexpr const char* kTrack =
 )";
 
 constexpr const char* kPeers =
-    R"(# The load balancers, by the names of their hosts: each knows the clients of the other.
+    R"(# The load balancers, by hostname. They replicate their client tables to each other.
 peers balancers
     table clients type string len 96 size 20k expire 24h
 )";
@@ -86,7 +86,7 @@ peers balancers
 // address keeps it when the other one comes back, since each move breaks all connections. Where
 // both lose the masters, it stays, too.
 constexpr const char* kKeepalived =
-    R"(# The same on both hosts. The floating address is on one whose HAProxy lives and reaches a master.
+    R"(# Use this file on both hosts. The virtual IP goes to a host whose HAProxy reaches an API server.
 global_defs {{
     vrrp_version 3
     enable_script_security
@@ -179,7 +179,7 @@ base::Result<HaproxyOptions> read_haproxy_options(const std::string& text,
     }
     if (out.bind.empty())
         return base::invalid_argument(
-            "coxctl haproxy-config did not write this file: it has no frontend kubernetes");
+            "the file has no \"frontend kubernetes\", so coxctl haproxy-config did not write it");
     return out;
 }
 

@@ -80,7 +80,7 @@ base::Status confirm_client_url(const MasterHost& host) {
     for (const auto& m : list.members())
         for (const auto& url : m.clienturls())
             if (url == host.client_url()) return {};
-    return base::not_found("nobody is told of " + host.client_url());
+    return base::not_found("no member advertises the client URL " + host.client_url());
 }
 
 base::Result<std::string> make_join_line(const MasterHost& host, int uses,
@@ -114,7 +114,7 @@ base::Result<hosts::Keyring> change_keyring(
         range.set_key(std::string(hosts::kKeyringKey));
         TRY(const auto found, call_at<pb::RangeResponse>(store, "/etcdserverpb.KV/Range", range));
         if (found.kvs_size() == 0)
-            return base::not_found("the store has no keyring yet: try again in a moment");
+            return base::not_found("the datastore has no keyring yet; try again in a few seconds");
         TRY(hosts::Keyring keyring, hosts::open_keyring(found.kvs(0).value(), key));
         TRY_VOID(change(&keyring));
         TRY(const std::string sealed, hosts::seal_keyring(keyring, key));
@@ -124,7 +124,7 @@ base::Result<hosts::Keyring> change_keyring(
         TRY_VOID(host.files().write_keyring(sealed));
         return keyring;
     }
-    return base::unavailable("other masters change the keyring all the time: try again");
+    return base::unavailable("cannot update the keyring because of concurrent updates; try again");
 }
 
 }  // namespace tools

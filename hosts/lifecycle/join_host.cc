@@ -36,14 +36,16 @@ base::Result<std::string> find_authority(const std::string& api, const std::stri
     if (!answer) return answer.error().with_context(api);
     if (answer->status != 200)
         return base::unavailable(
-            fmt::format("{} is no master that was made by coxctl init: {}", api, answer->text()));
+            fmt::format("{} is not a control-plane node created by coxctl init or join: {}", api,
+                        answer->text()));
     TRY(const auto told, hosts::decode_authority(answer->text()));
     const std::int64_t ahead = std::time(nullptr) - told.time;
     if (std::abs(ahead) > kMostClockSeconds)
         return base::Error(
             base::Code::kFailedPrecondition,
-            fmt::format("this host's clock is {} minutes {} the cluster's: set it, and try again",
-                        std::abs(ahead) / 60, ahead > 0 ? "ahead of" : "behind"));
+            fmt::format(
+                "this host's clock is {} minutes {} the cluster's; correct it and try again",
+                std::abs(ahead) / 60, ahead > 0 ? "ahead of" : "behind"));
     constexpr std::string_view kEnd = "-----END CERTIFICATE-----\n";
     for (std::size_t at = 0; at < told.certificates.size();) {
         const auto end = told.certificates.find(kEnd, at);
@@ -55,8 +57,8 @@ base::Result<std::string> find_authority(const std::string& api, const std::stri
     }
     return base::Error(base::Code::kPermissionDenied,
                        api +
-                           " has another authority than --ca-hash says: it is another cluster, or "
-                           "somebody pretends to be it");
+                           " presents a CA that does not match --ca-hash: it is a different "
+                           "cluster, or the connection is being intercepted");
 }
 
 // What this host asks with; the same when it asks again.
@@ -120,7 +122,7 @@ bool is_running(const MasterHost& host, const pb::Member& member) {
 // Others may join at the same time: one member that is not ready yet is enough at a time.
 bool may_be_added_later(const base::Error& error) {
     return error.code == base::Code::kUnavailable || error.code == base::Code::kDeadlineExceeded ||
-           error.message == kvstore::errors::unhealthy().message;
+           kvstore::errors::is(error, kvstore::errors::unhealthy());
 }
 
 // Makes room for this host in the store, in the place of the one that it replaces. Answers the
@@ -132,7 +134,7 @@ base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions
         const auto* old = find_member(list, options.replaces);
         if (old == nullptr)
             return base::invalid_argument("--replace " + options.replaces +
-                                          ": the cluster has no such master");
+                                          ": the cluster has no such member");
         if (!options.force && is_running(host, *old))
             return base::Error(
                 base::Code::kFailedPrecondition,
@@ -140,14 +142,13 @@ base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions
                             "join without --replace, or add --force",
                             options.replaces));
         TRY_VOID(remove_member(store, old->id()));
-        say("{} is out of the cluster", options.replaces);
+        say("removed {} from the cluster", options.replaces);
     } else if (const auto* other = find_member(list, host.name())) {
         if (other->peerurls_size() == 1 && other->peerurls(0) == host.peer_url())
             return other->id();
         return base::Error(base::Code::kFailedPrecondition,
-                           fmt::format("the cluster has a master called {0} already: give this one "
-                                       "another --name, or let it take the other's place with "
-                                       "--replace {0}",
+                           fmt::format("the cluster already has a member named {0}; choose another "
+                                       "--name, or replace that member with --replace {0}",
                                        host.name()));
     }
     pb::MemberAddRequest request;
@@ -159,19 +160,21 @@ base::Result<std::uint64_t> add_member(const MasterHost& host, const JoinOptions
             call_at<pb::MemberAddResponse>(store, "/etcdserverpb.Cluster/MemberAdd", request);
         if (added) return added->member().id();
         // A call that was answered too late may have been carried out.
-        if (added.error().message == kvstore::errors::peer_url_exists().message) {
+        if (kvstore::errors::is(added.error(), kvstore::errors::peer_url_exists())) {
             TRY(const auto now, members_of(store));
             for (const auto& m : now.members())
                 if (m.peerurls_size() > 0 && m.peerurls(0) == host.peer_url()) return m.id();
         }
-        const bool is_full = added.error().message == kvstore::errors::too_many_learners().message;
+        const bool is_full =
+            kvstore::errors::is(added.error(), kvstore::errors::too_many_learners());
         // A master that joins is one without a vote, for a moment.
         if (is_full && std::chrono::steady_clock::now() > until - kReadyTimeout + kOthersJoin)
             return added.error().with_context(
-                "the cluster has as many standbys as --max-learners of its masters allows");
+                "the cluster already has the maximum number of learners and standbys "
+                "(--max-learners)");
         if ((!is_full && !may_be_added_later(added.error())) ||
             std::chrono::steady_clock::now() > until)
-            return added.error().with_context("the cluster does not take another master now");
+            return added.error().with_context("the cluster cannot add a member now");
         std::this_thread::sleep_for(base::Millis(300));
     }
 }
@@ -186,7 +189,8 @@ base::Status wait_until_known(const Target& store, std::uint64_t id, bool standb
                 if (m.id() == id && (standby || !m.islearner()) && !m.name().empty()) return {};
         if (std::chrono::steady_clock::now() > until)
             return base::unavailable(
-                "the master runs, but has no vote yet: coxctl member list tells when it has");
+                "this node is running but is still a learner; check coxctl member list for its "
+                "promotion");
         std::this_thread::sleep_for(base::Millis(100));
     }
 }
@@ -202,12 +206,13 @@ base::Result<std::string> api_of(const std::string& text) {
 
 void describe(const MasterHost& host, const JoinOptions& options, const std::string& api) {
     fmt::print(
-        "get a certificate and the cluster's keys from {}, into {}\nwrite {}\nadd {} to the "
-        "store{}{}\n{}\n",
+        "fetch a certificate and the cluster's keys from {} into {}\n"
+        "write {}\n"
+        "add {} to the datastore{}{}\n"
+        "{}\n",
         api, host.files().directory(), host.config_file(), host.peer_url(),
-        options.standby ? ", without a vote" : "",
-        options.replaces.empty() ? "" : ", in the place of " + options.replaces,
-        host.describe_start());
+        options.standby ? " as a learner" : "",
+        options.replaces.empty() ? "" : ", replacing " + options.replaces, host.describe_start());
 }
 
 }  // namespace
@@ -218,8 +223,8 @@ base::Status join_host(const JoinOptions& options) {
     if (options.standby) wanted.follows.emplace();
     TRY(const MasterHost host, MasterHost::plan(std::move(wanted), {}, api));
     TRY(const std::string authority, find_authority(api, options.ca_hash));
-    say("{} at {} {} the cluster of {}", host.name(), host.address(),
-        options.standby ? "follows" : "joins", api);
+    say("{} at {} {} the cluster at {}", host.name(), host.address(),
+        options.standby ? "is becoming a standby of" : "is joining", api);
     if (options.dry_run) return describe(host, options, api), base::Status();
     TRY(const net::CertificateRequest own, own_request(host));
     TRY(const hosts::JoinAnswer answer, ask(host, api, options.token, authority, own));

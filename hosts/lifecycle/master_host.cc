@@ -2,22 +2,22 @@
 
 #include <fmt/format.h>
 #include <unistd.h>
-#include <yaml-cpp/yaml.h>
 
 #include <algorithm>
-#include <boost/json.hpp>
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <thread>
 #include <utility>
 
+#include "api/codec/quote.h"
 #include "base/file.h"
 #include "hosts/api_names.h"
 #include "hosts/join.h"
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/own_address.h"
+#include "hosts/lifecycle/settings.h"
 #include "hosts/lifecycle/shell.h"
 #include "hosts/lifecycle/systemd_unit.h"
 
@@ -30,11 +30,6 @@ namespace {
 constexpr const char* kState = "/var/lib/coxswain";
 constexpr const char* kUnits = "/etc/systemd/system/";
 constexpr base::Millis kCallTimeout{3000};
-
-// As YAML's own quotes want it: paths may hold anything.
-std::string quoted(const std::string& text) {
-    return boost::json::serialize(boost::json::value(text));
-}
 
 bool has_systemd() {
     std::error_code ignored;
@@ -87,10 +82,9 @@ std::string host_name() {
 
 base::Status check_port(const std::string& host, std::uint16_t port, const char* flag) {
     if (can_listen(host, port)) return {};
-    return refused(
-        fmt::format("{} {} is in use on {}: by another program, or by a master that is "
-                    "there already",
-                    flag, port, host));
+    return refused(fmt::format(
+        "{} {} is already in use on {}; stop the process that uses it, or choose another port",
+        flag, port, host));
 }
 
 // Whether there is more in a directory than what a host that did not get to join has left, and
@@ -103,23 +97,18 @@ bool has_files(const std::string& directory) {
 }
 
 // What a configuration says of them.
-base::Result<hosts::Lifetimes> lifetimes_in(const YAML::Node& root) {
-    const auto read = [&](const char* flag, const char* otherwise) {
-        return root.IsMap() && root[flag] ? root[flag].as<std::string>() : otherwise;
-    };
-    return hosts::parse_lifetimes(read("certificate-lifetime", hosts::kDefaultCertificateLifetime),
-                                  read("authority-lifetime", hosts::kDefaultAuthorityLifetime));
+base::Result<hosts::Lifetimes> lifetimes_in(const Settings& config) {
+    return hosts::parse_lifetimes(
+        config.text("certificate-lifetime", hosts::kDefaultCertificateLifetime),
+        config.text("authority-lifetime", hosts::kDefaultAuthorityLifetime));
 }
 
 base::Result<hosts::Lifetimes> lifetimes_in(const std::vector<std::string>& settings) {
     std::string lines;
     for (const auto& line : settings)
         lines += line + "\n";
-    try {
-        return lifetimes_in(YAML::Load(lines));
-    } catch (const YAML::Exception& e) {
-        return base::invalid_argument(std::string("--set: ") + e.what());
-    }
+    TRY(const Settings config, parse_settings(lines, "--set"));
+    return lifetimes_in(config);
 }
 
 }  // namespace
@@ -135,25 +124,25 @@ base::Result<MasterHost> MasterHost::plan(HostOptions o, const std::vector<std::
     TRY_VOID(hosts::check_master_name(o.name));
     if (has_files(o.directory))
         return refused(
-            fmt::format("--dir {} is not empty: this host has a master already (coxctl "
-                        "leave takes it out of its cluster)",
+            fmt::format("--dir {} is not empty: this host is already a control-plane node; run "
+                        "coxctl leave to remove it from its cluster",
                         o.directory));
     if (has_files(o.state + "/data"))
         return refused(
-            fmt::format("{}/data is not empty: it holds the data of a master. Move it "
-                        "away if it is needed no more",
+            fmt::format("{}/data is not empty: it contains the data of an earlier control-plane "
+                        "node; move it away if it is no longer needed",
                         o.state));
     if (o.address.empty()) {
         const auto found = towards.empty() ? own_address() : address_towards(towards);
         if (!found)
             return base::invalid_argument(
-                "--address is needed: this host has no address but loopback's");
+                "--address is required: this host has only loopback addresses");
         o.address = *found;
     }
     if (auto valid = hosts::check_host(o.address); !valid)
         return valid.error().with_context("--address");
     if (!may_be_own(o.address))
-        return base::invalid_argument("--address " + o.address + " is not one of this host's");
+        return base::invalid_argument("--address " + o.address + " is not an address of this host");
     const std::string host = listen_address(o.address);
     TRY_VOID(check_port(host, o.api_port, "--api-port"));
     TRY_VOID(check_port(host, o.client_port, "--client-port"));
@@ -168,26 +157,26 @@ base::Result<MasterHost> MasterHost::open(const std::string& directory) {
     if (!text) {
         if (text.error().code != base::Code::kNotFound) return text.error();
         return base::not_found(directory +
-                               " holds no master of this host (coxctl init and join make one)");
+                               " does not contain a control-plane node's configuration; run coxctl "
+                               "init or coxctl join first");
     }
-    try {
-        const YAML::Node root = YAML::Load(*text);
-        const auto endpoint = [&](const std::string& url) {
-            return net::Endpoint::parse(url).value_or(net::Endpoint());
-        };
-        o.name = root["name"].as<std::string>();
-        o.state = fs::path(root["data-dir"].as<std::string>()).parent_path();
-        const auto peer = endpoint(root["advertise-peer"].as<std::string>());
-        o.address = peer.host;
-        o.peer_port = peer.port;
-        o.client_port = endpoint(root["advertise-client"].as<std::string>()).port;
-        o.api_port = endpoint(root["listen-api"].as<std::string>()).port;
-        TRY(o.lifetimes, lifetimes_in(root));
-        if (root["standby"] && root["standby"].as<bool>())
-            o.follows = root["join"].as<std::vector<std::string>>(std::vector<std::string>());
-    } catch (const YAML::Exception& e) {
-        return base::data_loss(directory + "/config.yaml: " + e.what());
-    }
+    const std::string file = directory + "/config.yaml";
+    TRY(const Settings config, parse_settings(*text, file));
+    for (const char* key : {"name", "data-dir", "advertise-peer", "advertise-client", "listen-api"})
+        if (config.list(key).empty())
+            return base::data_loss(fmt::format("{}: the key {} is missing", file, key));
+    const auto endpoint = [&](const char* key) {
+        return net::Endpoint::parse(config.text(key)).value_or(net::Endpoint());
+    };
+    o.name = config.text("name");
+    o.state = fs::path(config.text("data-dir")).parent_path();
+    const auto peer = endpoint("advertise-peer");
+    o.address = peer.host;
+    o.peer_port = peer.port;
+    o.client_port = endpoint("advertise-client").port;
+    o.api_port = endpoint("listen-api").port;
+    TRY(o.lifetimes, lifetimes_in(config));
+    if (config.is_true("standby")) o.follows = config.list("join");
     return MasterHost(std::move(o));
 }
 
@@ -219,12 +208,12 @@ hosts::HostIdentity MasterHost::identity(const hosts::Keyring& keyring) const {
 std::vector<std::pair<std::string, std::string>> MasterHost::address_lines() const {
     const std::string host = listen_address(options_.address);
     const auto at = [&](std::uint16_t port) {
-        return quoted(net::Endpoint{host, port}.to_string());
+        return api::json_quote(net::Endpoint{host, port}.to_string());
     };
     return {{"listen-peer", at(options_.peer_port)},
-            {"advertise-peer", quoted(peer_url())},
+            {"advertise-peer", api::json_quote(peer_url())},
             {"listen-client", at(options_.client_port)},
-            {"advertise-client", quoted(client_url())},
+            {"advertise-client", api::json_quote(client_url())},
             {"listen-api", at(options_.api_port)}};
 }
 
@@ -233,16 +222,19 @@ base::Status MasterHost::write_configuration(const hosts::Keyring& keyring,
     TRY_VOID(base::make_directories(options_.directory, 0700));
     TRY_VOID(base::make_directories(options_.state, 0700));
     std::string text = fmt::format(
-        "# The master of this host, made by coxctl; coxswain server --help tells what else may "
-        "stand here.\n"
-        "name: {}\nhost-dir: {}\ndata-dir: {}\n",
-        quoted(options_.name), quoted(options_.directory), quoted(data_dir()));
+        "# Control-plane node configuration, created by coxctl. coxswain server --help lists the "
+        "available keys.\n"
+        "name: {}\n"
+        "host-dir: {}\n"
+        "data-dir: {}\n",
+        api::json_quote(options_.name), api::json_quote(options_.directory),
+        api::json_quote(data_dir()));
     for (const auto& [flag, value] : address_lines())
         text += flag + ": " + value + "\n";
     text += how;
     const std::pair<std::string, std::string> defaults[] = {
         {"service-account-issuer:", "https://kubernetes.default.svc.cluster.local"},
-        {"snapshot-dir:", quoted(options_.state + "/snapshots")},
+        {"snapshot-dir:", api::json_quote(options_.state + "/snapshots")},
         {"snapshot-schedule:", "0 */12 * * *"},
         // Load balancers notice, and clients go elsewhere.
         {"shutdown-delay-duration:", "2s"}};
@@ -314,7 +306,7 @@ bool MasterHost::has_own_unit() const {
 std::string MasterHost::describe_start() const {
     if (has_systemd() && !has_own_unit()) return fmt::format("enable and start {}", unit());
     if (has_systemd()) return fmt::format("write {}, and start {}", unit_file(), unit());
-    return fmt::format("start coxswain server --config {} (there is no systemd here)",
+    return fmt::format("start coxswain server --config {} (systemd is not available)",
                        config_file());
 }
 
@@ -333,15 +325,11 @@ base::Status MasterHost::write_unit(const std::string& program) const {
 }
 
 base::Status MasterHost::write_drop_in() const {
-    std::vector<std::string> directories{options_.directory, options_.state};
-    try {
-        const YAML::Node root = YAML::LoadFile(config_file());
-        directories.push_back(root["data-dir"].as<std::string>(""));
-        directories.push_back(root["snapshot-dir"].as<std::string>(""));
-        directories.push_back(fs::path(root["audit-log-path"].as<std::string>("")).parent_path());
-    } catch (const YAML::Exception& e) {
-        return base::invalid_argument(config_file() + ": " + e.what());
-    }
+    TRY(const std::string text, base::read_file(config_file()));
+    TRY(const Settings config, parse_settings(text, config_file()));
+    std::vector<std::string> directories{
+        options_.directory, options_.state, config.text("data-dir"), config.text("snapshot-dir"),
+        fs::path(config.text("audit-log-path")).parent_path().string()};
     std::erase_if(directories, [](const std::string& path) { return !path.starts_with('/'); });
     // systemd can only open up what exists.
     for (const auto& directory : directories)
@@ -422,9 +410,9 @@ base::Status MasterHost::forget() const {
 }
 
 std::string MasterHost::last_words() const {
-    if (has_systemd()) return "journalctl -u " + unit() + " says why";
+    if (has_systemd()) return "see journalctl -u " + unit() + " for the cause";
     const auto log = base::read_file(daemon().log());
-    if (!log) return "it has no log";
+    if (!log) return "there is no log file";
     constexpr int kLines = 3;
     std::string_view text = *log;
     std::string out;
@@ -446,10 +434,10 @@ base::Status MasterHost::wait_ready(base::Millis timeout) const {
         const auto ready = http_call(health, tls().client(), kCallTimeout);
         if (ready && ready->status == 200) return {};
         if (!has_systemd() && daemon().pid() == 0)
-            return base::unavailable("the master has ended: " + last_words());
+            return base::unavailable("the control plane exited: " + last_words());
         if (std::chrono::steady_clock::now() > until)
             return base::unavailable(fmt::format(
-                "the master is not ready: {}; {}",
+                "the control plane is not ready: {}; {}",
                 ready ? std::string(ready->text()) : ready.error().message, last_words()));
         std::this_thread::sleep_for(base::Millis(50));
     }

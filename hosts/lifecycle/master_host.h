@@ -105,7 +105,7 @@ class MasterHost {
     base::Status drop_shadowed_settings() const;
     bool has_own_unit() const;  // coxctl's, not the installed one
     base::Status write_unit(const std::string& program) const;
-    Daemon daemon() const { return Daemon("the master", options_.state); }
+    Daemon daemon() const { return Daemon("the control plane", options_.state); }
     std::string last_words() const;
 
     HostOptions options_;

@@ -8,12 +8,12 @@ namespace tools {
 namespace {
 
 constexpr const char* kNewHost = "a new host";
-constexpr const char* kBalancers = "the load balancers' hosts";
+constexpr const char* kBalancers = "the load balancer hosts";
 
 RunbookStep balance(const std::string& on) {
     return {on, "coxctl haproxy-config --from haproxy.cfg", "backend masters",
-            fmt::format("Copy the current haproxy.cfg from {} here first. Install the output in "
-                        "its place there, and reload HAProxy.",
+            fmt::format("First copy the current haproxy.cfg here from {}. Then install the output "
+                        "on those hosts and reload HAProxy.",
                         kBalancers)};
 }
 
@@ -24,46 +24,44 @@ RunbookPage lost_host(const RunbookFacts& facts, const RunbookFacts::Master& los
             : facts.host;
     RunbookPage page;
     page.name = "lost-" + lost.name;
-    page.title = fmt::format("{} ({}) is gone for good", lost.name, lost.url);
+    page.title = fmt::format("{} ({}) is permanently lost", lost.name, lost.url);
     page.signs = fmt::format(
-        "kubectl works. `coxctl status` on another master tells of no answer, and the log there "
-        "says "
-        "`no link to` {}'s id.",
+        "kubectl works. On another control-plane node, `coxctl status` shows an error for the "
+        "member, and the log reports `cannot connect to peer` with {}'s ID.",
         lost.name);
-    page.steps = {
-        {on, "coxctl token create --replace " + lost.name, "coxctl join", ""},
-        {kNewHost, "", "ready: ",
-         fmt::format("Run the line that was printed. {}'s own host will do, after `coxctl leave "
-                     "--force` there.",
-                     lost.name)},
-        balance(on)};
-    page.after = "Nothing is lost, and users notice nothing.";
+    page.steps = {{on, "coxctl token create --replace " + lost.name, "coxctl join", ""},
+                  {kNewHost, "", "ready: ",
+                   fmt::format("Run the printed join command. To reuse {}'s host, run `coxctl "
+                               "leave --force` there first.",
+                               lost.name)},
+                  balance(on)};
+    page.after = "No data is lost, and the API stays available.";
     return page;
 }
 
 RunbookPage lost_majority(const RunbookFacts& facts) {
     RunbookPage page;
     page.name = "lost-majority";
-    page.title = "Most masters are gone for good, and " + facts.host + " is left";
+    page.title = "Quorum is permanently lost, and " + facts.host + " survives";
     page.signs =
-        "kubectl answers nothing, or `the store has no leader`. Wait if the others may come back: "
-        "then nothing has to be done, and nothing is lost.";
+        "kubectl times out or reports `the datastore has no leader`. If the other nodes may "
+        "return, wait: the cluster then recovers by itself without data loss.";
     page.steps = {{facts.host, "coxctl recover", "ready: ", ""}, balance(facts.host)};
     for (const auto& m : facts.masters)
         if (m.name != facts.host)
             page.steps.push_back(
-                {m.name, "coxctl leave --force", "is no master any more",
-                 "As soon as its host comes back: old members that regain a quorum accept writes. "
-                 "Then run there the line that `recover` printed."});
+                {m.name, "coxctl leave --force", "is no longer a control-plane node",
+                 "Do this as soon as the host returns, because old members that regain quorum "
+                 "accept writes. Then run the join command that `recover` printed."});
     for (const auto& standby : facts.standbys)
-        page.steps.push_back({standby.name, "coxctl leave --force", "is no master any more",
-                              "This standby still follows the old cluster. Afterwards, run the "
-                              "line here that `coxctl token create --standby` prints on " +
+        page.steps.push_back({standby.name, "coxctl leave --force",
+                              "is no longer a control-plane node",
+                              "This standby still replicates the old cluster. Afterwards, run here "
+                              "the command that `coxctl token create --standby` prints on " +
                                   facts.host + "."});
     page.after = fmt::format(
-        "Writes that only the lost masters had are gone. The data as they were stay in "
-        "{}/data-TIME "
-        "until you remove them.",
+        "Writes that only the lost nodes had are lost. The previous data stays in {}/data-TIME "
+        "until you delete it.",
         facts.state);
     return page;
 }
@@ -71,78 +69,86 @@ RunbookPage lost_majority(const RunbookFacts& facts) {
 RunbookPage promotion(const RunbookFacts::Master& standby) {
     RunbookPage page;
     page.name = "promote-" + standby.name;
-    page.title = "All masters are gone, and the standby " + standby.name + " is left";
+    page.title = "All control-plane nodes are lost, and the standby " + standby.name + " survives";
     page.signs =
-        "`coxctl standby status` there says that no master answers. It says the same after `coxctl "
-        "recover` on another host: check that no recovered cluster is running.";
+        "On the standby, `coxctl standby status` reports that no control-plane node responds. It "
+        "reports the same after `coxctl recover` on another host, so check that no recovered "
+        "cluster is running.";
     page.steps = {{standby.name, "coxctl standby promote", "ready: ", ""}, balance(standby.name)};
     page.after =
-        "Writes that the standby had not got yet are gone. Run the line that was printed on the "
-        "hosts of the other masters, after `coxctl leave --force` where there was one.";
+        "Writes that the standby had not replicated are lost. Run the printed join command on the "
+        "other control-plane hosts. On a node of the old cluster, run `coxctl leave --force` "
+        "first.";
     return page;
 }
 
 RunbookPage lost_all(const RunbookFacts& facts) {
     RunbookPage page;
     page.name = "lost-all";
-    page.title = "All masters are gone";
-    page.signs = "No master's host, or no data of any, is left.";
+    page.title = "All control-plane nodes are lost";
+    page.signs = "No control-plane node or data directory survives.";
     page.steps = {
         {kNewHost, "", "",
-         fmt::format("Fetch the newest snapshot (each master had them in {}/snapshots; you have "
-                     "copies elsewhere) and the cluster's key (it was {}/cluster.key).",
+         fmt::format("Fetch the newest snapshot and the cluster key from your backups. Each node "
+                     "kept its snapshots in {}/snapshots and the key in {}/cluster.key.",
                      facts.state, facts.directory)},
         {kNewHost, "coxctl restore SNAPSHOT --cluster-key KEY", "ready: ", ""},
         balance(kNewHost)};
     page.after =
-        "What was written after the snapshot is gone. Run the line that `restore` printed on the "
-        "hosts of the other masters.";
+        "Writes made after the snapshot are lost. Run the join command that `restore` printed on "
+        "the other control-plane hosts.";
     return page;
 }
 
 RunbookPage full_disk(const RunbookFacts& facts) {
     RunbookPage page;
     page.name = "full-disk";
-    page.title = "A master's disk is full";
+    page.title = "A control-plane node's disk is full";
     page.signs =
-        "Writes are refused with `database space exceeded`, or the log says `writes wait for the "
+        "Writes fail with `database space exceeded`, or the log reports `writes are blocked by the "
         "disk`.";
-    page.steps = {
-        {facts.host, fmt::format("du -sh {}/*", shell_word(facts.state)), facts.state,
-         "Remove what is needed no more: old snapshots, data-TIME of a recovery."},
-        {facts.host, "coxctl defrag", "defragmented=true", "Gives back what was deleted."},
-        {facts.host, "coxctl alarm disarm", "", "Where --quota-backend-bytes is set."}};
+    page.steps = {{facts.host, fmt::format("du -sh {}/*", shell_word(facts.state)), facts.state,
+                   "Delete files that are no longer needed, such as old snapshots and the "
+                   "data-TIME directories of a recovery."},
+                  {facts.host, "coxctl defrag", "defragmented=true",
+                   "This releases the space of deleted data."},
+                  {facts.host, "coxctl alarm disarm", "",
+                   "This is needed only if --quota-backend-bytes is set."}};
     page.after =
-        "Writes go on by themselves once there is room. Nothing that was acknowledged is lost.";
+        "Writes resume automatically once there is free space. No acknowledged write is lost.";
     return page;
 }
 
 RunbookPage ended_certificates(const RunbookFacts& facts) {
     RunbookPage page;
     page.name = "ended-certificates";
-    page.title = "Certificates have ended";
+    page.title = "Certificates have expired";
     page.signs =
-        "`certificate has expired`. Masters that run renew theirs in time, so these were off for "
-        "long, or somebody uses an old copy of admin.kubeconfig.";
-    page.steps = {
-        {facts.host, "coxctl certs renew", "master.pem is new", "The same on each master."},
-        {facts.host, "coxctl certs status", "administrator", ""}};
-    page.after = fmt::format("Users get a new copy of {}/admin.kubeconfig.", facts.directory);
+        "Clients report `certificate has expired`. Running nodes renew their certificates "
+        "automatically, so either the nodes were down for a long time or the client uses an old "
+        "copy of admin.kubeconfig.";
+    page.steps = {{facts.host, "coxctl certs renew", "/master.pem",
+                   "Repeat this on each control-plane node."},
+                  {facts.host, "coxctl certs status", "administrator", ""}};
+    page.after =
+        fmt::format("Give administrators a new copy of {}/admin.kubeconfig.", facts.directory);
     return page;
 }
 
 RunbookPage damage(const RunbookFacts& facts) {
     RunbookPage page;
     page.name = "damage";
-    page.title = "A master reports damage";
-    page.signs = "Its log says `damaged`; it has no vote until the others have made it good.";
+    page.title = "A control-plane node reports data corruption";
+    page.signs =
+        "The node's log reports `corrupt`. The member does not vote until it has been repaired "
+        "from its peers.";
     page.steps = {
-        {facts.host, "coxctl member list", facts.host, "All are there."},
-        {facts.host, "coxctl hash", "hash=", "Once it is well, all hashes are the same."}};
+        {facts.host, "coxctl member list", facts.host, "Check that all members are listed."},
+        {facts.host, "coxctl hash", "hash=", "After the repair, all hashes are equal."}};
     page.after =
-        "If it does not get well, or the disk is failing: `coxctl leave --force` on its host, and "
-        "the page lost-NAME for it. Of two masters the other one cannot make it good alone: the "
-        "page lost-majority.";
+        "If the member does not recover or its disk is failing, run `coxctl leave --force` on it "
+        "and follow its lost-NAME page. In a two-member cluster, the other member cannot repair it "
+        "alone: follow the lost-majority page.";
     return page;
 }
 
@@ -164,8 +170,8 @@ std::vector<RunbookPage> runbook(const RunbookFacts& facts) {
 }
 
 std::string to_text(const RunbookPage& page) {
-    std::string out =
-        fmt::format("# {}\n\n`coxctl runbook {}`. Signs: {}\n", page.title, page.name, page.signs);
+    std::string out = fmt::format("# {}\n\n`coxctl runbook {}`. Symptoms: {}\n", page.title,
+                                  page.name, page.signs);
     int number = 0;
     for (const auto& step : page.steps) {
         out += fmt::format("\n{}. On {}:", ++number, step.where);

@@ -82,7 +82,7 @@ base::Status wait_until_it_follows(const MasterHost& host, base::Millis patience
             std::this_thread::sleep_for(kPause);
             continue;
         }
-        say("it follows, and is {} revisions behind: coxctl standby status tells when it has all",
+        say("the standby is {} revisions behind; run coxctl standby status to follow its progress",
             lag.ahead.value_or(0));
         return {};
     }

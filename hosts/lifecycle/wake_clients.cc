@@ -78,7 +78,8 @@ std::uint16_t checksum(std::string_view bytes) {
 base::Result<std::string> ask_haproxy(const std::string& path, std::string_view command) {
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
-    if (path.size() >= sizeof address.sun_path) return base::invalid_argument(path + ": too long");
+    if (path.size() >= sizeof address.sun_path)
+        return base::invalid_argument(path + ": the socket path is too long");
     std::memcpy(address.sun_path, path.c_str(), path.size());
     const Socket s(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
     if (::connect(s.fd(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
@@ -119,7 +120,7 @@ base::Status send_from(const ClientConnection& connection) {
     const std::string segment = waking_segment(connection);
     if (segment.empty()) return {};
     const Socket s(::socket(from->family(), SOCK_RAW | SOCK_CLOEXEC, IPPROTO_TCP));
-    if (s.fd() < 0) return base::errno_error(errno, "a raw socket");
+    if (s.fd() < 0) return base::errno_error(errno, "open a raw socket");
     if (::bind(s.fd(), from->get(), from->size) != 0)
         return base::errno_error(errno, connection.address.host);
     // One that cannot be reached at the moment is no reason to leave out the others.

@@ -9,10 +9,10 @@
 
 #include "api/codec/json.h"
 #include "api/names.h"
+#include "base/ascii.h"
 #include "kinds/core/each_container.h"
 #include "kinds/core/pod_spec.h"
 #include "kinds/shared.h"
-#include "kinds/text.h"
 
 namespace kinds {
 
@@ -85,7 +85,7 @@ void check_annotation_keys(const api::Labels& annotations, const Place& at) {
     std::size_t size = 0;
     for (const auto key : names_of(annotations)) {
         size += key.size() + annotations.at(std::string(key)).size();
-        if (auto wrong = api::bad_qualified_name(lowered(key)); !wrong.empty())
+        if (auto wrong = api::bad_qualified_name(base::to_lower(key)); !wrong.empty())
             at.invalid(key, std::move(wrong));
     }
     if (size > kMost) at.too_long(kMost);

@@ -7,8 +7,8 @@
 #include "api/names.h"
 #include "api/proto/core_v1_podspec.pb.h"
 #include "api/quantity.h"
+#include "base/ascii.h"
 #include "kinds/shared.h"
-#include "kinds/text.h"
 
 namespace kinds {
 
@@ -117,7 +117,7 @@ void check_field_reference(const core::ObjectFieldSelector& reference, const Pla
         std::string key = path.substr(bracket + 2, path.size() - bracket - 4);
         if (of != "metadata.annotations" && of != "metadata.labels")
             return field.invalid(path, failed + "field label does not support subscript: " + path);
-        if (of == "metadata.annotations") key = lowered(key);
+        if (of == "metadata.annotations") key = base::to_lower(key);
         at.obeys(key, api::bad_qualified_name);
         return;
     }

@@ -2,9 +2,9 @@
 
 #include "api/names.h"
 #include "api/proto/core_v1_event.pb.h"
+#include "base/ascii.h"
 #include "kinds/cells.h"
 #include "kinds/core/core.h"
-#include "kinds/text.h"
 
 namespace kinds {
 
@@ -53,7 +53,7 @@ Cells event_cells(const api::core::Event& e, const CellContext& c) {
                    ? c.age(api::to_time(api::from_time(e.eventtime())))
                    : "<unknown>";
     };
-    std::string kind = lowered(e.involvedobject().kind());
+    std::string kind = base::to_lower(e.involvedobject().kind());
     std::string source =
         e.source().component().empty() ? e.reportingcomponent() : e.source().component();
     const std::string& instance =

@@ -10,6 +10,7 @@
 #include "api/object.h"
 #include "api/proto/core_v1_service.pb.h"
 #include "api/quantity.h"
+#include "base/ascii.h"
 #include "kinds/addresses.h"
 #include "kinds/cells.h"
 #include "kinds/core/core.h"
@@ -146,22 +147,15 @@ void check_port_numbers(const Spec& spec, const Place& at) {
 
 constexpr const char* kOnlyBalanced = "may only be used when `type` is 'LoadBalancer'";
 
-std::string_view trimmed(std::string_view text) {
-    constexpr const char* kBlank = " \t\r\n";
-    const auto begin = text.find_first_not_of(kBlank);
-    if (begin == text.npos) return {};
-    return text.substr(begin, text.find_last_not_of(kBlank) + 1 - begin);
-}
-
 void check_annotated_sources(const Service& service, const Place& at) {
     const auto& all = service.metadata().annotations();
     const auto it = all.find(kSourcesKey);
     if (it == all.end()) return;
     if (service.spec().type() != "LoadBalancer") at.forbidden(kOnlyBalanced);
-    std::string_view left = trimmed(it->second);
+    std::string_view left = base::trim(it->second);
     while (!left.empty()) {
         const auto comma = std::min(left.find(','), left.size());
-        at.obeys(trimmed(left.substr(0, comma)), bad_cidr);
+        at.obeys(base::trim(left.substr(0, comma)), bad_cidr);
         left.remove_prefix(std::min(comma + 1, left.size()));
     }
 }
@@ -176,7 +170,7 @@ void check_balancer(const Service& service, const Place& root) {
     else if (!is_balanced)
         sources.forbidden(kOnlyBalanced);
     for (int i = 0; i < spec.loadbalancersourceranges_size(); ++i)
-        sources[i].obeys(trimmed(spec.loadbalancersourceranges(i)), bad_cidr);
+        sources[i].obeys(base::trim(spec.loadbalancersourceranges(i)), bad_cidr);
     if (spec.has_allocateloadbalancernodeports() && !is_balanced)
         (at / "allocateLoadBalancerNodePorts").forbidden(kOnlyBalanced);
     if (!spec.has_loadbalancerclass()) return;

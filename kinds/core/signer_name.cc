@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/names.h"
-#include "kinds/text.h"
+#include "base/ascii.h"
 
 namespace kinds {
 
@@ -46,7 +46,7 @@ void check_user_annotations(const api::Labels& annotations, const Place& at) {
     std::size_t size = 0;
     for (const auto& [key, value] : annotations) {
         size += key.size() + value.size();
-        const std::string lower = lowered(key);
+        const std::string lower = base::to_lower(key);
         if (key.empty())
             at.required();
         else if (at.obeys(lower, api::bad_qualified_name) && lower.find('/') == lower.npos)

@@ -7,8 +7,8 @@
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/core_v1_podspec.pb.h"
+#include "base/ascii.h"
 #include "kinds/shared.h"
-#include "kinds/text.h"
 
 namespace kinds {
 
@@ -17,7 +17,7 @@ namespace core = api::core;
 namespace {
 
 std::string bad_driver(std::string_view name) {
-    return api::bad_dns1123_subdomain(lowered(name));
+    return api::bad_dns1123_subdomain(base::to_lower(name));
 }
 
 std::string bad_iscsi_name(std::string_view name) {
@@ -112,7 +112,7 @@ void check_fc(const core::FCVolumeSource& v, const Place& at) {
 void check_flex(const core::FlexVolumeSource& v, const Place& at) {
     (at / "driver").needs(v.driver());
     for (const auto& [key, value] : v.options()) {
-        const std::string below = "." + lowered(key.substr(0, key.find('/')));
+        const std::string below = "." + base::to_lower(key.substr(0, key.find('/')));
         if (below.ends_with(".kubernetes.io") || below.ends_with(".k8s.io"))
             (at / "options")
                 .key(key)

@@ -49,11 +49,12 @@ base::Result<Identity> decode_identity(const std::string& text) {
             }
             out.others.back().peer_urls.push_back(url);
         } else {
-            return base::data_loss("\"" + line + "\" is no line of a member's identity");
+            return base::data_loss("\"" + line +
+                                   "\" is not a valid line in the member's identity file");
         }
     }
     if (out.id == 0 || out.cluster == 0)
-        return base::data_loss("the member's identity is cut short");
+        return base::data_loss("the member's identity file is truncated");
     return out;
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/crc32c.h"
+#include "kvstore/errors.h"
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/server/password.h"
 
@@ -100,7 +101,7 @@ class ApiSource final : public ImportSource {
         auto page = pages_.next();
         if (!page && page.error().code == base::Code::kOutOfRange)
             return page.error().with_context(fmt::format(
-                "the source compacted revision {} while it was read", pages_.revision()));
+                "the source compacted revision {} during the import", pages_.revision()));
         return page;
     }
     std::int64_t revision() const override { return pages_.revision(); }
@@ -185,8 +186,8 @@ class Import {
         if (there > 0) TRY_VOID(check_no_controllers());
         if (there > 0 && !options_.force)
             return base::Error(base::Code::kFailedPrecondition,
-                               fmt::format("the target has {} keys there already; --force writes "
-                                           "over those that the source has, too",
+                               fmt::format("the target already has {} keys in this range; add "
+                                           "--force to overwrite those that the source also has",
                                            there));
         // Before anything is written: what may not be read is told now.
         Accounts accounts;
@@ -304,15 +305,16 @@ class Import {
         in_flight_.pop_front();
         const auto until = std::chrono::steady_clock::now() + kPatience;
         for (;;) {
-            auto done = StoreSession::read<pb::TxnResponse>(std::move(write.answer));
+            auto done =
+                target_.read<pb::TxnResponse>("/etcdserverpb.KV/Txn", std::move(write.answer));
             if (done) return {};
-            if (done.error().message == "etcdserver: requested lease not found")
+            if (kvstore::errors::is(done.error(), kvstore::errors::lease_not_found()))
                 TRY_VOID(lease_again(&write.txn));
             else if (done.error().code != base::Code::kUnavailable &&
                      done.error().code != base::Code::kDeadlineExceeded)
-                return done.error().with_context("write into the target");
+                return done.error().with_context("write to the target");
             if (std::chrono::steady_clock::now() > until)
-                return done.error().with_context("write into the target");
+                return done.error().with_context("write to the target");
             std::this_thread::sleep_for(kPause);
             write.answer = begin(write.txn);
         }
@@ -348,7 +350,8 @@ class Import {
         request.set_ttl(ttl);
         auto grant =
             target_.call<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request);
-        const bool there = !grant && grant.error().message == "etcdserver: lease already exists";
+        const bool there =
+            !grant && kvstore::errors::is(grant.error(), kvstore::errors::lease_exists());
         if (!grant && !there) return grant.error().with_context("grant a lease in the target");
         ++counts_.leases;
         return true;
@@ -367,10 +370,10 @@ class Import {
         TRY(const auto roles, target_.call<pb::AuthRoleListResponse>("/etcdserverpb.Auth/RoleList",
                                                                      pb::AuthRoleListRequest()));
         if (options_.force || users.users_size() + roles.roles_size() == 0) return {};
-        return base::Error(
-            base::Code::kFailedPrecondition,
-            fmt::format("the target has {} users and {} roles already; --force adds the source's",
-                        users.users_size(), roles.roles_size()));
+        return base::Error(base::Code::kFailedPrecondition,
+                           fmt::format("the target already has {} users and {} roles; add --force "
+                                       "to merge in the source's",
+                                       users.users_size(), roles.roles_size()));
     }
 
     base::Status copy(const Accounts& accounts) {
@@ -378,7 +381,7 @@ class Import {
             pb::AuthRoleAddRequest add;
             add.set_name(role.name());
             TRY_VOID(change<pb::AuthRoleAddResponse>("RoleAdd", add,
-                                                     "etcdserver: role name already exists"));
+                                                     kvstore::errors::role_already_exist()));
             for (const auto& permission : role.keypermission()) {
                 // An old etcd has taken those for no keys.
                 if (KeyInterval::of(permission.key(), permission.range_end()).empty()) continue;
@@ -404,8 +407,8 @@ class Import {
         else
             add.set_hashedpassword(locked ? kvstore::impossible_password() : user.password());
         // Who is there keeps the password that they have there.
-        TRY_VOID(change<pb::AuthUserAddResponse>("UserAdd", add,
-                                                 "etcdserver: user name already exists"));
+        TRY_VOID(
+            change<pb::AuthUserAddResponse>("UserAdd", add, kvstore::errors::user_already_exist()));
         for (const auto& role : user.roles()) {
             pb::AuthUserGrantRoleRequest grant;
             grant.set_user(user.name());
@@ -420,16 +423,16 @@ class Import {
     // `there`: what the target answers when it has that already, which is as good. May be repeated.
     template <class Response, class Request>
     base::Status change(const std::string& method, const Request& request,
-                        std::string_view there = {}) {
+                        const std::optional<base::Error>& there = std::nullopt) {
         const auto until = std::chrono::steady_clock::now() + kPatience;
         for (;;) {
             auto done = target_.call<Response>(("/etcdserverpb.Auth/" + method).c_str(), request);
-            if (done || (!there.empty() && done.error().message == there)) return {};
+            if (done || (there && kvstore::errors::is(done.error(), *there))) return {};
             const bool may_pass = done.error().code == base::Code::kUnavailable ||
                                   done.error().code == base::Code::kDeadlineExceeded;
             if (!may_pass || std::chrono::steady_clock::now() > until)
                 return done.error().with_context(
-                    fmt::format("{} in the target, of {}", method, name_in(request)));
+                    fmt::format("{} on the target for {}", method, name_in(request)));
             std::this_thread::sleep_for(kPause);
         }
     }
@@ -453,10 +456,10 @@ class Import {
         const bool right = was_empty ? read == written_ : read.count() >= written_.count();
         if (right) return {};
         return base::data_loss(
-            fmt::format("{} keys without a lease were written, {} stand in the target{}; does "
-                        "somebody else write there?",
+            fmt::format("verification failed: wrote {} keys without a lease, and the target has "
+                        "{}{}; check for other clients writing to it",
                         written_.count(), read.count(),
-                        read.count() == written_.count() ? ", but not the same" : ""));
+                        read.count() == written_.count() ? " with different contents" : ""));
     }
 
     ImportSource& source_;

@@ -51,7 +51,7 @@ class SnapshotSource final : public ImportSource {
         for (std::size_t bytes = 0; at_ != newest_.end() && bytes < kBatchBytes; ++at_) {
             if (!out.emplace_back().ParseFromArray(at_->second.data(),
                                                    static_cast<int>(at_->second.size())))
-                return base::data_loss("the file changed while it was read");
+                return base::data_loss("the snapshot file changed during the import");
             bytes += at_->second.size();
         }
         return out;
@@ -85,7 +85,8 @@ base::Result<std::unique_ptr<ImportSource>> open_snapshot_source(const std::stri
                                                                  std::string prefix) {
     TRY(auto file, kvstore::SnapshotFile::open(path));
     if (!file->has_checksum())
-        fmt::print(stderr, "import: {} has no SHA-256: it cannot be told whether it is damaged\n",
+        fmt::print(stderr,
+                   "import: {} has no SHA-256 checksum, so its integrity cannot be verified\n",
                    path);
     auto source = std::make_unique<SnapshotSource>(std::move(file), std::move(prefix));
     TRY_VOID(source->load());

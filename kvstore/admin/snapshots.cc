@@ -35,7 +35,7 @@ base::Task<void> receive(base::Loop* loop, Target t, int fd, std::string path) {
         if (!message) break;
         pb::SnapshotResponse response;
         if (!response.ParseFromString(*message))
-            co_return base::internal_error("the answer cannot be read");
+            co_return undecodable_response(t, "/etcdserverpb.Maintenance/Snapshot");
         CO_TRY_VOID(base::write_all(fd, response.blob(), path));
         received += response.blob().size();
         if (::isatty(2) != 0)
@@ -57,7 +57,8 @@ base::Status receive_file(const Target& t, const std::string& path) {
 
 base::Status check_file(const std::string& path) {
     TRY(const auto file, kvstore::SnapshotFile::open(path));
-    if (!file->has_checksum()) return base::data_loss(path + " has no SHA-256: it is cut short");
+    if (!file->has_checksum())
+        return base::data_loss(path + " has no SHA-256 checksum: the download is truncated");
     TRY(const auto summary, file->summary());
     return {};
 }
@@ -72,7 +73,8 @@ base::Result<std::vector<kvstore::Member>> members_of(const RestoreRequest& flag
     for (const auto& text : list) {
         const auto equals = text.find('=');
         if (equals == std::string::npos || equals == 0)
-            return base::invalid_argument("--initial-cluster: \"" + text + "\" is not name=URL");
+            return base::invalid_argument("--initial-cluster: \"" + text +
+                                          "\" must have the form name=URL");
         const std::string name = text.substr(0, equals);
         const std::string url = text.substr(equals + 1);
         if (auto parsed = net::Endpoint::parse(url); !parsed)
@@ -97,25 +99,22 @@ base::Status check(const RestoreRequest& flags, const std::vector<kvstore::Membe
                                   [&](const kvstore::Member& m) { return m.name == flags.name; });
     if (members.empty())
         return base::invalid_argument(
-            "say who the members are: --initial-cluster name=URL,…, or --initial-advertise-peer-"
-            "urls for a cluster of this one");
+            "specify the members with --initial-cluster name=URL,..., or use "
+            "--initial-advertise-peer-urls for a single-member cluster");
     if (own == members.end())
-        return base::invalid_argument("--initial-cluster does not name this member, --name " +
+        return base::invalid_argument("--initial-cluster does not include this member, --name " +
                                       flags.name);
     if (!flags.advertise_peer.empty() && flags.advertise_peer != own->peer_urls)
         return base::invalid_argument(
-            "--initial-advertise-peer-urls is not what --initial-cluster "
-            "says of " +
+            "--initial-advertise-peer-urls does not match the --initial-cluster entry for " +
             flags.name);
     if (flags.bump_revision < 0)
         return base::invalid_argument("--bump-revision must not be negative");
     if (flags.mark_compacted != (flags.bump_revision > 0))
-        return base::invalid_argument(
-            "--bump-revision and --mark-compacted go together: between the old and the new "
-            "revision there is nothing to read");
+        return base::invalid_argument("--bump-revision and --mark-compacted must be set together");
     std::error_code ec;
     if (fs::exists(flags.data_dir, ec) && !fs::is_empty(flags.data_dir, ec))
-        return base::invalid_argument("--data-dir " + flags.data_dir + " is there already");
+        return base::invalid_argument("--data-dir " + flags.data_dir + " already exists");
     return {};
 }
 

@@ -4,6 +4,7 @@
 #include "base/blocking.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
+#include "net/call_failure.h"
 
 namespace tools {
 
@@ -34,7 +35,7 @@ base::Result<Target> target_at(const std::vector<std::string>& endpoints,
 }
 
 bool is_learners(const base::Error& refusal) {
-    return refusal.message == kvstore::errors::not_supported_for_learner().message;
+    return kvstore::errors::is(refusal, kvstore::errors::not_supported_for_learner());
 }
 
 net::GrpcChannelOptions Target::channel() const {
@@ -57,12 +58,21 @@ etcdserverpb::AuthenticateRequest Target::credentials() const {
     return out;
 }
 
+base::Error undecodable_response(const Target& target, std::string_view rpc) {
+    std::string endpoints;
+    for (const auto& endpoint : target.endpoints)
+        endpoints += (endpoints.empty() ? "" : " or ") + endpoint.to_string();
+    return base::internal_error("cannot decode the response to " + std::string(rpc) + " from " +
+                                endpoints + "; check that the endpoint serves the etcd v3 API");
+}
+
 base::Status sign_in(Target* target, base::Millis timeout) {
     auto bytes = call_bytes(*target, kSignIn, target->credentials().SerializeAsString(), timeout);
-    if (!bytes && bytes.error().message == kvstore::errors::auth_not_enabled().message) return {};
+    if (!bytes && kvstore::errors::is(bytes.error(), kvstore::errors::auth_not_enabled()))
+        return {};
     if (!bytes) return bytes.error();
     etcdserverpb::AuthenticateResponse response;
-    if (!response.ParseFromString(*bytes)) return base::internal_error("the answer cannot be read");
+    if (!response.ParseFromString(*bytes)) return undecodable_response(*target, kSignIn);
     target->token = response.token();
     return {};
 }
@@ -72,13 +82,12 @@ base::Result<std::string> call_bytes(const Target& target, const char* path, std
     auto answer = base::run_blocking<std::string>([&](base::Loop& loop) {
         return call_task(&loop, target, path, std::move(message), timeout);
     });
-    // So a server of TLS says that it was not spoken to in TLS.
-    if (!answer && !target.tls &&
-        answer.error().message.find("closed the connection") != std::string::npos)
+    // A TLS server closes the connection of a plain-text client without a response.
+    if (!answer && !target.tls && net::call_failure(answer.error()).closed_by_server)
         return base::Error(answer.error().code,
                            answer.error().message +
-                               ": if it speaks TLS, it has to be asked with --cacert, and with "
-                               "--cert and --key-file where it wants a certificate");
+                               "; if the server uses TLS, pass --cacert, and also --cert and "
+                               "--key-file if it requires a client certificate");
     return answer;
 }
 

@@ -52,12 +52,15 @@ bool is_learners(const base::Error& refusal);
 // Gets the token of the target's user. A store that checks no users gives none and needs none.
 base::Status sign_in(Target* target, base::Millis timeout);
 
+// The error for a response to `rpc` that is not a valid protobuf message. Names the endpoints.
+base::Error undecodable_response(const Target& target, std::string_view rpc);
+
 template <class Response, class Request>
 base::Result<Response> call_at(const Target& target, const char* path, const Request& request) {
     TRY(const std::string bytes,
         call_bytes(target, path, request.SerializeAsString(), target.timeout));
     Response response;
-    if (!response.ParseFromString(bytes)) return base::internal_error("the answer cannot be read");
+    if (!response.ParseFromString(bytes)) return undecodable_response(target, path);
     return response;
 }
 

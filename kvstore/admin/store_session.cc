@@ -15,8 +15,8 @@ struct StoreSession::Call {
 namespace {
 
 bool is_of_token(const base::Error& error) {
-    return error.message == kvstore::errors::invalid_auth_token().message ||
-           error.message == kvstore::errors::auth_old_revision().message;
+    return kvstore::errors::is(error, kvstore::errors::invalid_auth_token()) ||
+           kvstore::errors::is(error, kvstore::errors::auth_old_revision());
 }
 
 }  // namespace
@@ -55,7 +55,7 @@ void StoreSession::sign_in_and_send(std::shared_ptr<Call> call) {
         etcdserverpb::AuthenticateResponse response;
         if (!r) return call->answer.set_value(std::move(r));
         if (!response.ParseFromString(*r))
-            return call->answer.set_value(base::internal_error("the answer cannot be read"));
+            return call->answer.set_value(undecodable_response(target_, kSignIn));
         target_.token = response.token();
         send(call);
     };

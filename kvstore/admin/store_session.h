@@ -25,16 +25,15 @@ class StoreSession {
     Answer begin(const char* path, std::string message);
 
     template <class Response>
-    static base::Result<Response> read(Answer answer) {
+    base::Result<Response> read(const char* path, Answer answer) const {
         TRY(const std::string bytes, answer.get());
         Response response;
-        if (!response.ParseFromString(bytes))
-            return base::internal_error("the answer cannot be read");
+        if (!response.ParseFromString(bytes)) return undecodable_response(target_, path);
         return response;
     }
     template <class Response, class Request>
     base::Result<Response> call(const char* path, const Request& request) {
-        return read<Response>(begin(path, request.SerializeAsString()));
+        return read<Response>(path, begin(path, request.SerializeAsString()));
     }
 
   private:

@@ -39,7 +39,7 @@ void AuthState::clear() {
 
 base::Status AuthState::load(std::string_view key, std::string_view value) {
     const std::string bytes(value);
-    const base::Error damaged = base::data_loss("a record of users and roles is damaged");
+    const base::Error damaged = base::data_loss("a user or role record is corrupt");
     if (key == kStateKey) {
         AuthRecord record;
         if (!record.ParseFromString(bytes)) return damaged;

@@ -149,7 +149,7 @@ base::Status apply(AuthState* auth, const Command& c) {
         case Command::kAuthRoleRevokePermission:
             return auth->revoke_permission(c.auth_role_revoke_permission());
         default:
-            return base::internal_error("an entry that changes no user and no role");
+            return base::internal_error("the auth log entry contains no known operation");
     }
 }
 

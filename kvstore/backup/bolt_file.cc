@@ -57,7 +57,7 @@ struct BoltFile::Walk {
 };
 
 base::Error BoltFile::damaged(std::string_view what) const {
-    return base::data_loss(fmt::format("{}: the bbolt database is damaged: {}", path_, what));
+    return base::data_loss(fmt::format("{}: the bbolt database is corrupt: {}", path_, what));
 }
 
 base::Result<std::unique_ptr<BoltFile>> BoltFile::open(const std::string& path) {
@@ -65,7 +65,7 @@ base::Result<std::unique_ptr<BoltFile>> BoltFile::open(const std::string& path) 
     TRY(out->mapping_, base::Mapping::open(path));
     out->data_ = out->mapping_.bytes();
     if (out->data_.size() < 2 * kMinPage)
-        return base::data_loss(path + ": too short for a bbolt database");
+        return base::data_loss(path + ": the file is too short to be a bbolt database");
     TRY_VOID(out->check_digest());
     TRY_VOID(out->read_head());
     return out;
@@ -76,7 +76,7 @@ base::Status BoltFile::check_digest() {
     data_.remove_suffix(digest);
     sha256_ = base::sha256(data_);
     if (has_checksum() && sha256_ != mapping_.bytes().substr(data_.size()))
-        return base::data_loss(path_ + ": damaged: its SHA-256 does not match");
+        return base::data_loss(path_ + ": corrupt snapshot: the SHA-256 checksum does not match");
     return {};
 }
 
@@ -88,11 +88,12 @@ base::Status BoltFile::read_head() {
         const auto other = parse_meta(data_.substr(at));
         if (other && other->page_size == at && (!best || other->txid > best->txid)) best = other;
     }
-    if (!best) return base::data_loss(path_ + ": no bbolt database: both of its heads are wrong");
+    if (!best)
+        return base::data_loss(path_ + ": not a bbolt database: both meta pages are invalid");
     page_size_ = best->page_size;
     root_ = best->root;
     high_water_ = best->high_water;
-    if (high_water_ > data_.size() / page_size_) return damaged("it is cut short");
+    if (high_water_ > data_.size() / page_size_) return damaged("the file is truncated");
     return {};
 }
 
@@ -100,21 +101,22 @@ base::Result<std::string_view> BoltFile::page(std::uint64_t id) const {
     if (id >= high_water_) return damaged(fmt::format("page {} does not exist", id));
     const std::string_view rest = data_.substr(id * page_size_);
     if (base::load_le<std::uint64_t>(rest.data()) != id)
-        return damaged(fmt::format("page {} says that it is another", id));
+        return damaged(fmt::format("page {} has the wrong ID in its header", id));
     const std::uint64_t pages = std::uint64_t{base::load_le<std::uint32_t>(rest.data() + 12)} + 1;
-    if (pages > high_water_ - id) return damaged(fmt::format("page {} ends behind the end", id));
+    if (pages > high_water_ - id)
+        return damaged(fmt::format("page {} extends past the end of the file", id));
     return rest.substr(0, pages * page_size_);
 }
 
 base::Status BoltFile::walk(Walk* walk, std::string_view page_bytes, int depth) const {
-    if (depth > kMaxDepth || walk->pages_left-- == 0) return damaged("its pages form a circle");
-    if (page_bytes.size() < kPageHeader) return damaged("a page without a head");
+    if (depth > kMaxDepth || walk->pages_left-- == 0) return damaged("its pages form a cycle");
+    if (page_bytes.size() < kPageHeader) return damaged("a page has no header");
     const auto flags = base::load_le<std::uint16_t>(page_bytes.data() + 8);
     const auto count = base::load_le<std::uint16_t>(page_bytes.data() + 10);
     const bool branch = (flags & kBranchPage) != 0;
     if (branch == ((flags & kLeafPage) != 0)) return damaged("a page is neither branch nor leaf");
     if (kPageHeader + std::size_t{count} * kElement > page_bytes.size())
-        return damaged("a page has more elements than room");
+        return damaged("a page's element count exceeds its size");
     for (std::size_t i = 0; i < count; ++i) {
         const std::string_view element = page_bytes.substr(kPageHeader + i * kElement);
         const char* p = element.data();
@@ -127,7 +129,7 @@ base::Status BoltFile::walk(Walk* walk, std::string_view page_bytes, int depth) 
         const std::uint64_t key_size = base::load_le<std::uint32_t>(p + 8);
         const std::uint64_t value_size = base::load_le<std::uint32_t>(p + 12);
         if (at + key_size + value_size > element.size())
-            return damaged("an entry ends behind its page");
+            return damaged("an entry extends past the end of its page");
         TRY_VOID(walk->visit(base::load_le<std::uint32_t>(p), element.substr(at, key_size),
                              element.substr(at + key_size, value_size)));
     }
@@ -160,7 +162,7 @@ base::Status BoltFile::for_each(std::string_view bucket, const Visit& visit) con
         return base::Status();
     }));
     if (found.data() == nullptr) return {};
-    if (found.size() < kBucketHeader) return damaged("a bucket without a head");
+    if (found.size() < kBucketHeader) return damaged("a bucket has no header");
     Walk entries;
     entries.pages_left = high_water_ + 1;
     entries.visit = [&](std::uint32_t flags, std::string_view key, std::string_view value) {

@@ -68,12 +68,12 @@ base::Result<Restored> write_database(const RestoreOptions& options, const raft:
     if (!file->has_checksum() && !options.without_checksum)
         return base::invalid_argument(
             options.snapshot +
-            " has no SHA-256, so it is cut short, or a member's own file: --skip-hash-check takes "
-            "it as it is");
+            " has no SHA-256 checksum: it is truncated, or was copied from a data directory; add "
+            "--skip-hash-check to use it anyway");
     Restored out;
     TRY(out.snapshot, file->summary());
     if (out.snapshot.revision > std::numeric_limits<std::int64_t>::max() - options.bump_revision)
-        return base::invalid_argument(fmt::format("--bump-revision {} is too much for revision {}",
+        return base::invalid_argument(fmt::format("--bump-revision {} overflows revision {}",
                                                   options.bump_revision, out.snapshot.revision));
     out.revision = out.snapshot.revision + options.bump_revision;
     out.cluster_id = options.cluster_id(out.snapshot);
@@ -116,7 +116,8 @@ base::Status write_log(const RestoreOptions& options, std::uint64_t cluster_id,
             wal_options.node = options.id;
             wal_options.fallback = config;
             TRY(wal, raft::Wal::open(*disk, wal_options, &recovered, nullptr));
-            if (!recovered.fresh) return base::invalid_argument("there is a log already");
+            if (!recovered.fresh)
+                return base::invalid_argument("the data directory already contains a Raft log");
             wal->reset(kStart, config, [&] { loop.stop(); });
             return {};
         };

@@ -24,7 +24,7 @@ constexpr std::size_t kHashedBytes = 64 << 10;  // a step
 template <class Message>
 base::Status parse(std::string_view bytes, Message* out) {
     if (out->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return {};
-    return base::data_loss("a record of the database cannot be read");
+    return base::data_loss("cannot decode a database record");
 }
 
 }  // namespace
@@ -44,12 +44,13 @@ std::int64_t SnapshotExport::number(std::string_view key) const {
 }
 
 base::Status SnapshotExport::may_go_on() const {
-    if (stop_.stop_requested()) return base::cancelled("nobody waits for the snapshot any more");
+    if (stop_.stop_requested()) return base::cancelled("the snapshot request was cancelled");
     const std::uint64_t free = base::free_bytes(directory_);
     if (free >= kLeftBytes) return {};
     return base::Error(base::Code::kResourceExhausted,
-                       "etcdserver: no room for a snapshot in " + directory_ + ": the last " +
-                           std::to_string(kLeftBytes >> 20) + " MiB are the store's");
+                       "etcdserver: not enough disk space for a snapshot in " + directory_ +
+                           ": the last " + std::to_string(kLeftBytes >> 20) +
+                           " MiB are reserved for the datastore");
 }
 
 base::Status SnapshotExport::write_spool() {
@@ -111,7 +112,7 @@ base::Result<std::string> SnapshotExport::key_of(const Version& version) const {
     TRY(std::string bytes, bytes_of(version));
     if (version.kind != Version::Kind::kRecord) return bytes;
     const auto record = RecordView::parse(bytes);
-    if (!record) return base::data_loss("a record of the database cannot be read");
+    if (!record) return base::data_loss("cannot decode a database record");
     return std::string(record->key);
 }
 
@@ -122,7 +123,7 @@ base::Result<std::string> SnapshotExport::record_of(const Version& version) cons
     auto record = cursor_->get(schema::large_key(bytes, version.revision));
     if (!record)
         return base::data_loss("the large record of revision " + std::to_string(version.revision) +
-                               " is not there");
+                               " is missing");
     return std::move(*record);
 }
 
@@ -143,8 +144,8 @@ base::Status SnapshotExport::order(Versions::iterator begin, Versions::iterator 
         TRY(const std::string key, key_of(*it));
         const auto sub = subs.find(key);
         if (sub == subs.end() || !sorted.emplace(sub->second, *it).second)
-            return base::data_loss("what happened at revision " + std::to_string(revision) +
-                                   " cannot be read");
+            return base::data_loss("the change record of revision " + std::to_string(revision) +
+                                   " cannot be decoded");
     }
     std::transform(sorted.begin(), sorted.end(), begin, [](const auto& e) { return e.second; });
     return {};

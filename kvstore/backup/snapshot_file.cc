@@ -13,7 +13,7 @@
 namespace kvstore {
 
 base::Error SnapshotFile::damaged(std::string_view what) const {
-    return base::data_loss(fmt::format("{}: damaged: {}", path_, what));
+    return base::data_loss(fmt::format("{}: corrupt snapshot: {}", path_, what));
 }
 
 base::Result<std::unique_ptr<SnapshotFile>> SnapshotFile::open(const std::string& path) {
@@ -25,16 +25,16 @@ base::Status SnapshotFile::for_each_version(const OnVersion& visit) const {
     Version last;
     return bolt_->for_each(etcd::kKeys, [&](std::string_view key, std::string_view value) {
         const auto at = etcd::parse_revision(key);
-        if (!at) return base::Status(damaged("a key of the bucket \"key\" is no revision"));
+        if (!at) return base::Status(damaged("a key in the bucket \"key\" is not a revision"));
         Version version{at->main, at->sub, at->is_deletion, {}, value};
         if (std::pair(at->main, at->sub) <= std::pair(last.revision, last.sub))
-            return base::Status(damaged(fmt::format("revision {} is not in its place", at->main)));
+            return base::Status(damaged(fmt::format("revision {} is out of order", at->main)));
         if (!value.empty()) {
             const auto record = RecordView::parse(value);
             if (!record || record->key.empty() || record->apart ||
                 (!at->is_deletion && record->mod_revision != at->main))
                 return base::Status(
-                    damaged(fmt::format("the record of revision {} cannot be read", at->main)));
+                    damaged(fmt::format("cannot decode the record of revision {}", at->main)));
             version.record = *record;
         }
         last = version;
@@ -47,7 +47,7 @@ base::Status SnapshotFile::for_each_lease(const OnLease& visit) const {
         EtcdLease theirs;
         if (key.size() != sizeof(std::int64_t) ||
             !theirs.ParseFromArray(value.data(), static_cast<int>(value.size())))
-            return base::Status(damaged("a lease cannot be read"));
+            return base::Status(damaged("cannot decode a lease"));
         LeaseRecord lease;
         lease.set_ttl_seconds(theirs.ttl());
         lease.set_remaining_seconds(theirs.remaining_ttl());
@@ -60,7 +60,7 @@ base::Status SnapshotFile::for_each_record(std::string_view bucket, const Visit&
     return bolt_->for_each(bucket, [&](std::string_view /*name*/, std::string_view bytes) {
         Record record;
         if (!record.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())))
-            return base::Status(damaged("a user or a role cannot be read"));
+            return base::Status(damaged("cannot decode a user or role"));
         return visit(record);
     });
 }
@@ -79,7 +79,7 @@ base::Result<AuthRecord> SnapshotFile::auth() const {
         if (key == etcd::kAuthEnabled) out.set_enabled(value == "\1");
         if (key == etcd::kAuthRevision) {
             if (value.size() != sizeof(std::uint64_t))
-                return base::Status(damaged("the revision of users and roles cannot be read"));
+                return base::Status(damaged("cannot decode the auth revision"));
             out.set_revision(base::load_be<std::uint64_t>(value.data()));
         }
         return base::Status();
@@ -93,7 +93,7 @@ base::Result<std::int64_t> SnapshotFile::compacted() const {
         if (key != etcd::kFinishedCompaction && key != etcd::kScheduledCompaction)
             return base::Status();
         const auto at = etcd::parse_revision(value);
-        if (!at) return base::Status(damaged("the compacted revision cannot be read"));
+        if (!at) return base::Status(damaged("cannot decode the compacted revision"));
         out = std::max(out, at->main);
         return base::Status();
     }));
@@ -107,7 +107,7 @@ base::Result<SnapshotSummary> SnapshotFile::summary() const {
     TRY(const auto buckets, bolt_->buckets());
     if (std::find(buckets.begin(), buckets.end(), etcd::kKeys) == buckets.end())
         return base::data_loss(path_ +
-                               ": a bbolt database, but none of etcd's: it has no bucket \"key\"");
+                               ": not an etcd snapshot: the bbolt database has no bucket \"key\"");
     for (const auto& bucket : buckets) {
         out.hash = base::crc32c(bucket, out.hash);
         TRY_VOID(bolt_->for_each(bucket, [&](std::string_view key, std::string_view value) {
@@ -139,8 +139,9 @@ base::Result<SnapshotSummary> SnapshotFile::summary() const {
     TRY_VOID(auth());
     TRY(out.compacted, compacted());
     if (out.compacted > out.revision)
-        return damaged(fmt::format("revision {} is compacted, and the newest is {}", out.compacted,
-                                   out.revision));
+        return damaged(
+            fmt::format("the compacted revision {} is greater than the latest revision {}",
+                        out.compacted, out.revision));
     return out;
 }
 

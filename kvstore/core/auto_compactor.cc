@@ -50,16 +50,17 @@ base::Result<AutoCompactor::Options> AutoCompactor::parse(const std::string& mod
     Options out;
     if (mode != "periodic" && mode != "revision")
         return base::invalid_argument("--auto-compaction-mode: \"" + mode +
-                                      "\" is neither periodic nor revision");
+                                      "\" must be periodic or revision");
     if (retention.empty() || retention == "0") return out;
     const auto plain = number(retention);
     const bool periodic = mode == "periodic";
     std::optional<std::int64_t> value = plain;
     if (periodic) value = plain ? duration_ms(retention + "h") : duration_ms(retention);
     if (!value)
-        return base::invalid_argument("--auto-compaction-retention: \"" + retention +
-                                      (periodic ? "\" is neither hours nor a duration like 30m"
-                                                : "\" is no number of revisions"));
+        return base::invalid_argument(
+            "--auto-compaction-retention: \"" + retention +
+            (periodic ? "\" must be a number of hours or a duration such as 30m"
+                      : "\" must be a number of revisions"));
     if (*value == 0) return out;
     out.mode = periodic ? Mode::kPeriodic : Mode::kRevision;
     out.retention = *value;

@@ -102,14 +102,14 @@ base::Status check_promote(const std::vector<Member>& members, raft::NodeId id) 
 
 base::Status check_change(const std::vector<Member>& members,
                           const std::vector<MembershipChange>& changes) {
-    if (changes.empty()) return base::invalid_argument("nothing to promote and nobody to remove");
+    if (changes.empty()) return base::invalid_argument("no members to promote or remove");
     std::vector<Member> after = members;
     for (const auto& change : changes) {
         const auto same = [&](const Member& m) { return m.id == change.member.id; };
         if (std::count_if(changes.begin(), changes.end(), [&](const MembershipChange& other) {
                 return other.member.id == change.member.id;
             }) > 1)
-            return base::invalid_argument("a member is named twice");
+            return base::invalid_argument("a member is listed more than once");
         const auto it = std::find_if(after.begin(), after.end(), same);
         if (it == after.end()) return errors::member_not_found();
         if (change.kind == MembershipChange::Kind::kRemove)

@@ -15,7 +15,7 @@ void Ballast::make() {
 
 bool Ballast::give_up() {
     if (!there_.exchange(false)) return false;
-    LOG_WARN("kvstore", "the disk is full: giving up {}, which was kept for that", path_);
+    LOG_WARN("kvstore", "the disk is full; releasing the reserve file {}", path_);
     return files_.remove_all(path_).has_value();
 }
 

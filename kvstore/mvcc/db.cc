@@ -39,7 +39,7 @@ Database::Database(std::shared_ptr<Level> level)
     on_failure = level_->options.on_failure;
     if (on_failure) return;
     on_failure = [](const base::Error& error) {
-        LOG_ERROR("kvstore", "the database failed, and what it holds is unknown: {}",
+        LOG_ERROR("kvstore", "fatal database error; its contents are in an unknown state: {}",
                   error.message);
         std::abort();
     };
@@ -141,7 +141,7 @@ namespace {
 base::Histogram& commit_seconds() {
     static base::Histogram& h = base::metrics().histogram(
         "etcd_disk_backend_commit_duration_seconds",
-        "How long LevelDB takes to write what a batch of the log changed (not synced).",
+        "Latency of writing one applied batch to LevelDB, without fsync, in seconds.",
         {0.00001, 0.000025, 0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.002, 0.004, 0.008,
          0.016,   0.032,    0.064,   0.128,  0.256,   0.512,  1.024, 2.048, 4.096, 8.192});
     return h;
@@ -210,7 +210,7 @@ base::Status Database::sync() {
     if (level_->env().lacks_room() || (written > kLittle && level_->room() < written))
         return base::Error(
             base::Code::kResourceExhausted,
-            "no room on the disk for what " + level_->options.directory + " has in memory");
+            "not enough disk space to flush the in-memory data of " + level_->options.directory);
     return level_->write_memtable();
 }
 

@@ -77,7 +77,8 @@ base::Result<std::uint64_t> DatabaseDirectory::read_current() const {
     if (!text) return text.error();
     std::uint64_t generation = 0;
     const auto [end, ec] = std::from_chars(text->data(), text->data() + text->size(), generation);
-    if (ec != std::errc() || *end != '\n') return base::data_loss(path + " does not hold a number");
+    if (ec != std::errc() || *end != '\n')
+        return base::data_loss(path + " does not contain a number");
     return generation;
 }
 
@@ -87,7 +88,7 @@ base::Result<std::unique_ptr<Database>> DatabaseDirectory::open() {
     TRY(const auto generations, files_.directories_in(directory_));
     for (const std::string& name : generations) {
         if (name == std::to_string(current_)) continue;
-        LOG_INFO("kvstore", "removing {}/{}, which is not in use", directory_, name);
+        LOG_INFO("kvstore", "removing unused {}/{}", directory_, name);
         TRY_VOID(files_.remove_all(directory_ + "/" + name));
     }
     options_.directory = path_of(current_);
@@ -132,7 +133,7 @@ DatabaseDirectory::Installer::~Installer() {
 base::Status DatabaseDirectory::Installer::add(std::string_view chunk) {
     // Once its memtables are full, whoever writes would wait for the disk.
     if (owner_.files_.space(owner_.directory_).free < 3 * owner_.options_.write_buffer_bytes)
-        return base::Error(base::Code::kResourceExhausted, "no room on the disk for a snapshot");
+        return base::Error(base::Code::kResourceExhausted, "not enough disk space for a snapshot");
     return parser_.add(chunk);
 }
 
@@ -155,13 +156,13 @@ void DatabaseDirectory::Installer::take(std::string_view key, std::string_view v
 }
 
 base::Status DatabaseDirectory::Installer::seal() {
-    if (!parser_.complete()) return base::data_loss("the snapshot ends too early");
-    if (!of_format_) return base::data_loss("the snapshot does not say that it is of this format");
+    if (!parser_.complete()) return base::data_loss("the snapshot is truncated");
+    if (!of_format_) return base::data_loss("the snapshot has no valid format marker");
     if (!malformed_.empty())
-        return base::data_loss("the snapshot has " + malformed_ + " that cannot be read");
+        return base::data_loss("the snapshot contains " + malformed_ + " that cannot be decoded");
     db_->commit();
     if (has_unfinished(*db_, MvccStore(*db_).revision()))
-        return base::data_loss("the snapshot has changes behind its revision");
+        return base::data_loss("the snapshot contains changes newer than its revision");
     TRY_VOID(db_->sync());
     db_.reset();
     return {};

@@ -20,7 +20,7 @@ constexpr std::size_t kMaxHead = 21;
 }  // namespace
 
 base::Error SnapshotParser::damaged(std::string_view rest, std::string_view what) const {
-    return base::data_loss(fmt::format("the snapshot is damaged at byte {}: {}",
+    return base::data_loss(fmt::format("the snapshot is corrupt at byte {}: {}",
                                        taken_ + (pending_.size() - rest.size()), what));
 }
 
@@ -30,7 +30,7 @@ base::Status SnapshotParser::add(std::string_view chunk) {
     if (!has_header_) {
         if (!kMagic.starts_with(rest.substr(0, kMagic.size())))
             return base::data_loss(
-                "not a snapshot of Coxswain, or one of another version: it begins otherwise");
+                "unrecognized header: not a Coxswain snapshot, or from an incompatible version");
         if (rest.size() < kMagic.size()) return {};
         crc_ = base::crc32c(kMagic, crc_);
         rest.remove_prefix(kMagic.size());
@@ -40,7 +40,7 @@ base::Status SnapshotParser::add(std::string_view chunk) {
         TRY(const bool taken, take_one(&rest));
         if (!taken) break;
     }
-    if (complete_ && !rest.empty()) return damaged(rest, "there are bytes behind its end");
+    if (complete_ && !rest.empty()) return damaged(rest, "unexpected data after the end marker");
     const std::size_t used = pending_.size() - rest.size();
     taken_ += used;
     pending_.erase(0, used);
@@ -49,16 +49,16 @@ base::Status SnapshotParser::add(std::string_view chunk) {
 
 base::Result<bool> SnapshotParser::take_one(std::string_view* rest) {
     if (rest->front() == kTrailer) return take_trailer(rest);
-    if (rest->front() != kEntry) return damaged(*rest, "neither an entry nor the end begins there");
+    if (rest->front() != kEntry) return damaged(*rest, "expected an entry or the end marker");
     std::string_view at = rest->substr(1);
     std::uint64_t key_size = 0;
     std::uint64_t value_size = 0;
     if (!base::take_varint(&at, &key_size) || !base::take_varint(&at, &value_size)) {
-        if (rest->size() > kMaxHead) return damaged(*rest, "an entry without its lengths");
+        if (rest->size() > kMaxHead) return damaged(*rest, "an entry has no valid length header");
         return false;
     }
     if (key_size > kMaxLength || value_size > kMaxLength)
-        return damaged(*rest, "an entry of an impossible length");
+        return damaged(*rest, "an entry has an invalid length");
     if (at.size() < key_size + value_size) return false;
     const std::size_t used = rest->size() - at.size() + key_size + value_size;
     crc_ = base::crc32c(rest->substr(0, used), crc_);
@@ -73,9 +73,9 @@ base::Result<bool> SnapshotParser::take_trailer(std::string_view* rest) {
     const auto count = base::load_le<std::uint64_t>(rest->data() + 1);
     const auto crc = base::load_le<std::uint32_t>(rest->data() + 1 + sizeof count);
     crc_ = base::crc32c(rest->substr(0, kTrailerBytes - sizeof crc), crc_);
-    if (crc != crc_) return damaged(*rest, "the checksum of all before does not match");
+    if (crc != crc_) return damaged(*rest, "checksum mismatch");
     if (count != count_)
-        return damaged(*rest, fmt::format("{} entries stand there for {}", count_, count));
+        return damaged(*rest, fmt::format("found {} entries, expected {}", count_, count));
     complete_ = true;
     rest->remove_prefix(kTrailerBytes);
     return true;

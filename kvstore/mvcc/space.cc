@@ -25,7 +25,7 @@ base::Result<std::optional<std::string>> Database::defragment(const std::string&
                                                               std::size_t bytes) const {
     if (level_->env().lacks_room() || level_->room() < level_->merge_bytes())
         return base::Error(base::Code::kResourceExhausted,
-                           "etcdserver: no room on the disk to rewrite tables: " +
+                           "etcdserver: not enough disk space to rewrite tables: " +
                                std::to_string((level_->merge_bytes() >> 20) + 1) +
                                " MiB must be free");
     std::optional<std::string> end;

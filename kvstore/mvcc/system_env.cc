@@ -19,7 +19,7 @@ namespace {
 using leveldb::Slice;
 using leveldb::Status;
 
-constexpr std::string_view kFull = "no space is left on the disk";
+constexpr std::string_view kFull = "no space left on the disk";
 constexpr std::size_t kBuffered = 64 << 10;
 
 Status failed(const std::string& name, int error) {
@@ -31,7 +31,7 @@ Status failed(const std::string& name, int error) {
 // What the disk cannot give back is lost.
 Status unreadable(const std::string& name, int error) {
     if (error != EIO) return failed(name, error);
-    return Status::Corruption(name, std::string("cannot be read: ") + std::strerror(error));
+    return Status::Corruption(name, std::string("read failed: ") + std::strerror(error));
 }
 
 class Reader final : public leveldb::SequentialFile, public leveldb::RandomAccessFile {

@@ -82,12 +82,13 @@ leveldb::Status TablesEnv::patiently(const std::function<leveldb::Status()>& wri
         auto status = write();
         if (!patient_ || !is_disk_full(status)) {
             if (lacks_room_.exchange(false) && status.ok())
-                LOG_INFO("kvstore", "the database is written to again");
+                LOG_INFO("kvstore", "database writes have resumed");
             return status;
         }
         if (make_room_ && make_room_()) continue;
         if (!lacks_room_.exchange(true))
-            LOG_ERROR("kvstore", "the database waits for space: {}", status.ToString());
+            LOG_ERROR("kvstore", "database writes are blocked until there is free disk space: {}",
+                      status.ToString());
         target()->SleepForMicroseconds(kLookMicros);
     }
 }

@@ -20,7 +20,7 @@ base::Status undo(Database& db, const std::string& place, const std::string& wha
     const auto change = schema::parse_change(what);
     const auto damaged = [&] {
         return base::data_loss("the database's unfinished deletion at revision " +
-                               std::to_string(at->revision) + " cannot be taken back");
+                               std::to_string(at->revision) + " cannot be rolled back");
     };
     if (!change || !change->is_delete || change->replaced == 0) return damaged();
     const auto bytes = db.get(schema::version_key(change->key, change->replaced));
@@ -60,7 +60,8 @@ base::Status undo_unfinished(Database& db, std::int64_t newest) {
         count += changes.size();
     }
     if (count > 0)
-        LOG_INFO("kvstore", "a deletion was cut off after {} keys; it is carried out again", count);
+        LOG_INFO("kvstore",
+                 "a range deletion was interrupted after {} keys and will be applied again", count);
     return {};
 }
 

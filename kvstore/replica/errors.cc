@@ -22,8 +22,7 @@ base::Error of(raft::Reject reject) {
         case Reject::kNotLearner:
             return not_learner();
         case Reject::kLearnerNotReady:
-            return {Code::kFailedPrecondition,
-                    "etcdserver: can only promote a learner member which is in sync with leader"};
+            return learner_not_ready();
         case Reject::kUnhealthy:
             return {Code::kUnavailable, "etcdserver: unhealthy cluster"};
         case Reject::kMalformed:

@@ -24,10 +24,10 @@ base::Status Replica::Impl::open() {
     TRY(wal, raft::Wal::open(*env.disk, std::move(wal_options), &recovered, [this] { ready(); }));
     if (recovered.torn_tail_cut) ++counters.torn_tails_cut;
     if (!recovered.damaged_vote.empty())
-        LOG_WARN("replica", "one copy of the vote record was damaged, and is written again: {}",
+        LOG_WARN("replica", "one copy of the vote record was corrupt and is being rewritten: {}",
                  recovered.damaged_vote);
     if (recovered.damaged_in)
-        LOG_WARN("replica", "this member has no vote until the others have repaired it");
+        LOG_WARN("replica", "this member will not vote until it has been repaired from its peers");
     const bool never_ran = recovered.log.last == Index(0) && recovered.hard.term == Term(0) &&
                            machine.applied().index == Index(0);
     if (never_ran && !options.initial_members.empty()) {
@@ -88,10 +88,11 @@ base::Status Replica::Impl::reconcile(raft::WalRecovered* recovered) {
     const Position applied = machine.applied();
     const raft::RecoveredLog& log = recovered->log;
     if (applied.index < log.base.index)
-        return rebuild_log(recovered,
-                           fmt::format("the store's data ends at entry {}, but the log begins "
-                                       "after {}: a part of it was lost",
-                                       applied.index, log.base.index));
+        return rebuild_log(
+            recovered,
+            fmt::format(
+                "the database ends at entry {}, but the Raft log begins after {}: data was lost",
+                applied.index, log.base.index));
     Term logged = log.base.term;
     for (const Position& run : log.term_starts)
         if (run.index <= applied.index) logged = run.term;
@@ -126,9 +127,9 @@ base::Status Replica::Impl::rebuild_log(raft::WalRecovered* recovered, const std
     }
     const std::size_t others = config.voters() - (config.is_voter(options.id) ? 1 : 0);
     if (others == 0)
-        return base::data_loss(damage +
-                               ", and no other member can give it back: restore a snapshot");
-    LOG_ERROR("replica", "{}; the rest comes from the other members", damage);
+        return base::data_loss(
+            damage + ", and there is no other member to repair it from; restore a snapshot");
+    LOG_ERROR("replica", "{}; fetching the missing entries from the other members", damage);
     if (!recovered->damaged_in) {
         recovered->damaged_in = recovered->hard.term;
         wal->note_damage(*recovered->damaged_in);
@@ -139,7 +140,8 @@ base::Status Replica::Impl::rebuild_log(raft::WalRecovered* recovered, const std
 
 void Replica::Impl::restart_log(raft::WalRecovered* recovered, raft::Config config) {
     const Position applied = machine.applied();
-    LOG_INFO("replica", "the log ends at {}, the state at {}: going on from the state",
+    LOG_INFO("replica",
+             "the Raft log ends at entry {} and the database at {}; continuing from the database",
              recovered->log.last, applied.index);
     ++counters.states_ahead_of_log;
     ++opening_writes;

@@ -80,14 +80,14 @@ void Replica::Impl::carry_out(raft::Effects effects) {
     }
     if (effects.status) status_changed();
     if (effects.damaged_in) {
-        LOG_ERROR(
-            "replica",
-            "this member has run before, and its data is gone; it has no vote until it has all "
-            "that is committed from the others");
+        LOG_ERROR("replica",
+                  "this member ran before but its data is missing; it will not vote until it has "
+                  "received all committed entries from its peers");
         wal->note_damage(*effects.damaged_in);
     }
     if (effects.repaired) {
-        LOG_INFO("replica", "repaired: this member has all that is committed, and votes again");
+        LOG_INFO("replica",
+                 "repair complete: this member has all committed entries and votes again");
         wal->forget_damage();
     }
     for (const auto& read : effects.reads)

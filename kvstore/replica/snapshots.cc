@@ -31,7 +31,7 @@ void Replica::Impl::send_snapshot(raft::NodeId to) {
     head.log_term = position.term;
     head.payload = std::make_shared<const std::string>(
         encode(raft::ConfigEntry{{}, core->log().config_at(position.index)}));
-    LOG_INFO("replica", "streaming a snapshot at {} to {:x}", position.index, to);
+    LOG_INFO("replica", "sending a snapshot at index {} to {:x}", position.index, to);
     std::shared_ptr<SnapshotReader> shared = std::move(*reader);
     const std::uint64_t number = ++last_stream;
     streams[to] = {position, number};
@@ -65,22 +65,22 @@ base::Status Replica::Impl::on_snapshot_begin(const raft::Message& head) {
     incoming.reset();
     TRY(auto writer, machine.begin_install({head.index, head.log_term}));
     incoming = Incoming{head, std::move(writer)};
-    LOG_INFO("replica", "receiving a snapshot at {} from {:x}", head.index, head.from);
+    LOG_INFO("replica", "receiving a snapshot at index {} from {:x}", head.index, head.from);
     return {};
 }
 
 base::Status Replica::Impl::on_snapshot_chunk(raft::NodeId from, std::string_view chunk) {
     if (!incoming || incoming->head.from != from || installing)
-        return base::Error(base::Code::kAborted, "another snapshot took its place");
+        return base::Error(base::Code::kAborted, "superseded by another snapshot");
     return incoming->writer->write(chunk);
 }
 
 base::Status Replica::Impl::on_snapshot_end(raft::NodeId from) {
     if (!incoming || incoming->head.from != from || installing)
-        return base::Error(base::Code::kAborted, "another snapshot took its place");
+        return base::Error(base::Code::kAborted, "superseded by another snapshot");
     // Nothing is given up for a copy that is not whole.
     if (auto sealed = incoming->writer->seal(); !sealed) {
-        LOG_WARN("replica", "the snapshot from {:x} is refused: {}", from, sealed.error().message);
+        LOG_WARN("replica", "rejected the snapshot from {:x}: {}", from, sealed.error().message);
         incoming.reset();
         return sealed;
     }
@@ -124,7 +124,7 @@ void Replica::Impl::installed(raft::Effects effects) {
     incoming.reset();
     CHECK(machine.applied() == position);
     ++counters.snapshots_installed;
-    LOG_INFO("replica", "installed a snapshot at {}", position.index);
+    LOG_INFO("replica", "installed a snapshot at index {}", position.index);
     // Whether what we had sent is part of it cannot be told.
     for (auto& done : proposals.take_sent())
         done(errors::timeout_leader_failed());
@@ -150,7 +150,7 @@ void Replica::Impl::look_for_space() {
     const base::Status state =
         enough ? base::Status()
                : base::Error(base::Code::kResourceExhausted,
-                             "the disk is nearly full: only what frees space is taken");
+                             "the disk is nearly full; only requests that free space are accepted");
     for (const auto& f : storage_observers)
         f(state);
 }

@@ -73,9 +73,9 @@ void change_with_password(Gate& gate, Request request, bool has_password,
     const bool is_hashed =
         has_password && request.password().empty() && !request.hashedpassword().empty();
     if (is_hashed && !is_password_record(request.hashedpassword()))
-        return done(base::invalid_argument("etcdserver: hashedPassword is no record of bcrypt"));
+        return done(base::invalid_argument("etcdserver: hashedPassword is not a bcrypt hash"));
     if (!can_be_password(request.password()))
-        return done(base::invalid_argument("etcdserver: a password cannot hold a zero byte"));
+        return done(base::invalid_argument("etcdserver: a password must not contain a NUL byte"));
     auto password =
         std::make_shared<std::string>(is_hashed ? request.hashedpassword() : request.password());
     request.clear_hashedpassword();
@@ -136,8 +136,7 @@ void checked(AttemptPtr a) {
         return finish(*a, std::move(*a->token));
     }
     auto made = [a](base::Result<std::string> token) {
-        if (!token && token.error().message == errors::auth_old_revision().message)
-            return once_more(a);
+        if (!token && errors::is(token.error(), errors::auth_old_revision())) return once_more(a);
         if (!token) return a->done(token.error());
         finish(*a, std::move(*token));
     };

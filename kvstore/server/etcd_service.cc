@@ -62,8 +62,7 @@ base::Awaitable<void> keep_alive(Node* node, std::shared_ptr<Gate> gate,
         if (!*message) co_return stream->finish();
         pb::LeaseKeepAliveRequest request;
         if (!request.ParseFromString(**message))
-            co_return stream->finish(
-                base::invalid_argument("the request's message cannot be read"));
+            co_return stream->finish(base::invalid_argument("cannot decode the request message"));
         auto start = [node, gate, stream,
                       id = request.id()](Done<pb::LeaseKeepAliveResponse> resolve) {
             gate->resolve(*stream,

@@ -61,7 +61,7 @@ void answer(net::GrpcCall& call, const base::Result<T>& result) {
 }
 
 inline base::Error unreadable_message() {
-    return base::invalid_argument("the request's message cannot be read");
+    return base::invalid_argument("cannot decode the request message");
 }
 
 // A unary method: `handle(request, done)` or `handle(request, done, caller)`.

@@ -48,12 +48,12 @@ class GrpcMetrics final : public net::GrpcObserver {
         m.labels = {{"grpc_method", std::string(path.substr(slash + 1))},
                     {"grpc_service", std::string(path.substr(1, slash - 1))},
                     {"grpc_type", type_of(path)}};
-        m.started = &base::metrics().counter("grpc_server_started_total", "RPCs that were begun.",
-                                             m.labels);
+        m.started = &base::metrics().counter("grpc_server_started_total",
+                                             "Number of RPCs started on the server.", m.labels);
         m.received = &base::metrics().counter("grpc_server_msg_received_total",
-                                              "Messages received of RPCs.", m.labels);
-        m.sent = &base::metrics().counter("grpc_server_msg_sent_total", "Messages sent of RPCs.",
-                                          m.labels);
+                                              "Number of gRPC messages received.", m.labels);
+        m.sent = &base::metrics().counter("grpc_server_msg_sent_total",
+                                          "Number of gRPC messages sent.", m.labels);
         return methods_.size() - 1;
     }
     void started(std::size_t method) override { methods_[method].started->add(); }
@@ -65,7 +65,7 @@ class GrpcMetrics final : public net::GrpcObserver {
             base::Labels labels = m.labels;
             labels.insert(labels.begin(), {"grpc_code", code_label(static_cast<int>(at))});
             counter = &base::metrics().counter("grpc_server_handled_total",
-                                               "RPCs that ended, by their code.", labels);
+                                               "Number of RPCs completed, by status code.", labels);
             m.handled[at].store(counter, std::memory_order_release);
         }
         counter->add();
@@ -90,11 +90,10 @@ class GrpcMetrics final : public net::GrpcObserver {
     };
     std::mutex mutex_;
     std::deque<Method> methods_;
-    base::Counter& received_bytes_ =
-        base::metrics().counter("etcd_network_client_grpc_received_bytes_total",
-                                "Bytes of messages received from clients.");
+    base::Counter& received_bytes_ = base::metrics().counter(
+        "etcd_network_client_grpc_received_bytes_total", "Bytes received from gRPC clients.");
     base::Counter& sent_bytes_ = base::metrics().counter(
-        "etcd_network_client_grpc_sent_bytes_total", "Bytes of messages sent to clients.");
+        "etcd_network_client_grpc_sent_bytes_total", "Bytes sent to gRPC clients.");
 };
 
 }  // namespace

@@ -18,7 +18,7 @@ constexpr const char* kSerializable = "serializable_read";
 constexpr const char* kLinearizable = "linearizable_read";
 constexpr const char* kNonLearner = "non_learner";
 
-constexpr const char* kLeaving = "the member is about to stop";
+constexpr const char* kLeaving = "the member is shutting down";
 
 struct Probe {
     const char* path;

@@ -119,7 +119,7 @@ base::Result<std::string> to_message(const gp::Descriptor& type, std::string_vie
     if (text.find_first_not_of(" \t\r\n") != text.npos) {
         if (has_nameless_member(text))
             return base::invalid_argument(
-                fmt::format("the request is no {}: a field has no name", type.name()));
+                fmt::format("the request is not a valid {}: a field name is empty", type.name()));
         gp::util::JsonParseOptions options;
         options.ignore_unknown_fields = true;  // as etcd's does: of a newer client
         const auto status = gp::util::JsonStringToMessage(
@@ -129,7 +129,7 @@ base::Result<std::string> to_message(const gp::Descriptor& type, std::string_vie
             message.get(), options);
         if (!status.ok())
             return base::invalid_argument(
-                fmt::format("the request is no {}: {}", type.name(), status.ToString()));
+                fmt::format("the request is not a valid {}: {}", type.name(), status.ToString()));
     }
     return message->SerializeAsString();
 }
@@ -137,7 +137,7 @@ base::Result<std::string> to_message(const gp::Descriptor& type, std::string_vie
 base::Result<std::string> from_message(const gp::Descriptor& type, std::string_view bytes) {
     auto message = make(type);
     if (!message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size())))
-        return base::internal_error("the answer's message cannot be read");
+        return base::internal_error("cannot convert the response message to JSON");
     gp::util::JsonPrintOptions options;
     options.preserve_proto_field_names = true;
     std::string out;
@@ -152,7 +152,7 @@ base::Result<std::optional<std::string>> take_object(std::string* pending) {
         pending->clear();
         return std::optional<std::string>();
     }
-    if ((*pending)[begin] != '{') return base::invalid_argument("the request is no JSON object");
+    if ((*pending)[begin] != '{') return base::invalid_argument("the request is not a JSON object");
     int depth = 0;
     bool quoted = false;
     for (std::size_t i = begin; i < pending->size(); ++i) {

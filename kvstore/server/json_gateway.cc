@@ -118,7 +118,7 @@ class JsonExchange final : public net::Exchange {
   private:
     base::Result<std::optional<std::string>> at_end() {
         if (!pending_.empty())
-            return base::invalid_argument("the request's JSON object is not complete");
+            return base::invalid_argument("the request's JSON object is incomplete");
         // No body at all is a message without fields, where one is wanted.
         if (taken_++ == 0 && !method_.client_streaming())
             return std::optional<std::string>(net::grpc_frame({}));

@@ -41,8 +41,9 @@ base::Result<std::map<std::string, std::string>> parse_options(std::string_view 
         const std::string name(part.substr(0, equals));
         if (equals == part.npos ||
             (name != "pub-key" && name != "priv-key" && name != "sign-method" && name != "ttl"))
-            return base::invalid_argument(
-                fmt::format("jwt: {} is none of pub-key=, priv-key=, sign-method=, ttl=", part));
+            return base::invalid_argument(fmt::format(
+                "jwt: unknown option {}; expected pub-key=, priv-key=, sign-method= or ttl=",
+                part));
         out[name] = part.substr(equals + 1);
     }
     return out;
@@ -65,7 +66,7 @@ base::Result<std::shared_ptr<const Jwt>> Jwt::open(std::string_view text) {
         const auto ttl = parse_seconds(options["ttl"]);
         if (!ttl)
             return base::invalid_argument(
-                fmt::format("jwt: ttl={} is no duration like 5m", options["ttl"]));
+                fmt::format("jwt: ttl={} is not a duration such as 5m", options["ttl"]));
         ttl_seconds = *ttl;
     }
     std::string private_pem, public_pem;

@@ -18,7 +18,7 @@ constexpr base::Millis kOnlyAttempt{5000};
 void LeaderCalls::ask(const Member& leader, Call call) {
     if (!leader.client_urls.empty()) return send(leader, std::move(call));
     if (stops_ || waiting_.size() == kMostWaitingForAddress)
-        return call.done(base::unavailable("the leader has not published its address yet"));
+        return call.done(base::unavailable("the leader has not published its client URL yet"));
     if (waiting_.empty()) retry_.every(kAddressRetry, [this] { ask_again(); });
     waiting_.push_back(std::move(call));
 }
@@ -34,7 +34,7 @@ void LeaderCalls::ask_again() {
         else if (++call.retries < kAddressRetries)
             waiting_.push_back(std::move(call));
         else
-            call.done(base::unavailable("the leader has not published its address"));
+            call.done(base::unavailable("the leader has not published its client URL yet"));
     }
     if (waiting_.empty()) retry_.cancel();
 }
@@ -60,7 +60,7 @@ void LeaderCalls::stop_waiting() {
     stops_ = true;
     retry_.cancel();
     for (Call& call : std::exchange(waiting_, {}))
-        call.done(base::unavailable("this member stops"));
+        call.done(base::unavailable("this member is shutting down"));
 }
 
 }  // namespace kvstore

@@ -29,7 +29,7 @@ void MembershipWatch::check() {
     was_member_ = was_member_ || own;
     checks_out_ = own || !was_member_ || replica_.is_leader() ? 0 : checks_out_ + 1;
     if (checks_out_ != kChecksToLeave) return;
-    LOG_ERROR("store", "this member was removed from the cluster; it stops");
+    LOG_ERROR("store", "this member was removed from the cluster and is shutting down");
     timer_.cancel();
     options_.on_removed();
 }

@@ -50,13 +50,13 @@ base::Awaitable<void> range_stream(Node* node, std::shared_ptr<Gate> gate,
     if (!message) co_return stream->finish(message.error());
     pb::RangeRequest request;
     if (!*message || !request.ParseFromString(**message))
-        co_return stream->finish(base::invalid_argument("the request's message cannot be read"));
+        co_return stream->finish(base::invalid_argument("cannot decode the request message"));
     // As for etcd: a target without an order is none.
     if (request.sort_order() == pb::RangeRequest::NONE)
         request.set_sort_target(pb::RangeRequest::KEY);
     if (!is_plain(request))
         co_return stream->finish(base::unimplemented(
-            "etcdserver: RangeStream has no custom sort and no filters by revision"));
+            "etcdserver: RangeStream does not support custom sorting or revision filters"));
     auto start = [node, r = std::move(request), c = std::move(*caller)](
                      base::UniqueFunction<void(base::Result<OpenRange>)> resolve) mutable {
         node->open_range(std::move(r), std::move(resolve), std::move(c));

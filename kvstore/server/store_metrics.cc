@@ -26,57 +26,68 @@ base::Counter& counter(const char* name, const char* help, base::Labels labels =
 }  // namespace
 
 struct StoreMetrics::Values {
-    base::Gauge& has_leader = gauge("etcd_server_has_leader", "1 while a leader is known.");
-    base::Gauge& is_leader = gauge("etcd_server_is_leader", "1 while this member leads.");
-    base::Gauge& is_learner = gauge("etcd_server_is_learner", "1 while this member has no vote.");
-    base::Counter& leader_changes =
-        counter("etcd_server_leader_changes_seen_total", "How often another leader was seen.");
+    base::Gauge& has_leader =
+        gauge("etcd_server_has_leader", "Whether this member knows a leader (1) or not (0).");
+    base::Gauge& is_leader =
+        gauge("etcd_server_is_leader", "Whether this member is the leader (1) or not (0).");
+    base::Gauge& is_learner =
+        gauge("etcd_server_is_learner", "Whether this member is a learner (1) or not (0).");
+    base::Counter& leader_changes = counter("etcd_server_leader_changes_seen_total",
+                                            "Number of leader changes that this member has seen.");
     base::Gauge& committed = gauge("etcd_server_proposals_committed_total",
-                                   "The index up to which the log is committed.");
+                                   "Index of the last committed Raft log entry.");
     base::Gauge& applied =
-        gauge("etcd_server_proposals_applied_total", "The index up to which the log is applied.");
+        gauge("etcd_server_proposals_applied_total", "Index of the last applied Raft log entry.");
     base::Gauge& pending =
-        gauge("etcd_server_proposals_pending", "Proposals of this member that are not answered.");
-    base::Counter& failed =
-        counter("etcd_server_proposals_failed_total", "Proposals of this member that failed.");
+        gauge("etcd_server_proposals_pending",
+              "Number of this member's proposals that are waiting for a result.");
+    base::Counter& failed = counter("etcd_server_proposals_failed_total",
+                                    "Number of this member's proposals that failed.");
     base::Counter& reads_failed =
-        counter("etcd_server_read_indexes_failed_total", "Reads that no leader confirmed in time.");
+        counter("etcd_server_read_indexes_failed_total",
+                "Number of linearizable reads that no leader confirmed in time.");
     base::Counter& reads_slow =
         counter("etcd_server_slow_read_indexes_total",
-                "Reads that a leader confirmed after more than half a second, or not at all.");
+                "Number of linearizable reads whose confirmation took more than 500 ms or failed.");
     base::Counter& heartbeats_late =
         counter("etcd_server_heartbeat_send_failures_total",
-                "How often this member was late with its heartbeats as the leader.");
-    base::Gauge& quota = gauge("etcd_server_quota_backend_bytes", "Largest size of the database.");
-    base::Gauge& size =
-        gauge("etcd_mvcc_db_total_size_in_bytes", "What the database takes, in files and memory.");
-    base::Gauge& in_use = gauge("etcd_mvcc_db_total_size_in_use_in_bytes",
-                                "Of it, what a defragmentation would leave.");
-    base::Gauge& log_size = gauge("coxswain_log_size_in_bytes", "What the Raft log takes on disk.");
-    base::Gauge& keys = gauge("etcd_debugging_mvcc_keys_total", "Keys that live.");
+                "Number of times that this member, as leader, sent its heartbeats late.");
+    base::Gauge& quota = gauge("etcd_server_quota_backend_bytes", "Database size quota in bytes.");
+    base::Gauge& size = gauge("etcd_mvcc_db_total_size_in_bytes",
+                              "Size of the database in bytes, in files and in memory.");
+    base::Gauge& in_use =
+        gauge("etcd_mvcc_db_total_size_in_use_in_bytes",
+              "Size in bytes that the database would have after defragmentation.");
+    base::Gauge& log_size =
+        gauge("coxswain_log_size_in_bytes", "Size of the Raft log on disk, in bytes.");
+    base::Gauge& keys =
+        gauge("etcd_debugging_mvcc_keys_total", "Number of keys that currently exist.");
     base::Gauge& revision =
-        gauge("etcd_debugging_mvcc_current_revision", "The newest revision of this member.");
+        gauge("etcd_debugging_mvcc_current_revision", "Current revision of this member.");
     base::Gauge& compacted =
-        gauge("etcd_debugging_mvcc_compact_revision", "The revision that was compacted last.");
-    base::Counter& events =
-        counter("etcd_debugging_mvcc_events_total", "Changes of keys that watches may see.");
-    base::Gauge& watchers = gauge("etcd_debugging_mvcc_watcher_total", "Watches that are open.");
-    base::Gauge& slow_watchers =
-        gauge("etcd_debugging_mvcc_slow_watcher_total", "Watches that are behind.");
-    base::Counter& ranges = counter("etcd_mvcc_range_total", "Ranges read on this member.");
-    base::Counter& puts = counter("etcd_mvcc_put_total", "Puts applied on this member.");
-    base::Counter& deletes = counter("etcd_mvcc_delete_total", "Deletions applied on this member.");
-    base::Counter& txns = counter("etcd_mvcc_txn_total", "Transactions done on this member.");
+        gauge("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.");
+    base::Counter& events = counter("etcd_debugging_mvcc_events_total",
+                                    "Number of key change events produced for watches.");
+    base::Gauge& watchers = gauge("etcd_debugging_mvcc_watcher_total", "Number of open watches.");
+    base::Gauge& slow_watchers = gauge("etcd_debugging_mvcc_slow_watcher_total",
+                                       "Number of watches that lag behind the current revision.");
+    base::Counter& ranges =
+        counter("etcd_mvcc_range_total", "Number of range requests served by this member.");
+    base::Counter& puts = counter("etcd_mvcc_put_total", "Number of puts applied by this member.");
+    base::Counter& deletes =
+        counter("etcd_mvcc_delete_total", "Number of deletes applied by this member.");
+    base::Counter& txns =
+        counter("etcd_mvcc_txn_total", "Number of transactions executed by this member.");
     base::Counter& freed = counter("etcd_debugging_mvcc_db_compaction_keys_total",
-                                   "Records of the past that compactions freed.");
-    base::Counter& granted =
-        counter("etcd_debugging_lease_granted_total", "Leases granted, as applied on this member.");
-    base::Counter& revoked =
-        counter("etcd_debugging_lease_revoked_total", "Leases ended, as applied on this member.");
-    base::Counter& renewed =
-        counter("etcd_debugging_lease_renewed_total", "Leases renewed by this member as leader.");
+                                   "Number of old key versions removed by compaction.");
+    base::Counter& granted = counter("etcd_debugging_lease_granted_total",
+                                     "Number of lease grants applied by this member.");
+    base::Counter& revoked = counter("etcd_debugging_lease_revoked_total",
+                                     "Number of lease revocations applied by this member.");
+    base::Counter& renewed = counter("etcd_debugging_lease_renewed_total",
+                                     "Number of lease renewals handled by this member as leader.");
     base::Gauge& auth_revision =
-        gauge("etcd_debugging_auth_revision", "The revision of users and roles.");
+        gauge("etcd_debugging_auth_revision", "Current revision of the users and roles.");
 };
 
 StoreMetrics::StoreMetrics(base::Loop& loop, Node& node)
@@ -84,13 +95,13 @@ StoreMetrics::StoreMetrics(base::Loop& loop, Node& node)
       values_(std::make_unique<Values>()),
       alive_(std::make_shared<bool>(true)),
       timer_(loop) {
-    gauge("etcd_server_id", "1 for this member's id.",
+    gauge("etcd_server_id", "Always 1. The label holds this member's ID.",
           {{"server_id", fmt::format("{:x}", node.replica().id())}})
         .set(1);
-    gauge("etcd_server_version", "1 for the version of etcd's API that this member speaks.",
+    gauge("etcd_server_version", "Always 1. The label holds the etcd API version of this member.",
           {{"server_version", std::string(Node::kEtcdVersion)}})
         .set(1);
-    gauge("etcd_cluster_version", "1 for the version of etcd's API that the cluster speaks.",
+    gauge("etcd_cluster_version", "Always 1. The label holds the etcd API version of the cluster.",
           {{"cluster_version", std::string(Node::kEtcdVersion.substr(0, 3))}})
         .set(1);
     count_watch_stream(0);
@@ -150,7 +161,7 @@ void StoreMetrics::refresh() {
 
 void StoreMetrics::count_watch_stream(int change) {
     static base::Gauge& streams =
-        gauge("etcd_debugging_mvcc_watch_stream_total", "Streams of watches that are open.");
+        gauge("etcd_debugging_mvcc_watch_stream_total", "Number of open watch streams.");
     streams.add(change);
 }
 
@@ -174,7 +185,8 @@ void StoreMetrics::count_request(bool is_stream, std::string_view client_version
         Client made{std::string(client_version), {}};
         for (const char* type : {"unary", "stream"})
             made.requests[type == std::string_view("stream") ? 1 : 0] =
-                &counter("etcd_server_client_requests_total", "Requests by the clients' versions.",
+                &counter("etcd_server_client_requests_total",
+                         "Number of client requests, by client API version.",
                          {{"client_api_version", made.version}, {"type", type}});
         it = clients.insert(clients.end(), std::move(made));
     }
@@ -182,18 +194,19 @@ void StoreMetrics::count_request(bool is_stream, std::string_view client_version
 }
 
 void StoreMetrics::count_health(bool healthy) {
-    static base::Counter& good = counter("etcd_server_health_success",
-                                         "Requests of /health that found this member healthy.");
+    static base::Counter& good =
+        counter("etcd_server_health_success", "Number of /health requests that succeeded.");
     static base::Counter& bad =
-        counter("etcd_server_health_failures", "Requests of /health that did not.");
+        counter("etcd_server_health_failures", "Number of /health requests that failed.");
     (healthy ? good : bad).add();
 }
 
 void StoreMetrics::count_check(const char* type, const char* name, bool passed) {
-    gauge("etcd_server_healthcheck", "1 when the check passed last.",
+    gauge("etcd_server_healthcheck",
+          "Result of the last health check: 1 for success, 0 for failure.",
           {{"name", name}, {"type", type}})
         .set(passed ? 1 : 0);
-    counter("etcd_server_healthchecks_total", "Checks of /livez and /readyz, by their outcome.",
+    counter("etcd_server_healthchecks_total", "Number of /livez and /readyz checks, by result.",
             {{"name", name}, {"status", passed ? "success" : "error"}, {"type", type}})
         .add();
 }

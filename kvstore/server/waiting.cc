@@ -53,7 +53,7 @@ class OneChange final : public WatchSink, public std::enable_shared_from_this<On
             Change change;
             change.deleted = event->is_delete;
             if (!change.kv.ParseFromString(event->record))
-                return finish(base::data_loss("a record of the store cannot be read"));
+                return finish(base::data_loss("cannot decode a database record"));
             return finish(std::move(change));
         }
     }
@@ -144,7 +144,7 @@ base::Task<std::optional<mvccpb::KeyValue>> first_under(std::shared_ptr<Visit> v
 }
 
 base::Task<Change> next_change(std::shared_ptr<Visit> visit, NextChange what) {
-    if (visit->stream()->closed()) co_return base::cancelled("the client is gone");
+    if (visit->stream()->closed()) co_return base::cancelled("the client disconnected");
     CO_TRY(const Caller caller, co_await visit->gate().caller(visit->stream()));
     CO_TRY_VOID(visit->node().machine().auth().may_read(caller, what.key, what.range_end));
     auto wait = std::make_shared<OneChange>(visit->node(), what.deleted);
@@ -152,7 +152,7 @@ base::Task<Change> next_change(std::shared_ptr<Visit> visit, NextChange what) {
                      base::UniqueFunction<void(base::Result<Change>)> resolve) {
         wait->begin(what, std::move(resolve));
         visit->when_closed([weak = std::weak_ptr<OneChange>(wait)] {
-            if (auto live = weak.lock()) live->finish(base::cancelled("the client is gone"));
+            if (auto live = weak.lock()) live->finish(base::cancelled("the client disconnected"));
         });
     };
     auto change = co_await base::suspend<base::Result<Change>>(std::move(start));
@@ -209,7 +209,7 @@ base::Task<std::int64_t> wait_for_turn(std::shared_ptr<Visit> visit, Place place
         co_return session_expired();
     if (!own || visit->stream()->closed()) {
         co_await visit->remove(key);
-        co_return own ? base::cancelled("the client is gone") : own.error();
+        co_return own ? base::cancelled("the client disconnected") : own.error();
     }
     co_return own->header().revision();
 }

@@ -91,7 +91,7 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
             if (!request.ParseFromString(**message)) {
                 self->close();
                 co_return self->stream_->finish(
-                    base::invalid_argument("the request's message cannot be read"));
+                    base::invalid_argument("cannot decode the request message"));
             }
             if (request.has_create_request()) {
                 // For each watch anew: tokens expire, and roles change while a stream is open.
@@ -355,7 +355,7 @@ class WatchSession final : public WatchSink, public std::enable_shared_from_this
 
     void write(net::SharedBytes bytes) {
         if (auto sent = stream_->write_frame(std::move(bytes)); !sent && !stream_->closed()) {
-            LOG_INFO("kvstore", "a watch stream is cut off: {}", sent.error().message);
+            LOG_INFO("kvstore", "closing a watch stream: {}", sent.error().message);
             // Not from inside the hub's walk over its watchers.
             loop_.post([self = shared_from_this(), error = sent.error()] {
                 self->close();

@@ -19,7 +19,7 @@ void Inbound::start(std::shared_ptr<net::Transport> transport) {
     transport_ = std::move(transport);
     remote_ = transport_->remote_address();
     patience_.after(kHelloPatience, [this] {
-        if (!greeted_) end("nothing was said");
+        if (!greeted_) end("timed out waiting for the handshake");
     });
     auto keep = transport_;
     keep->start(shared_from_this());
@@ -59,7 +59,9 @@ void Inbound::on_eof() {
 }
 
 void Inbound::on_end(const base::Error& why) {
-    if (!greeted_) LOG_WARN("peers", "a connection from {} ended: {}", remote_, why.message);
+    if (!greeted_)
+        LOG_WARN("peers", "the connection from {} closed before its handshake completed: {}",
+                 remote_, why.message);
     transport_.reset();
     forget();
 }
@@ -80,13 +82,15 @@ void Inbound::on_data(std::string_view bytes) {
 
 base::Status Inbound::on_hello(std::string_view body) {
     const auto hello = decode_hello(body);
-    if (!hello) return base::invalid_argument("bad greeting");
+    if (!hello) return base::invalid_argument("malformed handshake");
     if (hello->cluster_id != owner_->options.cluster_id)
-        return base::invalid_argument(fmt::format("it is of cluster {:x}, this is {:x}",
-                                                  hello->cluster_id, owner_->options.cluster_id));
+        return base::invalid_argument(
+            fmt::format("cluster ID mismatch: the peer has {:x}, this member has {:x}",
+                        hello->cluster_id, owner_->options.cluster_id));
     if (hello->to != owner_->options.id || hello->from == owner_->options.id)
         return base::invalid_argument(
-            fmt::format("it looks for member {:x}, this is {:x}", hello->to, owner_->options.id));
+            fmt::format("member ID mismatch: the peer expects {:x}, this member is {:x}", hello->to,
+                        owner_->options.id));
     greeted_ = true;
     from_ = hello->from;
     stream_ = hello->stream;
@@ -109,7 +113,8 @@ base::Status Inbound::on_hello(std::string_view body) {
 
 base::Status Inbound::on_frame(FrameKind kind, std::string_view body) {
     if (!greeted_) {
-        if (kind != FrameKind::kHello) return base::invalid_argument("no greeting");
+        if (kind != FrameKind::kHello)
+            return base::invalid_argument("the first frame is not a handshake");
         return on_hello(body);
     }
     if (stream_ != 0) return on_snapshot_frame(kind, body);
@@ -120,7 +125,9 @@ base::Status Inbound::on_frame(FrameKind kind, std::string_view body) {
     if (kind != FrameKind::kMessage) return base::invalid_argument("unexpected frame");
     auto message = decode_message(body);
     if (!message) return base::invalid_argument("malformed message");
-    if (message->from != from_) return base::invalid_argument("a message in another's name");
+    if (message->from != from_)
+        return base::invalid_argument(
+            "a message's sender does not match the connection's member ID");
     if (owner_->handler != nullptr) owner_->handler->on_message(std::move(*message));
     return {};
 }
@@ -135,7 +142,7 @@ TcpPeers::Impl::Receiving* Inbound::stream() const {
 base::Status Inbound::on_snapshot_head(std::string_view body) {
     auto head = decode_message(body);
     if (!head || head->from != from_ || head->type != MessageType::kSnapshot)
-        return base::invalid_argument("malformed snapshot head");
+        return base::invalid_argument("malformed snapshot header");
     const auto it = owner_->receiving.find(from_);
     if (it != owner_->receiving.end()) {
         Receiving& there = *it->second;
@@ -153,7 +160,7 @@ base::Status Inbound::on_snapshot_head(std::string_view body) {
         }
         // An earlier stream of the same member is over, whatever of it is still under way.
         if (other)
-            other->refuse_snapshot(base::cancelled("another snapshot took its place"));
+            other->refuse_snapshot(base::cancelled("superseded by another snapshot"));
         else
             owner_->abandon_receiving(from_);
     }

@@ -28,11 +28,11 @@ Link::Link(std::shared_ptr<Impl> owner, NodeId peer)
                                           "Bytes sent to other members.",
                                           {{"To", fmt::format("{:x}", peer)}})),
       dropped_(base::metrics().counter("etcd_network_peer_sent_failures_total",
-                                       "Messages to other members that were dropped.",
+                                       "Number of messages to other members that were dropped.",
                                        {{"To", fmt::format("{:x}", peer)}})),
       round_trips_(base::metrics().histogram(
           "etcd_network_peer_round_trip_time_seconds",
-          "From a ping to another member to its answer.",
+          "Round-trip time to other members, in seconds.",
           {0.0001, 0.0002, 0.0004, 0.0008, 0.0016, 0.0032, 0.0064, 0.0128, 0.0256, 0.0512, 0.1024,
            0.2048, 0.4096, 0.8192, 1.6384, 3.2768},
           {{"To", fmt::format("{:x}", peer)}})) {}
@@ -42,7 +42,8 @@ void Link::dial() {
     auto endpoint = owner_->endpoint(peer_, attempts_++, &secure);
     if (!endpoint) return down(endpoint.error().message);
     auto tls = owner_->client_context(secure);
-    if (secure && !tls) return down("no certificate for https");
+    if (secure && !tls)
+        return down("the peer URL uses https, but this member has no peer certificate");
     attempt_ = net::connect(owner_->loop, *endpoint, std::move(tls), kConnectTimeout,
                             [weak = weak_from_this()](auto transport) {
                                 if (auto self = weak.lock()) self->dialed(std::move(transport));
@@ -76,10 +77,10 @@ void Link::look() {
     if (moves) return;
     const auto since = transport_->stalled_since();
     if (since && std::chrono::steady_clock::now() - *since > kMaxStall)
-        return transport_->end(base::unavailable("the peer does not take what is sent"));
+        return transport_->end(base::unavailable("the peer is not reading from the connection"));
     if (!pings_) return;
     if (unanswered_++ == kMostUnanswered)
-        return transport_->end(base::unavailable("the peer does not answer"));
+        return transport_->end(base::unavailable("the peer is not responding"));
     ping_due_ = true;
     transport_->want_flush();
 }
@@ -96,7 +97,7 @@ void Link::drop_queue() {
 }
 
 void Link::down(const std::string& why) {
-    if (!logged_) LOG_INFO("peers", "no link to {:x}: {}", peer_, why);
+    if (!logged_) LOG_INFO("peers", "cannot connect to peer {:x}: {}", peer_, why);
     logged_ = true;
     transport_.reset();
     drop_queue();

@@ -35,7 +35,9 @@ void SnapshotSender::dial() {
     auto tls = owner_->client_context(secure);
     if (!endpoint || (secure && !tls)) {
         const base::Error error =
-            endpoint ? base::unavailable("no certificate for https") : endpoint.error();
+            endpoint ? base::unavailable(
+                           "the peer URL uses https, but this member has no peer certificate")
+                     : endpoint.error();
         owner_->loop.post([self = shared_from_this(), error] { self->finish(error); });
         return;
     }
@@ -55,12 +57,12 @@ void SnapshotSender::dial() {
 
 // A connection on which nothing goes on is as good as none.
 void SnapshotSender::watch() {
-    timer_.after(owner_->options.snapshot_stall, [this] { broken("the receiver does not go on"); });
+    timer_.after(owner_->options.snapshot_stall, [this] { broken("the receiver stalled"); });
 }
 
 void SnapshotSender::be_patient() {
     patience_.after(owner_->options.snapshot_patience,
-                    [this] { finish(base::deadline_exceeded("the receiver does not go on")); });
+                    [this] { finish(base::deadline_exceeded("the receiver stalled")); });
 }
 
 void SnapshotSender::broken(const std::string& why) {
@@ -68,8 +70,8 @@ void SnapshotSender::broken(const std::string& why) {
     auto self = shared_from_this();
     if (auto transport = std::move(transport_)) transport->abort();
     transport_.reset();
-    LOG_INFO("peers", "the snapshot for {:x} is interrupted after {} chunks: {}", head_.to, first_,
-             why);
+    LOG_INFO("peers", "the snapshot transfer to {:x} was interrupted after {} chunks: {}", head_.to,
+             first_, why);
     timer_.after(kRetry, [this] { dial(); });
 }
 
@@ -137,7 +139,7 @@ base::Status SnapshotSender::on_taken(std::string_view body) {
     if (taken < first_ || taken > most)
         return base::Error(
             base::Code::kAborted,
-            fmt::format("the receiver has {} chunks of it, of {} to {}", taken, first_, most));
+            fmt::format("the receiver reports {} chunks, expected {} to {}", taken, first_, most));
     if (!std::exchange(welcome_, true)) next_ = taken;
     if (taken > first_) be_patient();
     for (; first_ < taken; ++first_) {

@@ -238,7 +238,7 @@ base::Status FrameReader::feed(std::string_view bytes, std::size_t limit, F f) {
         if (bytes.size() - used - kFrameHeader < header->length) break;
         const std::string_view body = bytes.substr(used + kFrameHeader, header->length);
         if (!frame_is_intact(*header, body)) {
-            status = base::data_loss("damaged frame");
+            status = base::data_loss("corrupt frame");
             break;
         }
         used += kFrameHeader + header->length;

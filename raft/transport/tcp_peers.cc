@@ -52,7 +52,7 @@ void TcpPeers::Impl::accept() {
     acceptor.async_accept([self = shared_from_this()](const error_code& ec, tcp::socket socket) {
         if (!self->acceptor.is_open()) return;
         if (ec) {
-            LOG_WARN("peers", "accept: {}", ec.message());
+            LOG_WARN("peers", "cannot accept a peer connection: {}", ec.message());
             auto timer = std::make_shared<base::Timer>(self->loop);
             timer->after(base::Millis(100), [self, timer] {
                 if (self->acceptor.is_open()) self->accept();
@@ -120,7 +120,7 @@ base::Result<net::Endpoint> TcpPeers::Impl::endpoint(NodeId peer, std::size_t at
                                                      bool* secure) const {
     const auto it = addresses.find(peer);
     if (it == addresses.end() || it->second.urls.empty())
-        return base::not_found(fmt::format("no address of member {:x} is known", peer));
+        return base::not_found(fmt::format("no known address for member {:x}", peer));
     return net::Endpoint::parse(it->second.urls[attempt % it->second.urls.size()], secure);
 }
 
@@ -197,7 +197,7 @@ void TcpPeers::send_snapshot(Message head, ChunkSource chunks,
                                                          std::move(done));
     auto& slot = impl_->snapshots[to];
     auto old = std::exchange(slot, sender);
-    if (old) old->finish(base::cancelled("another snapshot took its place"));
+    if (old) old->finish(base::cancelled("superseded by another snapshot"));
     sender->start();
 }
 

@@ -28,13 +28,13 @@ namespace {
 
 // Says so and ends the process: what is on disk is unknown now.
 [[noreturn]] void storage_failed(const base::Error& error) {
-    LOG_ERROR("wal", "storage failed, ending the process: {}", error.to_string());
+    LOG_ERROR("wal", "fatal storage error, exiting: {}", error.to_string());
     std::_Exit(74);
 }
 
 base::Histogram& sync_seconds() {
     static base::Histogram& h = base::metrics().histogram(
-        "etcd_disk_wal_fsync_duration_seconds", "How long a sync of the log takes.",
+        "etcd_disk_wal_fsync_duration_seconds", "Latency of fsync on the Raft log, in seconds.",
         {0.0001, 0.00025, 0.0005, 0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256,
          0.512, 1.024, 2.048, 4.096, 8.192});
     return h;
@@ -233,7 +233,8 @@ struct PosixDisk::Impl : std::enable_shared_from_this<PosixDisk::Impl> {
             const base::Status status = writer->run(job.batch);
             if (status) break;
             if (!troubled) {
-                LOG_ERROR("wal", "cannot write, waiting for space: {}", status.error().message);
+                LOG_ERROR("wal", "cannot write the Raft log; waiting for free disk space: {}",
+                          status.error().message);
                 owner.post([self = shared_from_this(), status] {
                     if (self->trouble) self->trouble(status);
                 });
@@ -242,7 +243,7 @@ struct PosixDisk::Impl : std::enable_shared_from_this<PosixDisk::Impl> {
             std::this_thread::sleep_for(std::chrono::milliseconds(500));
         }
         if (!troubled) return;
-        LOG_INFO("wal", "writing again");
+        LOG_INFO("wal", "Raft log writes have resumed");
         owner.post([self = shared_from_this()] {
             if (self->trouble) self->trouble({});
         });
@@ -320,7 +321,7 @@ std::size_t skip_unreadable(std::string* out, std::size_t got, std::uint64_t off
     constexpr std::uint64_t kPage = 4096;
     const std::uint64_t at = offset + got;
     const std::size_t end = std::min<std::size_t>(out->size(), got + kPage - at % kPage);
-    LOG_ERROR("wal", "{} cannot be read at offset {}", path, at);
+    LOG_ERROR("wal", "cannot read {} at offset {}", path, at);
     std::fill(out->begin() + static_cast<std::ptrdiff_t>(got),
               out->begin() + static_cast<std::ptrdiff_t>(end), '\xFF');
     return end;

@@ -47,7 +47,7 @@ base::Status WalRecovery::read_votes(Wal* wal, WalRecovered* out) {
     }
     // Copy 1 is written only once copy 0 is durable: if both are there and neither can be read, a
     // vote was lost.
-    if (damaged == 2) return base::data_loss("both copies of the vote record are damaged");
+    if (damaged == 2) return base::data_loss("both copies of the vote record are corrupt");
     return {};
 }
 
@@ -61,7 +61,7 @@ base::Status WalRecovery::read_files() {
         TRY(const auto start, disk_.read(name, 0, kMaxHeader));
         if (wal::is_format_1(start))
             return base::Error(base::Code::kFailedPrecondition,
-                               name + " is of format 1, which this version does not read");
+                               name + " uses log format 1, which this version does not support");
         if (auto header = wal::parse_header(start, *sequence)) {
             file.valid = true;
             file.header = std::move(*header);
@@ -148,9 +148,10 @@ base::Status WalRecovery::bad_at(std::size_t i, std::size_t offset) {
                               : wal_->segments_.empty() ? 0
                                                         : wal_->end_lsn();
     TRY(const bool proven, proof_after(i, offset, lsn));
-    if (proven) return lose(i, offset, "unreadable, although it was durable and more follows");
-    LOG_WARN("wal", "cutting a torn tail: {} at offset {}", wal::segment_name(file.sequence),
-             offset);
+    if (proven)
+        return lose(i, offset, "unreadable, although it was synced and later records follow");
+    LOG_WARN("wal", "truncating an incomplete write at the end of {} at offset {}",
+             wal::segment_name(file.sequence), offset);
     cut(i, offset);
     if (base::planted(base::PlantedBug::kTailCutTooFar) && wal_->last_.index > wal_->base_.index)
         wal_->truncate_from(wal_->last_.index);
@@ -180,11 +181,11 @@ base::Status WalRecovery::lose(std::size_t i, std::size_t offset, std::string_vi
 base::Status WalRecovery::give_up(std::size_t from, std::string_view what) {
     const Config config = known_config(from);
     const std::size_t others = config.voters() - (config.is_voter(options_.node) ? 1 : 0);
-    const std::string damage = fmt::format("the log is damaged: {}", what);
+    const std::string damage = fmt::format("the Raft log is corrupt: {}", what);
     if (others == 0)
-        return base::data_loss(damage +
-                               ", and no other member can give it back: restore a snapshot");
-    LOG_ERROR("wal", "{}; what follows comes from the other members", damage);
+        return base::data_loss(
+            damage + ", and there is no other member to repair it from; restore a snapshot");
+    LOG_ERROR("wal", "{}; fetching the missing entries from the other members", damage);
     if (wal_->configs_.empty()) wal_->configs_.assign(1, {Index(0), config});
     out_->damage = damage;
     out_->damaged_in = out_->hard.term;
@@ -204,7 +205,7 @@ base::Status WalRecovery::replay_record(std::size_t i, std::size_t offset,
                                         const wal::Record& record) {
     const File& file = files_[i];
     const auto damaged = [&](std::string_view what) {
-        return base::data_loss(fmt::format("the log is damaged: {} at offset {}: {}",
+        return base::data_loss(fmt::format("the Raft log is corrupt: {} at offset {}: {}",
                                            wal::segment_name(file.sequence), offset, what));
     };
     if (record.type == wal::RecordType::kCommit) {
@@ -221,10 +222,10 @@ base::Status WalRecovery::replay_record(std::size_t i, std::size_t offset,
     const auto entry = record.type == wal::RecordType::kEntry ? wal::decode_entry(record.body, true)
                                                               : std::nullopt;
     if (!entry) return damaged("unknown record");
-    if (entry->index > wal_->last_.index + 1) return lose(i, offset, "not the entry that follows");
+    if (entry->index > wal_->last_.index + 1) return lose(i, offset, "out of sequence");
     if (entry->index <= wal_->base_.index) return {};
     wal_->truncate_from(entry->index);
-    if (entry->term < wal_->last_.term) return damaged("terms go back");
+    if (entry->term < wal_->last_.term) return damaged("the term decreases");
     if (entry->term != wal_->last_.term || wal_->runs_.empty())
         wal_->runs_.push_back({entry->index, entry->term});
     wal_->last_ = {entry->index, entry->term};
@@ -232,7 +233,7 @@ base::Status WalRecovery::replay_record(std::size_t i, std::size_t offset,
         {static_cast<std::uint32_t>(file.sequence), static_cast<std::uint32_t>(offset)});
     if (entry->type == EntryType::kConfig) {
         auto config = decode_config_entry(entry->data());
-        if (!config) return damaged("bad membership");
+        if (!config) return damaged("invalid membership record");
         wal_->configs_.emplace_back(entry->index, std::move(config->config));
     }
     return {};
@@ -315,12 +316,11 @@ base::Status WalRecovery::run(Wal* wal, WalRecovered* out, std::vector<std::stri
     if (wal->segments_.empty() && out->damage.empty()) {
         // The first segment is durable before the first vote.
         if (out->hard.term > Term(0))
-            TRY_VOID(give_up(0, "no readable segment beside a vote record"));
+            TRY_VOID(give_up(0, "there is a vote record but no readable segment"));
         out->fresh = out->damage.empty();
         // In which terms it had acknowledged something is not known any more, nor its vote.
         if (out->fresh && options_.must_exist)
-            return base::data_loss(
-                "the log is missing, although there is a database that came of it");
+            return base::data_loss("the Raft log is missing, although the database exists");
         if (out->fresh) wal->configs_.assign(1, {Index(0), Config{}});
     }
     out->commit = std::min(wal->commit_, wal->last_.index);

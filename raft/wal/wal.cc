@@ -276,7 +276,7 @@ std::vector<Entry> Wal::read(Index from, Index to, std::size_t max_bytes) {
                          ? wal::decode_entry(parsed.record.body, true)
                          : std::nullopt;
         if (!entry || entry->index != i) {
-            LOG_ERROR("wal", "entry {} is damaged on disk", i);
+            LOG_ERROR("wal", "entry {} is corrupt on disk", i);
             return out;
         }
         bytes += entry->cost();

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/codec/quote.h"
 #include "api/codec/reader.h"
 #include "api/status.h"
 
@@ -11,16 +12,10 @@ namespace api::apply {
 
 namespace {
 
-std::string quoted(const std::string& text) {
-    std::string out;
-    codec::append_json_string(&out, text);
-    return out;
-}
-
 // `"helm" with subresource "scale" using apps/v1`.
 std::string name_of(const meta::ManagedFieldsEntry& owner) {
-    std::string out = quoted(owner.manager());
-    if (!owner.subresource().empty()) out += " with subresource " + quoted(owner.subresource());
+    std::string out = json_quote(owner.manager());
+    if (!owner.subresource().empty()) out += " with subresource " + json_quote(owner.subresource());
     if (owner.operation() == "Update") out += " using " + owner.apiversion();
     return out;
 }

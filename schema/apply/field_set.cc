@@ -173,7 +173,7 @@ base::Result<FieldSet> FieldSet::parse(std::string_view fields_v1) {
     Reader in(fields_v1);
     Below all;
     if (!read_below(&in, &all) || !in.at_end())
-        return base::invalid_argument("these are no FieldsV1: " +
+        return base::invalid_argument("invalid FieldsV1: " +
                                       (in.failed() ? in.error() : std::string(fields_v1)));
     return std::move(all.set);
 }

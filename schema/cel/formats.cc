@@ -1,7 +1,5 @@
 #include "schema/cel/formats.h"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 #include <cctype>
 #include <charconv>
@@ -10,7 +8,9 @@
 
 #include "api/codec/reader.h"
 #include "api/codec/scalars.h"
+#include "api/ip.h"
 #include "api/names.h"
+#include "base/ascii.h"
 #include "base/check.h"
 #include "schema/cel/regex.h"
 
@@ -79,22 +79,11 @@ bool is_hostname(std::string_view s) {
 
 // With leading zeros, as Go's parser of old took them.
 bool is_ipv4(std::string_view s) {
-    for (int part = 0;; ++part) {
-        const auto dot = s.find('.');
-        const auto digits = s.substr(0, dot);
-        int value = 0;
-        if (!all_digits(digits)) return false;
-        const auto end = std::from_chars(digits.data(), digits.data() + digits.size(), value);
-        if (end.ec != std::errc() || value > 255) return false;
-        if (dot == std::string_view::npos) return part == 3;
-        s.remove_prefix(dot + 1);
-    }
+    return s.find(':') == s.npos && read_ip(s).has_value();
 }
 
 bool is_ipv6(std::string_view s) {
-    in6_addr unused{};
-    return s.find(':') != std::string_view::npos && s.find('\0') == std::string_view::npos &&
-           inet_pton(AF_INET6, std::string(s).c_str(), &unused) == 1;
+    return s.find(':') != s.npos && read_ip(s).has_value();
 }
 
 bool is_cidr(std::string_view s) {
@@ -125,7 +114,7 @@ bool is_uuid(std::string_view s, char version) {
             const std::size_t n = digits.size();
             if ((n != 8 && n != 12 && n != 16 && n != 20) || s[i - 1] == '-') return false;
         } else if (std::isxdigit(static_cast<unsigned char>(s[i])) != 0) {
-            digits.push_back(static_cast<char>(std::tolower(static_cast<unsigned char>(s[i]))));
+            digits.push_back(base::to_lower(s[i]));
         } else {
             return false;
         }

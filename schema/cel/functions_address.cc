@@ -1,23 +1,13 @@
 // IP addresses and networks: Kubernetes' libraries ip and cidr.
 
-#include <arpa/inet.h>
-
-#include <array>
-#include <charconv>
-#include <cstring>
-
+#include "api/ip.h"
 #include "schema/cel/functions.h"
 #include "schema/cel/opaque.h"
 
 namespace api::cel {
 namespace {
 
-struct Address {
-    bool v4 = false;
-    std::array<unsigned char, 16> bytes{};  // the first four of an IPv4 address
-    bool operator==(const Address&) const = default;
-    int bits() const { return v4 ? 32 : 128; }
-};
+using Address = IpAddress;
 struct Network {
     Address address;
     int length = 0;
@@ -31,35 +21,19 @@ using Cidr = Of<Network, kCidr>;
 
 // IPv6 addresses that stand for IPv4 ones are refused, as upstream does: they compare unequal.
 std::optional<Address> parse_address(std::string_view text) {
-    constexpr unsigned char kMapped[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
-    const std::string s(text);
-    Address out;
-    if (s.find('\0') != std::string::npos) return std::nullopt;
-    out.v4 = s.find(':') == std::string::npos;
-    if (inet_pton(out.v4 ? AF_INET : AF_INET6, s.c_str(), out.bytes.data()) != 1)
-        return std::nullopt;
-    if (!out.v4 && std::memcmp(out.bytes.data(), kMapped, sizeof kMapped) == 0) return std::nullopt;
-    return out;
+    const auto ip = read_ip(text);
+    if (!ip || ip->has_zeros || ip->is_mapped) return std::nullopt;
+    return ip->address;
 }
 
 std::optional<Network> parse_network(std::string_view text) {
-    const auto slash = text.find('/');
-    if (slash == std::string_view::npos) return std::nullopt;
-    const auto address = parse_address(text.substr(0, slash));
-    const std::string_view length = text.substr(slash + 1);
-    Network out;
-    const auto read = std::from_chars(length.data(), length.data() + length.size(), out.length);
-    const bool plain = length == "0" || (!length.empty() && length[0] >= '1' && length[0] <= '9');
-    if (!address || !plain || read.ptr != length.data() + length.size() ||
-        out.length > address->bits())
-        return std::nullopt;
-    out.address = *address;
-    return out;
+    const auto cidr = read_cidr(text);
+    if (!cidr || cidr->has_zeros || cidr->is_mapped) return std::nullopt;
+    return Network{cidr->address, cidr->length};
 }
 
 std::string to_text(const Address& a) {
-    char buffer[INET6_ADDRSTRLEN];
-    return inet_ntop(a.v4 ? AF_INET : AF_INET6, a.bytes.data(), buffer, sizeof buffer);
+    return a.text();
 }
 
 Value ip(Arguments args) {
@@ -76,11 +50,7 @@ Value cidr(Arguments args) {
 }
 
 Address masked(const Network& n) {
-    Address out = n.address;
-    for (int bit = n.length; bit < out.bits(); ++bit)
-        out.bytes[static_cast<std::size_t>(bit / 8)] &=
-            static_cast<unsigned char>(~(0x80U >> (bit % 8)));
-    return out;
+    return n.address.network(n.length);
 }
 
 bool contains(const Network& n, const Address& a) {

@@ -40,7 +40,7 @@ void for_references(json::value& value, const Visit& visit) {
 base::Result<ForeignApi> read_foreign_api(std::string_view text, std::string_view prefix) {
     TRY(const json::value document, parse_json(text));
     const auto* paths = target_of("#/paths", document);
-    if (paths == nullptr) return base::invalid_argument("it has no paths");
+    if (paths == nullptr) return base::invalid_argument("the OpenAPI document has no paths");
     std::vector<std::string> needed;
     const auto need = [&](const std::string& reference, json::value*) {
         needed.push_back(reference);
@@ -61,7 +61,7 @@ base::Result<ForeignApi> read_foreign_api(std::string_view text, std::string_vie
         const auto* target = target_of(reference, document);
         if (target == nullptr || reference.rfind('/') != kDefinitions.size() - 1 ||
             !reference.starts_with(kDefinitions))
-            return base::invalid_argument(reference + " is no definition");
+            return base::invalid_argument(reference + " does not refer to a schema definition");
         const std::string name = reference.substr(kDefinitions.size());
         if (!out.definitions.contains(name)) for_references(out.definitions[name] = *target, need);
     }

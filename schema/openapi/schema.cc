@@ -130,9 +130,9 @@ json::object special(codec::Form form, const Descriptor* d, Dialect dialect) {
 const char* description_of(std::string_view name) {
     if (name == "metadata") return "The name, labels and other metadata of the object.";
     if (name == "creationTimestamp")
-        return "CreationTimestamp is a timestamp of when the server took the object.";
-    if (name == "spec") return "The state that is wanted.";
-    if (name == "status") return "The state that was last observed.";
+        return "CreationTimestamp is the time at which the server created the object.";
+    if (name == "spec") return "The desired state of the object.";
+    if (name == "status") return "The most recently observed state of the object.";
     if (name == "items") return "The objects of the list.";
     return nullptr;
 }
@@ -224,9 +224,10 @@ void Schemas::add(const Descriptor* d) {
     const auto form = codec::type_info(d).form;
     json::object schema =
         form == codec::Form::kObject ? object_schema(d) : special(form, d, dialect_);
-    schema["description"] = d == meta::ObjectMeta::descriptor()
-                                ? "Standard object's metadata: its name, labels, owners and so on."
-                                : fmt::format("{} of the Kubernetes API.", d->name());
+    schema["description"] =
+        d == meta::ObjectMeta::descriptor()
+            ? "Standard object metadata, such as the name, labels and owner references."
+            : fmt::format("{} of the Kubernetes API.", d->name());
     if (const auto it = kinds().find(d->full_name()); it != kinds().end()) {
         json::array list;
         for (const auto& kind : it->second)
@@ -240,11 +241,11 @@ json::object Schemas::object_schema(const Descriptor* d) {
     json::object properties;
     json::array required;
     if (codec::type_info(d).type_meta) {
-        properties["apiVersion"] =
-            json::object{{"type", "string"},
-                         {"description", "The group and version that the object is written in."}};
+        properties["apiVersion"] = json::object{
+            {"type", "string"},
+            {"description", "The API group and version of this representation of the object."}};
         properties["kind"] =
-            json::object{{"type", "string"}, {"description", "What kind of object this is."}};
+            json::object{{"type", "string"}, {"description", "The kind of the object."}};
     }
     add_fields(d, &properties, &required);
     json::object out = typed("object");

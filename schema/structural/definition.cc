@@ -5,17 +5,12 @@
 #include <algorithm>
 #include <set>
 
+#include "base/ascii.h"
 #include "schema/cel/formats.h"
 #include "schema/structural/definition_checks.h"
 
 namespace api::structural {
 namespace {
-
-std::string lower(std::string text) {
-    for (char& c : text)
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    return text;
-}
 
 // In the order of the schema.
 std::vector<std::string> unchecked_formats(const Definition& definition) {
@@ -50,7 +45,7 @@ void set_defaults(Definition* definition) {
     auto* spec = definition->mutable_spec();
     auto* names = spec->mutable_names();
     if (names->singular().empty() && !names->kind().empty())
-        names->set_singular(lower(names->kind()));
+        names->set_singular(base::to_lower(names->kind()));
     if (names->listkind().empty() && !names->kind().empty())
         names->set_listkind(names->kind() + "List");
     if (!spec->has_conversion()) spec->mutable_conversion()->set_strategy("None");

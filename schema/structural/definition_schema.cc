@@ -10,6 +10,7 @@
 #include <set>
 
 #include "api/codec/json.h"
+#include "base/ascii.h"
 #include "schema/structural/definition_checks.h"
 #include "schema/structural/field_path.h"
 #include "schema/structural/rule_cost.h"
@@ -265,14 +266,7 @@ void Checker::keyed_list(const Props& s, const std::string& path) {
 }
 
 bool is_blank(std::string_view text) {
-    return text.find_first_not_of(" \t\r\n\v\f") == std::string_view::npos;
-}
-
-std::string_view trimmed(std::string_view text) {
-    constexpr auto kBlanks = " \t\r\n\v\f";
-    if (is_blank(text)) return {};
-    const auto begin = text.find_first_not_of(kBlanks);
-    return text.substr(begin, text.find_last_not_of(kBlanks) + 1 - begin);
+    return base::trim(text).empty();
 }
 
 void Checker::rule_texts(const Props& s, const Node* node, const std::string& path) {
@@ -282,14 +276,14 @@ void Checker::rule_texts(const Props& s, const Node* node, const std::string& pa
     for (int i = 0; i < s.xkubernetesvalidations_size(); ++i) {
         const auto& rule = s.xkubernetesvalidations(i);
         const std::string at = fmt::format("{}.x-kubernetes-validations[{}].", path, i);
-        const std::string_view message = trimmed(rule.message());
+        const std::string_view message = base::trim(rule.message());
         if (is_blank(rule.rule()))
             required(at + "rule", "rule is not specified");
         else if (!rule.message().empty() && message.empty())
             invalid(at + "message", rule.message(), "must be non-empty if specified");
         else if (has_breaks(message))
             invalid(at + "message", rule.message(), "must not contain line breaks");
-        else if (has_breaks(trimmed(rule.rule())) && message.empty())
+        else if (has_breaks(base::trim(rule.rule())) && message.empty())
             required(at + "message", "message must be specified if rule contains line breaks");
         if (!rule.messageexpression().empty() && is_blank(rule.messageexpression()))
             required(at + "messageExpression", "messageExpression must be non-empty if specified");

@@ -9,6 +9,7 @@
 
 #include "api/codec/json.h"
 #include "api/names.h"
+#include "base/ascii.h"
 #include "schema/cel/formats.h"
 #include "schema/structural/definition_checks.h"
 #include "schema/structural/field_path.h"
@@ -20,13 +21,6 @@ constexpr std::size_t kMostSelectableFields = 8;
 
 bool same(const google::protobuf::Message& a, const google::protobuf::Message& b) {
     return google::protobuf::util::MessageDifferencer::Equals(a, b);
-}
-
-std::string lower(std::string_view text) {
-    std::string out(text);
-    for (char& c : out)
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    return out;
 }
 
 bool is_established(const Definition& definition) {
@@ -53,7 +47,7 @@ class Checker {
     // `mixed_case`: of which only the lower case form must be a label.
     void label(std::string path, std::string_view value, bool mixed_case = false) {
         if (value.empty() && !path.ends_with(']')) return;
-        const std::string wrong = bad_dns1035_label(mixed_case ? lower(value) : value);
+        const std::string wrong = bad_dns1035_label(mixed_case ? base::to_lower(value) : value);
         constexpr auto kMixed = "may have mixed case, but should otherwise match: ";
         if (!wrong.empty()) invalid(std::move(path), value, (mixed_case ? kMixed : "") + wrong);
     }

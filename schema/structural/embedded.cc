@@ -8,6 +8,7 @@
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/meta_v1.pb.h"
+#include "base/ascii.h"
 #include "schema/structural/checks.h"
 #include "schema/structural/node.h"
 #include "schema/structural/path.h"
@@ -17,13 +18,6 @@ namespace api::structural {
 namespace json = boost::json;
 
 namespace {
-
-std::string lower(std::string_view s) {
-    std::string out(s);
-    for (char& c : out)
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    return out;
-}
 
 // What keeps it from being read as a resource at all.
 std::optional<FieldError> type_fault(const json::object& object, const Path& at) {
@@ -67,7 +61,7 @@ void check_metadata(const json::value& value, const std::string& path, FieldErro
         check(".labels", text, bad_label_value(text));
     }
     for (const auto& [key, text] : m.annotations())
-        check(".annotations", key, bad_qualified_name(lower(key)));
+        check(".annotations", key, bad_qualified_name(base::to_lower(key)));
 }
 
 void check_resource(const json::object& object, const Path& at, FieldErrors* errors) {
@@ -81,7 +75,7 @@ void check_resource(const json::object& object, const Path& at, FieldErrors* err
             FieldError::invalid(at.field("apiVersion").text(), version,
                                 "unexpected GroupVersion string: " + std::string(version)));
     const std::string_view kind = required_text(object, "kind", at, errors);
-    if (const auto wrong = bad_dns1035_label(lower(kind)); !kind.empty() && !wrong.empty())
+    if (const auto wrong = bad_dns1035_label(base::to_lower(kind)); !kind.empty() && !wrong.empty())
         errors->push_back(
             FieldError::invalid(at.field("kind").text(), kind,
                                 "may have mixed case, but should otherwise match: " + wrong));

@@ -39,7 +39,7 @@ class JsonPathParser {
             ++at_;
     }
     base::Error unexpected() const {
-        if (at_ >= text_.size()) return base::invalid_argument("the path ends too early");
+        if (at_ >= text_.size()) return base::invalid_argument("unexpected end of the path");
         return base::invalid_argument("unexpected '" + std::string(1, text_[at_]) + "' at " +
                                       std::to_string(at_ + 1));
     }

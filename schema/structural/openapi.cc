@@ -42,9 +42,10 @@ void add_meta(json::object* schema, std::string_view metadata_ref) {
     auto& properties = schema->emplace("properties", json::object()).first->value().as_object();
     properties["apiVersion"] = json::object{
         {"type", "string"},
-        {"description", "APIVersion defines the group and version that the object is written in."}};
+        {"description",
+         "APIVersion is the API group and version of this representation of the object."}};
     properties["kind"] =
-        json::object{{"type", "string"}, {"description", "What kind of object this is."}};
+        json::object{{"type", "string"}, {"description", "The kind of the object."}};
     properties["metadata"] = reference(metadata_ref);
 }
 

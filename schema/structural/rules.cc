@@ -6,6 +6,7 @@
 
 #include "api/codec/json.h"
 #include "api/proto/apiextensions_v1.pb.h"
+#include "base/ascii.h"
 #include "schema/structural/field_path.h"
 
 namespace api::structural {
@@ -15,13 +16,6 @@ using cel::Type;
 using cel::TypePtr;
 
 namespace {
-
-std::string trimmed(std::string_view text) {
-    constexpr auto kBlanks = " \t\r\n\v\f";
-    const auto begin = text.find_first_not_of(kBlanks);
-    if (begin == std::string_view::npos) return "";
-    return std::string(text.substr(begin, text.find_last_not_of(kBlanks) + 1 - begin));
-}
 
 TypePtr text_type(const std::string& format) {
     if (format == "byte") return cel::make_type(Type::Kind::kBytes);
@@ -143,8 +137,8 @@ std::vector<Rule> compile_rules(const Props& props, const Node& node) {
     std::vector<Rule> out;
     for (const auto& rule : props.xkubernetesvalidations()) {
         Rule made;
-        made.message = trimmed(rule.message());
-        made.text = made.message.empty() ? trimmed(rule.rule()) : made.message;
+        made.message = base::trim(rule.message());
+        made.text = made.message.empty() ? std::string(base::trim(rule.rule())) : made.message;
         if (made.message.empty()) made.message = "failed rule: " + made.text;
         made.reason = rule.reason();
         made.optional_old = rule.optionaloldself();

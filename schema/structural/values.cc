@@ -8,6 +8,7 @@
 #include <optional>
 #include <unordered_set>
 
+#include "api/codec/quote.h"
 #include "api/codec/reader.h"
 #include "schema/cel/formats.h"
 #include "schema/structural/checks.h"
@@ -58,12 +59,6 @@ struct Before {
         return v == nullptr || child == nullptr ? Before() : Before{v, child};
     }
 };
-
-std::string quoted(std::string_view s) {
-    std::string out;
-    codec::append_json_string(&out, s);
-    return out;
-}
 
 std::size_t count_characters(std::string_view s) {
     return static_cast<std::size_t>(std::count_if(s.begin(), s.end(), [](char c) {
@@ -208,7 +203,7 @@ Result Checker::type(const json::value& v, const Node& node, const Path& at) con
     // Numbers, booleans and objects are measured by the format, where there is one.
     const bool by_format = !node.format.empty() && !v.is_string() && !v.is_array() && !v.is_null();
     const std::string_view format = is_integer(v) ? "int64" : v.is_double() ? "float64" : "";
-    const std::string is = quoted(by_format ? format : type_name(v));
+    const std::string is = json_quote(by_format ? format : type_name(v));
     out.add(FieldError::type_invalid(path(at), is,
                                      fmt::format("{} in body must be of type {}: {}", at.text(),
                                                  by_format ? node.format : types, is)));
@@ -227,7 +222,7 @@ Result Checker::enumeration(const json::value& v, const Node& node, const Path& 
     for (const auto& allowed : all) {
         const std::string text =
             allowed.is_string() ? std::string(allowed.get_string()) : shown(allowed);
-        detail += (detail.empty() ? "supported values: " : ", ") + quoted(text);
+        detail += (detail.empty() ? "supported values: " : ", ") + json_quote(text);
     }
     out.add({FieldError::Type::kNotSupported, path(at), shown(v), std::move(detail)});
     return out;
@@ -330,7 +325,7 @@ Result Checker::alternatives(const json::value& v, const Node& node, const Befor
     if (!node.one_of.empty()) out.merge(one_of(v, node, before, at));
     if (!node.all_of.empty()) out.merge(all_of(v, node, before, at));
     if (node.not_of != nullptr && value(v, *node.not_of, before, at).valid())
-        out.add(placeless(quoted(at.text()) + " must not validate the schema (not)"));
+        out.add(placeless(json_quote(at.text()) + " must not validate the schema (not)"));
     ++out.matches;
     return out;
 }
@@ -344,7 +339,7 @@ Result Checker::any_of(const json::value& v, const Node& node, const Before& bef
         if (!best || one.matches > best->matches) best = std::move(one);
     }
     Result out;
-    out.add(placeless(quoted(at.text()) + " must validate at least one schema (anyOf)"));
+    out.add(placeless(json_quote(at.text()) + " must validate at least one schema (anyOf)"));
     out.merge(std::move(*best));
     return out;
 }
@@ -364,7 +359,7 @@ Result Checker::one_of(const json::value& v, const Node& node, const Before& bef
     if (valid == 1) return std::move(*first);
     Result out;
     out.add(placeless(fmt::format(
-        "{} must validate one and only one schema (oneOf). {}", quoted(at.text()),
+        "{} must validate one and only one schema (oneOf). {}", json_quote(at.text()),
         valid == 0 ? "Found none valid" : fmt::format("Found {} valid alternatives", valid))));
     if (valid == 0) out.merge(std::move(*best));
     return out;
@@ -380,7 +375,7 @@ Result Checker::all_of(const json::value& v, const Node& node, const Before& bef
         out.merge(std::move(one));
     }
     if (valid != node.all_of.size())
-        out.add(placeless(quoted(at.text()) + " must validate all the schemas (allOf)" +
+        out.add(placeless(json_quote(at.text()) + " must validate all the schemas (allOf)" +
                           (valid == 0 ? ". None validated" : "")));
     return out;
 }

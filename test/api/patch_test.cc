@@ -46,6 +46,17 @@ std::size_t run_file(const std::string& name) {
     return cases.size();
 }
 
+TEST(JsonPatch, AFailedTestCanKeepTheDocument) {
+    const auto document = json::parse(R"({"a":1})");
+    const auto patched = [&](const char* patch) {
+        return api::json_patch(document, json::parse(patch), api::OnFailedTest::kKeepDocument);
+    };
+    EXPECT_EQ(
+        patched(R"([{"op":"remove","path":"/a"},{"op":"test","path":"/b","value":2}])").value(),
+        document);
+    EXPECT_FALSE(patched(R"([{"op":"remove","path":"/test failed"}])"));
+}
+
 TEST(Patch, JsonAndMerge) {
     EXPECT_GT(run_file("json_merge.txt"), 10U);
 }

@@ -119,7 +119,7 @@ TEST_F(NodeTest, ReadsNothingElse) {
 
 TEST_F(NodeTest, WritesWhatIsItsOwn) {
     EXPECT_EQ(may("patch nodes/status /a"), "yes");
-    EXPECT_EQ(may("patch nodes /b"), "no: node 'a' cannot change another");
+    EXPECT_EQ(may("patch nodes /b"), "no: node 'a' cannot modify other nodes");
     EXPECT_EQ(may("update leases.coordination.k8s.io kube-node-lease/a"), "yes");
     EXPECT_NE(may("update leases.coordination.k8s.io kube-node-lease/b"), "yes");
     EXPECT_NE(may("update leases.coordination.k8s.io kube-system/a"), "yes");

@@ -58,7 +58,7 @@ TEST_F(RegistryTest, WhoHoldsTheLeaseNoLongerWritesNothing) {
         auto removed = run(registry_.remove(maps, "n", name, {}, of_a));
         return removed ? std::string() : api::to_status(removed.error()).message();
     };
-    EXPECT_HAS(make("early"), "holds it no longer");
+    EXPECT_HAS(make("early"), "no longer holds the Lease");
     hold("a", 1);
     EXPECT_HAS(make("x"), R"("name":"x")");
     hold("a", 1);  // renewed
@@ -66,12 +66,12 @@ TEST_F(RegistryTest, WhoHoldsTheLeaseNoLongerWritesNothing) {
     EXPECT_HAS(make("y"), "already exists");
     EXPECT_EQ(remove_as_a("y"), "");
     hold("b", 2);
-    EXPECT_HAS(make("z"), "holds it no longer");
-    EXPECT_HAS(remove_as_a("x"), "holds it no longer");
+    EXPECT_HAS(make("z"), "no longer holds the Lease");
+    EXPECT_HAS(remove_as_a("x"), "no longer holds the Lease");
     EXPECT_TRUE(holds("/registry/configmaps/n/x"));
     EXPECT_FALSE(holds("/registry/configmaps/n/z"));
     hold("a", 3);
-    EXPECT_HAS(make("z"), "holds it no longer");
+    EXPECT_HAS(make("z"), "no longer holds the Lease");
 }
 
 TEST_F(RegistryTest, AFullStoreIsNotABusyOne) {

@@ -157,7 +157,7 @@ TEST_F(RegistryTest, NothingIsSentToTheAddressesOfHollowPods) {
     sync();
     EXPECT_EQ(reached(), "no endpoints available for service \"a\"");
     endpoint("first", "10.0.0.1", "hollow");
-    EXPECT_EQ(reached(), "the pods of service \"a\" are hollow: nothing listens");
+    EXPECT_EQ(reached(), "the pods of service \"a\" are simulated: nothing is listening");
     endpoint("second", "10.0.0.2", "real");
     for (int i = 0; i < 20; ++i)
         EXPECT_EQ(reached(), "10.0.0.2:9443");

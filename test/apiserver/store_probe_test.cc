@@ -34,7 +34,7 @@ TEST(StoreProbe, AChangeOfLeaderIsNoTroubleAndALongerSilenceIs) {
         context.poll();
         return said;
     };
-    EXPECT_EQ(ask(), "the store has not answered yet");
+    EXPECT_EQ(ask(), "the datastore has not responded yet");
     EXPECT_EQ(ask(), "");
     EXPECT_EQ(ask("abc"), "this server belongs to another cluster");
 
@@ -42,7 +42,7 @@ TEST(StoreProbe, AChangeOfLeaderIsNoTroubleAndALongerSilenceIs) {
     EXPECT_EQ(ask(), "");
     EXPECT_EQ(ask(), "");
     std::this_thread::sleep_for(StoreProbe::kElection + base::Millis(10));
-    EXPECT_EQ(ask(), "the store does not answer");
+    EXPECT_EQ(ask(), "the datastore is not responding");
     store.revision = 7;
     ask();
     EXPECT_EQ(ask(), "");

@@ -252,7 +252,7 @@ TEST_F(TokensTest, WhatIsWrongWithTheFlagsIsNamed) {
         return opened ? std::string() : opened.error().message.substr(0, 34);
     };
     EXPECT_EQ(error({}), "");
-    EXPECT_EQ(error({.signing_key = ours_.private_pem}), "--service-account-issuer is needed");
+    EXPECT_TRUE(error({.signing_key = ours_.private_pem}).starts_with("--service-account-issuer "));
     EXPECT_EQ(error({.issuers = {kIssuer}, .signing_key = ours_.public_pem}),
               "--service-account-signing-key-file");
     EXPECT_EQ(error({.issuers = {kIssuer}, .signing_key = "x"}),

@@ -159,7 +159,7 @@ TEST_F(WatchTest, AReaderThatIsTooSlowIsCutOffAndHoldsNothing) {
     for (int i = 0; i < 15; ++i)
         put("a", "red", 1 << 20);
     EXPECT_TRUE(first.expired()) << "what was not read is still held";
-    EXPECT_EQ(read(*watch, 1), "over: the watch is read too slowly");
+    EXPECT_EQ(read(*watch, 1), "over: the client reads the watch too slowly");
 }
 
 TEST_F(WatchTest, ThoseWhoReadLaterFindWhatTheFirstMadeAndTheLastLeavesNothing) {
@@ -193,7 +193,7 @@ TEST_F(WatchTest, TheInitialStateMayHaveMoreObjectsThanTheBound) {
     // What comes later is bounded as ever.
     for (int i = 0; i <= 10'000; ++i)
         put("a", "red");
-    EXPECT_EQ(read(*watch, 1), "over: the watch is read too slowly");
+    EXPECT_EQ(read(*watch, 1), "over: the client reads the watch too slowly");
 }
 
 TEST_F(WatchTest, AWatcherMayEndAnotherWhileBothAreTold) {
@@ -289,7 +289,7 @@ TEST_F(LocalWatchTest, CutsOffWhoDoesNotRead) {
     const Read read = begin_to_read(SIZE_MAX).get();
     EXPECT_LE(read.versions.size(), kEventsAhead + 1);
     ASSERT_FALSE(read.end);
-    EXPECT_EQ(read.end.error().message, "the watch is read too slowly");
+    EXPECT_EQ(read.end.error().message, "the client reads the watch too slowly");
 }
 
 TEST_F(LocalWatchTest, EndsInGoodOrderWhenTheServerEndsIt) {

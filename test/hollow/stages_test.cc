@@ -81,7 +81,7 @@ TEST(StageTemplate, WritesWhatGoWould) {
 TEST(StageTemplate, NamesWhatIsWrong) {
     const std::pair<const char*, const char*> kCases[] = {
         {"\n{{ nope 1 }}", "template, line 2: function \"nope\" not defined"},
-        {"{{ if .a }}", "template, line 1: a block without {{end}}"},
+        {"{{ if .a }}", "template, line 1: missing {{end}}"},
         {"{{ end }}", "template, line 1: unexpected {{{{}}"},
         {"{{ .a", "template, line 1: unclosed action"},
         {"{{ define \"x\" }}{{ end }}", "template, line 1: {{define}} is not supported"},
@@ -89,14 +89,14 @@ TEST(StageTemplate, NamesWhatIsWrong) {
         {"{{ mod 1 0 }}", "mod: division by zero"},
         {"{{ Quote }}", "wrong number of args for Quote: got 0"},
         {"{{ $x }}", "undefined variable \"$x\""},
-        {"{{ range until 200000 }}{{ end }}", "until: a list that is too long"},
+        {"{{ range until 200000 }}{{ end }}", "until: the list is too long"},
     };
     for (const auto& [text, wanted] : kCases)
         EXPECT_EQ(render(text), wanted) << text;
     EXPECT_EQ(render("{{ range until 99999 }}{{ range until 99 }}0123456789{{ end }}{{ end }}"),
-              "a template writes more than 3 MiB");
+              "the template's output exceeds 3 MiB");
     const std::string deep(1000, '(');
-    EXPECT_EQ(render("{{ " + deep + " }}"), "template, line 1: too many parentheses in each other");
+    EXPECT_EQ(render("{{ " + deep + " }}"), "template, line 1: parentheses are nested too deeply");
 }
 
 TEST(StageQuery, FindsWhatJqWould) {
@@ -124,7 +124,7 @@ TEST(StageQuery, FindsWhatJqWould) {
         EXPECT_EQ(json::serialize(json::array(found.begin(), found.end())), wanted) << text;
     }
     EXPECT_EQ(Query::parse(".a | map(.b)").error().message,
-              "the query .a | map(.b) is not understood at \"map(.b)\"");
+              "cannot parse the query .a | map(.b) at \"map(.b)\"");
 }
 
 Stage stage(const std::string& spec) {
@@ -211,7 +211,7 @@ TEST(Stages, NamesWhatAFileHasThatIsNotKnown) {
     EXPECT_EQ(why("resourceRef: {kind: Pod}, selector: {}, next: {statusTemplate: '{{ x }}'}"),
               "stage s.spec.next.statusTemplate: template, line 1: function \"x\" not defined");
     EXPECT_EQ(read_stages("{apiVersion: v1, kind: Pod}").error().message,
-              "a document that is none of kwok.x-k8s.io");
+              "a document's apiVersion is not in the group kwok.x-k8s.io");
     EXPECT_TRUE(read_stages("{apiVersion: config.kwok.x-k8s.io/v1alpha1, kind: KwokConfiguration}")
                     ->empty());
 }

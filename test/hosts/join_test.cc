@@ -15,7 +15,7 @@ TEST(Join, ATokenAdmitsSoManyHostsEachAsOftenAsItTries) {
     token = decode_token(encode(token)).value();
     const auto refused = use(&token, made.text, {"d", "key of d"});
     EXPECT_EQ(refused.error().code, base::Code::kPermissionDenied);
-    EXPECT_NE(refused.error().message.find("used up, by b, c"), std::string::npos);
+    EXPECT_NE(refused.error().message.find("it was used by b, c"), std::string::npos);
     EXPECT_TRUE(use(&token, made.text, {"c", "key of c"}));
 }
 

@@ -48,7 +48,7 @@ def a_full_disk_stops_writes_only_and_until_there_is_space():
         store.has(acknowledged[-3:])
         # A snapshot takes nothing of what little is left.
         code, said = store.coxctl("snapshot", "save", mount + ".snapshot", check=False)
-        equal((code != 0, "no room for a snapshot" in said), (True, True), said)
+        equal((code != 0, "not enough disk space for a snapshot" in said), (True, True), said)
         equal(store.process.poll(), None, "the process ended: " + store.printed()[-300:])
 
         # Killed and started on the full disk it has lost nothing.
@@ -189,11 +189,11 @@ def a_directory_that_was_renamed_is_still_its_processs():
     pathlib.Path(data).rename(root + "/old")
     another = Store(data)
     equal(another.process.wait(30), 1)
-    contains(another.printed(), "is in use by another process: wait until it has ended")
+    contains(another.printed(), "is in use by another process; wait until that process exits")
     shutil.rmtree(data, ignore_errors=True)
     restore = ("snapshot", "restore", root + "/s", "--data-dir", data, "--name", "s", "--initial-cluster", f"s=http://127.0.0.1:{store.peer}")
     code, said = run(COXCTL, *restore, check=False)
-    contains(said, "wait until it has ended")
+    contains(said, "wait until that process exits")
     store.kill()
     run(COXCTL, *restore)
     store.start()

@@ -75,9 +75,9 @@ def a_record_in_the_middle_of_a_followers_log():
     write(3)
     newest = max(files(name, "log/*.wal"), key=used)
     flip(newest, used(newest) // 2)
-    log = is_made_good(name, "the log is damaged")
-    contains(log, "this member has no vote until the others have repaired it")
-    contains(log, "repaired: this member has all that is committed, and votes again")
+    log = is_made_good(name, "the Raft log is corrupt")
+    contains(log, "this member will not vote until it has been repaired")
+    contains(log, "repair complete: this member has all committed entries and votes again")
 
 
 def a_record_in_the_middle_of_the_leaders_log():
@@ -87,7 +87,7 @@ def a_record_in_the_middle_of_the_leaders_log():
     eventually("the others go on", lambda: write(1) or True)
     newest = max(files(name, "log/*.wal"), key=used)
     flip(newest, used(newest) // 3)
-    is_made_good(name, "the log is damaged")
+    is_made_good(name, "the Raft log is corrupt")
 
 
 def the_heads_of_all_log_segments():
@@ -96,14 +96,14 @@ def the_heads_of_all_log_segments():
     c.cluster("kill-member", name)
     for path in files(name, "log/*.wal"):
         flip(path, 20)
-    is_made_good(name, "the log is damaged")
+    is_made_good(name, "the Raft log is corrupt")
 
 
 def one_copy_of_the_vote():
     name = follower()["name"]
     c.cluster("kill-member", name)
     flip(f"{c.dir}/{name}/data/log/vote.1", 20)
-    is_made_good(name, "one copy of the vote record was damaged")
+    is_made_good(name, "one copy of the vote record was corrupt")
 
 
 def the_databases_manifest():
@@ -113,7 +113,7 @@ def the_databases_manifest():
     for path in files(name, "db/*/MANIFEST-*"):
         with open(path, "r+b") as f:
             f.write(b"garbage" * 4)
-    is_made_good(name, "the database is damaged and is set aside")
+    is_made_good(name, "the database is corrupt and was moved to")
 
 
 def a_table_of_the_database():
@@ -122,7 +122,7 @@ def a_table_of_the_database():
     c.cluster("stop-member", name)  # what it had in memory becomes a table
     table = files(name, "db/*/*.ldb")[-1]
     flip(table, os.path.getsize(table) - 3)  # by which LevelDB knows a table
-    is_made_good(name, "the database is damaged and is set aside")
+    is_made_good(name, "the database is corrupt and was moved to")
 
 
 def all_that_a_member_had():
@@ -130,8 +130,8 @@ def all_that_a_member_had():
     name = follower()["name"]
     c.cluster("kill-member", name)
     shutil.rmtree(f"{c.dir}/{name}/data")
-    log = is_made_good(name, "this member has run before, and its data is gone")
-    contains(log, "repaired: this member has all that is committed, and votes again")
+    log = is_made_good(name, "this member ran before but its data is missing")
+    contains(log, "repair complete: this member has all committed entries and votes again")
 
 
 def the_log_alone():
@@ -140,10 +140,10 @@ def the_log_alone():
     c.cluster("stop-member", name)
     shutil.rmtree(f"{c.dir}/{name}/data/log")
     c.cluster("start-member", name)
-    eventually("it says why it does not start", lambda: "the log is missing, although there is a database that came of it" in open(f"{c.dir}/{name}/log").read())
+    eventually("it says why it does not start", lambda: "the Raft log is missing, although the database exists" in open(f"{c.dir}/{name}/log").read())
     # As it says: without either it gets both from the others.
     shutil.rmtree(f"{c.dir}/{name}/data")
-    is_made_good(name, "its data is gone")
+    is_made_good(name, "its data is missing")
 
 
 def a_member_without_others_says_that_it_cannot_be_repaired():
@@ -166,7 +166,7 @@ def a_member_without_others_says_that_it_cannot_be_repaired():
         before = {p: open(p, "rb").read() for p in glob.glob(root + "/s/log/*") if os.path.isfile(p)}
         code, said = run(*command, check=False)
         equal(code != 0, True)
-        contains(said, "no other member can give it back")
+        contains(said, "no other member to repair it from")
         equal({p: open(p, "rb").read() for p in before}, before)
     finally:
         shutil.rmtree(root)

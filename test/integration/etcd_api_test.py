@@ -95,7 +95,7 @@ def coxctl_says_the_same():
     equal(len(hashes), 1, "hashes")
     code, text = c.coxctl("txn", "--if", "mod(x) > many", check=False)
     equal(code, 1)
-    contains(text, "many is no number")
+    contains(text, "many is not a number")
     lease = json.loads(c.coxctl("lease", "grant", "2", "-o", "json"))["id"]
     c.coxctl("put", "held", "1", "--lease", lease)
     equal(json.loads(c.coxctl("lease", "keep-alive", lease, "--once", "-o", "json")), {"id": lease, "ttl": 2})
@@ -108,7 +108,7 @@ def coxctl_says_the_same():
     equal(c.coxctl("get", "held"), "", "a lease that is revoked")
     code, text = c.coxctl("lease", "keep-alive", lease, "--once", check=False)
     equal(code, 1)
-    contains(text, "there is no lease " + lease)
+    contains(text, "no such lease: " + lease)
 
 
 def garbage_on_the_ports_does_no_harm():

@@ -142,7 +142,7 @@ def a_join_request_is_audited_and_cannot_forge_log_lines():
     curl("/coxswain/v1/join", "--data-binary", json.dumps(body))
     eventually("it is audited", lambda: '"/coxswain/v1/join"' in (root / "audit.log").read_text())
     lines = (host / "state/log").read_text().splitlines()
-    equal([len(line) < 4096 for line in lines if "forged" in line and "may not join" in line], [True])
+    equal([len(line) < 4096 for line in lines if "forged" in line and "rejected a join request" in line], [True])
     equal("forged" in lines, False)
 
 

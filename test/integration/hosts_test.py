@@ -85,7 +85,7 @@ def one_command_makes_the_first_master():
     contains(a.coxctl(*init, "--dry-run"), "write ")
     equal(a.dir.exists(), False, "a dry run makes nothing")
     code, out = a.coxctl(*init, "--set", "heartbeat-ms", check=False)
-    contains(out, 'is not "flag: value"')
+    contains(out, 'expected "flag: value"')
     code, out = a.coxctl(*init, "--set", "no-such-flag: 1", check=False)
     contains(out, "no-such-flag")
     equal(a.dir.exists(), False, "a refusal leaves nothing")
@@ -94,7 +94,7 @@ def one_command_makes_the_first_master():
     print(f"# ready after {time.monotonic() - began:.1f} s")
     code, out = a.coxctl(*init, check=False)
     equal(code, 1)
-    contains(out, "this host has a master already")
+    contains(out, "this host is already a control-plane node")
 
 
 def who_may_not_join_is_told_why():
@@ -109,12 +109,12 @@ def who_may_not_join_is_told_why():
         out[out.index(flag) + 1] = value
         return out
     token = line[line.index("--token") + 1]
-    refused(with_("--ca-hash", "sha256:00"), "another authority than --ca-hash says")
-    refused(with_("--token", "nonsense"), "the token is none")
-    refused(with_("--token", "abcdef." + token.split(".")[1]), "there is no such token")
-    refused(with_("--token", token.split(".")[0] + ".00"), "the token is wrong")
+    refused(with_("--ca-hash", "sha256:00"), "a CA that does not match --ca-hash")
+    refused(with_("--token", "nonsense"), "invalid token: expected the format")
+    refused(with_("--token", "abcdef." + token.split(".")[1]), "token is unknown or has expired")
+    refused(with_("--token", token.split(".")[0] + ".00"), "invalid join token")
     code, out = b.coxctl(*line, "--name", "b", "--address", "127.0.0.11", *FLAGS, check=False)
-    contains(out, "is in use on 127.0.0.11")
+    contains(out, "is already in use on 127.0.0.11")
     code, out = b.coxctl(*line, "--name", "B b", "--address", b.address, *FLAGS, check=False)
     contains(out, 'the name "B b" is none')
     contains(b.join(line, "--dry-run"), "add https://127.0.0.12:")
@@ -135,7 +135,7 @@ def two_join_at_the_same_time():
     print(f"# joined after {time.monotonic() - began:.1f} s")
     equal({name: m["learner"] for name, m in a.members().items()}, {"a": False, "b": False, "c": False})
     code, out = d.join(line, check=False)
-    contains(out, "the token is used up, by ")
+    contains(out, "no uses left; it was used by ")
 
 
 def balance(host):
@@ -206,7 +206,7 @@ def alerts_name_what_is_measured():
 
 def an_authority_is_replaced_by_hand():
     before = (b.dir / "ca.crt").read_text()
-    contains(a.coxctl("certs", "renew", "--authority", "--add-name", "api.example"), "master.pem is new")
+    contains(a.coxctl("certs", "renew", "--authority", "--add-name", "api.example"), "/master.pem")
     eventually("b follows", lambda: (b.dir / "ca.crt").read_text() == (a.dir / "ca.crt").read_text() != before)
     contains(run("openssl", "x509", "-in", a.dir / "master.pem", "-noout", "-ext", "subjectAltName"), "DNS:api.example")
 
@@ -251,7 +251,7 @@ def a_dead_host_is_replaced_by_one_command():
 
 def a_host_gets_another_address():
     code, out = d.coxctl("start", "--address", "192.0.2.1", check=False)
-    contains(out, "is not one of this host's")
+    contains(out, "is not an address of this host")
     d.address = "127.0.0.24"
     contains(d.coxctl("start", "--address", d.address, errors=True), "d is at 127.0.0.24 now")
     contains(json.dumps(a.members()["d"]), f"https://{d.address}:{peer}")
@@ -274,13 +274,13 @@ def the_last_master_goes_on_alone():
     def cluster(host):
         return re.search(r"cluster=(\w+)", host.coxctl("haproxy-config")).group(1)
     code, out = a.coxctl("recover", check=False)
-    contains(out, "has a majority")
+    contains(out, "has quorum")
     contains(a.kubectl("create", "configmap", "before-the-loss"), "created")
     old = cluster(a)
     write_without_a_majority(d)
     a.kill(), b.kill()
     code, out = a.coxctl("leave", check=False)
-    contains(out, "with --force")
+    contains(out, "--force removes this node")
     line = follow(page(d, "lost-majority"))
     equal(len(d.members()), 1)
     contains(d.kubectl("get", "configmaps"), "before-the-loss")
@@ -298,9 +298,9 @@ def a_snapshot_makes_a_cluster_on_an_empty_host():
         host.kill(), host.coxctl("leave", "--force")
     before = set(b.dir.rglob("*"))  # its snapshots
     code, out = b.join(["restore", snapshot, "--cluster-key", "bm9uZQ=="], check=False)
-    contains(out, "--cluster-key is neither")
+    contains(out, "--cluster-key: expected")
     code, out = b.join(["restore", snapshot, "--cluster-key", key[:-8] + "AAAAAAA="], check=False)
-    contains(out, "sealed with another key")
+    contains(out, "the key is wrong")
     equal(set(b.dir.rglob("*")), before, "what a refusal leaves")
     follow(steps, b, SNAPSHOT=snapshot, KEY=key)
     contains(b.kubectl("get", "configmaps"), "after-the-loss")
@@ -357,7 +357,7 @@ def certificates_have_ended():
 
 def the_runbook_has_all_pages():
     contains(b.coxctl("runbook"), "coxctl recover")
-    contains(b.coxctl("runbook", "nothing", check=False)[1], "there is no page nothing")
+    contains(b.coxctl("runbook", "nothing", check=False)[1], "no such runbook page: nothing")
 
 
 def a_host_leaves():
@@ -366,14 +366,14 @@ def a_host_leaves():
     equal((d.dir / "config.yaml").exists(), False)
     equal(sorted(b.members()), ["b"])
     code, out = b.coxctl("leave", check=False)
-    contains(out, "the cluster's only master")
+    contains(out, "the cluster's only control-plane node")
     contains(b.coxctl("get", "load"), "load")
 
 
 def a_standby_takes_the_place_of_a_cluster_that_is_gone():
     words = words_to_join(b.coxctl("token", "create", "--standby", "--ttl", "8s"))
-    contains(e.join(words, "--dry-run"), "without a vote")
-    contains(e.join(words), "follows the cluster")
+    contains(e.join(words, "--dry-run"), "as a learner")
+    contains(e.join(words), "is replicating the cluster")
     equal({name: m["learner"] for name, m in b.members().items()}, {"b": False, "e": True})
     equal("e" in b.coxctl("haproxy-config").split(), False, "a load balancer knows the standby")
     contains(b.kubectl("create", "configmap", "for-the-standby"), "created")
@@ -381,13 +381,13 @@ def a_standby_takes_the_place_of_a_cluster_that_is_gone():
     equal((lag["cluster_answers"], lag["revisions_behind"] < 10, "milliseconds_behind" in lag), (True, True, True), lag)
     contains(e.coxctl("get", "load"), "load")
     code, out = e.coxctl("standby", "promote", check=False)
-    contains(out, "has a majority")
+    contains(out, "has quorum")
     b.kill()
-    contains(e.coxctl("standby", "status"), "no master answers")
+    contains(e.coxctl("standby", "status"), "no control-plane node responds")
     follow(page(e, "promote-e"))
     contains(e.kubectl("get", "configmaps"), "for-the-standby")
     code, out = e.coxctl("standby", "status", check=False)
-    contains(out, "this host is no standby")
+    contains(out, "this host is not a standby")
 
 
 main([one_command_makes_the_first_master, who_may_not_join_is_told_why, two_join_at_the_same_time, haproxy_stands_in_front,

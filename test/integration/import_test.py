@@ -65,8 +65,8 @@ def everything_is_copied_with_its_leases():
 
 
 def a_target_with_keys_is_refused_unless_it_is_forced():
-    refused("keys there already; --force")
-    refused("keys there already; --force", "--prefix", "other/")
+    refused("keys in this range; add --force")
+    refused("keys in this range; add --force", "--prefix", "other/")
     members[0].etcdctl("put", "other/changed", "by hand")
     members[0].etcdctl("put", "own", "stays")
     contains(imported("--force"), "imported")
@@ -82,7 +82,7 @@ def a_prefix_is_copied_alone():
     equal(content(one.client), content(etcd.client, "large/"))
     # What is there beside the prefix is in nobody's way.
     equal(json.loads(imported("--prefix", "other/", "-o", "json", target=[one]))["keys"], 1)
-    refused("there already", "--prefix", "o", target=[one])
+    refused("the target already has", "--prefix", "o", target=[one])
     one.stop()
 
 
@@ -138,8 +138,8 @@ def a_damaged_snapshot_is_refused(path, target):
     for at in (0, 20, 5000, len(data) // 2, len(data) - 40, len(data) - 1):
         code, out = attempt(data[:at] + bytes([data[at] ^ 1]) + data[at + 1:])
         equal(code, 1)
-        contains(out, "SHA-256 does not match")
-    for content, text in ((b"", "too short"), (b"x" * 8192, "both of its heads are wrong"), (data[:8192], "cut short")):
+        contains(out, "SHA-256 checksum does not match")
+    for content, text in ((b"", "too short"), (b"x" * 8192, "both meta pages are invalid"), (data[:8192], "truncated")):
         code, out = attempt(content)
         equal(code, 1)
         contains(out, text)
@@ -152,8 +152,8 @@ def a_damaged_snapshot_is_refused(path, target):
         at = page + dice.choice([*range(0, 16), *range(16, 64)])
         code, out = attempt(body[:at] + bytes([body[at] ^ 1 << dice.randrange(8)]) + body[at + 1:])
         equal(code, 1, f"byte {at}: {out}")
-        contains(out, "has no SHA-256" if "heads are wrong" not in out else "heads are wrong")
-        told += "damaged" in out.split("it is damaged", 1)[-1]
+        contains(out, "has no SHA-256" if "meta pages are invalid" not in out else "meta pages are invalid")
+        told += "corrupt" in out
     equal(told > 0, True, "damage in the tree is told")
 
 
@@ -197,8 +197,8 @@ def users_and_roles_come_along():
     target = Store("users-from-file").start()
     target.ready()
     from_file = ("import", "--from-snapshot", path, "--prefix", "bulk/", "--endpoints", endpoints([target]))
-    contains(coxctl(*from_file, check=False)[1], "3 users stay behind")
-    contains(coxctl(*from_file, "--users", check=False)[1], "keys there already")
+    contains(coxctl(*from_file, check=False)[1], "skipping the source's 3 users")
+    contains(coxctl(*from_file, "--users", check=False)[1], "keys in this range")
     out = json.loads(coxctl(*from_file, "--users", "--force", "-o", "json"))
     equal((out["roles"], out["users"], out["locked"]), (1, 3, 0))
     target.etcdctl("auth", "enable")
@@ -234,7 +234,7 @@ def passwords_that_are_not_told_are_to_be_set():
     signed_in = ("--from-user", "root:rootpw", "--prefix", "none/", "--users")
     contains(imported(*signed_in, target=[target]), "imported 1 roles and 3 users\n3 of the users need a new password")
     contains(target.etcdctl("role", "get", "some"), "[bulk/, bulk0) (prefix bulk/)")
-    refused("the target has 3 users and 1 roles already; --force", *signed_in, target=[target])
+    refused("the target already has 3 users and 1 roles; add --force", *signed_in, target=[target])
     target.etcdctl("put", "bulk/000000", "1")
     for user, password in (("root", "rootpw"), ("alice", "alicepw")):
         target.etcdctl("user", "passwd", user, "--interactive=false", stdin=password)
@@ -254,8 +254,8 @@ def a_hash_is_taken_from_whom_may_change_users_and_only_a_real_one():
 
     def add(name, **fields):
         return run("curl", "-sS", f"http://{target.client}/v3/auth/user/add", "-d", json.dumps({"name": name, **fields}))
-    contains(add("a", hashedPassword="plain"), "hashedPassword is no record of bcrypt")
-    contains(add("a", password="a\0b"), "a password cannot hold a zero byte")
+    contains(add("a", hashedPassword="plain"), "hashedPassword is not a bcrypt hash")
+    contains(add("a", password="a\0b"), "a password must not contain a NUL byte")
     contains(add("root", password="rootpw", hashedPassword="of no use"), "header")
     target.etcdctl("user", "grant-role", "root", "root")
     target.etcdctl("auth", "enable")

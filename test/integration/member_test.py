@@ -130,7 +130,7 @@ def a_removed_member_does_not_start_again():
     old = olds[0]
     old.start()
     equal(old.process.wait(20), 1)
-    contains(old.said(), "this member was removed from the cluster; a new one needs an empty --data-dir")
+    contains(old.said(), "this member was removed from the cluster; to add it again, run coxctl member add")
 
 
 def a_store_alone_becomes_a_cluster():

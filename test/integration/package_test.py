@@ -164,7 +164,7 @@ def each_command_has_a_manual_page():
         pages = set(machine.run(f"cd /usr/share/man/man{section} && ls {program}-*").replace(f"{program}-", "").replace(f".{section}.gz", "").split())
         equal(pages, told, program)
     page = machine.run("zcat /usr/share/man/man1/coxctl-join.1.gz")
-    contains(page, "digest of the cluster's authority")
+    contains(page, "Hash of the cluster CA")
     if machine.run("command -v man", check=False)[0] == 0:
         text = machine.run("MANWIDTH=200 man --warnings -l /usr/share/man/man8/coxswain-server.8.gz 2>&1")
         contains(text, "--listen-api TEXT")
@@ -219,8 +219,8 @@ def an_own_unit_of_other_programs_gives_way():
 def removal_leaves_the_data_and_says_where():
     machine.run("dpkg -L coxswain >/tmp/files")
     said = machine.run("dpkg --purge coxswain", errors=True)
-    contains(said, "in /etc/coxswain")
-    contains(said, "in /var/lib/coxswain/data")
+    contains(said, "keys: /etc/coxswain")
+    contains(said, "data: /var/lib/coxswain/data")
     equal(master(), [])
     equal(machine.run('while read -r file; do [ ! -f "$file" ] || echo "$file"; done </tmp/files'), "", "what is left")
     install("new")

@@ -87,17 +87,17 @@ def damage_anywhere_is_told_and_refused():
 
     # The heads, pages, the digest.
     for at in [0, 16, 25, 4096, 8192, 3 * 4096 + 20, *range(20_000, size, size // 23), size - 33, size - 32, size - 1]:
-        refused(f"flip-{at}", data[:at] + bytes([data[at] ^ 0x40]) + data[at + 1:], "SHA-256 does not match")
+        refused(f"flip-{at}", data[:at] + bytes([data[at] ^ 0x40]) + data[at + 1:], "SHA-256 checksum does not match")
     refused("empty", b"", "too short")
-    refused("short", data[:-512], "SHA-256 does not match")
-    refused("longer", data + b"\0" * 512, "SHA-256 does not match")
+    refused("short", data[:-512], "SHA-256 checksum does not match")
+    refused("longer", data + b"\0" * 512, "SHA-256 checksum does not match")
     refused("text", b"#!/bin/sh\n" * 50, "too short")
     # A digest that fits what is wrong: what lies in the file says no.
     body = data[:-32]
     root_page = body[3 * 4096:4 * 4096]
-    for name, bad, text in (("cut", body[:8192], "cut short"), ("other", b"x" * 8192, "both of its heads are wrong"),
-                            ("record", body.replace(b"\x0a\x08many/0/0", b"\x7a\x08many/0/0"), "cannot be read"),
-                            ("place", body.replace((3).to_bytes(8, "big") + b"_", (1).to_bytes(8, "big") + b"_"), "is not in its place"),
+    for name, bad, text in (("cut", body[:8192], "truncated"), ("other", b"x" * 8192, "both meta pages are invalid"),
+                            ("record", body.replace(b"\x0a\x08many/0/0", b"\x7a\x08many/0/0"), "cannot decode"),
+                            ("place", body.replace((3).to_bytes(8, "big") + b"_", (1).to_bytes(8, "big") + b"_"), "is out of order"),
                             ("bucket", body.replace(root_page, root_page.replace(b"key", b"kex")), "no bucket")):
         refused("signed-" + name, bad + hashlib.sha256(bad).digest(), text)
     # A member's own file has no digest. Then nobody knows, and that is said.
@@ -119,13 +119,13 @@ def restore_refuses_what_makes_no_sense():
         contains(out, text)
     os.makedirs(root + "/taken/x")
     one = ("--name", "n1", "--initial-cluster", "n1=http://127.0.0.1:1,n2=http://127.0.0.1:2")
-    refused("is there already", "--data-dir", root + "/taken", *one)
-    refused("does not name this member", "--data-dir", root + "/new", "--name", "n3", *one[2:])
-    refused("is not what --initial-cluster says", "--data-dir", root + "/new", *one, "--initial-advertise-peer-urls", "http://127.0.0.1:3")
-    refused("go together", "--data-dir", root + "/new", *one, "--bump-revision", "5")
-    refused("go together", "--data-dir", root + "/new", *one, "--mark-compacted")
-    refused("is too much", "--data-dir", root + "/new", *one, "--mark-compacted", "--bump-revision", str(2**63 - 2))
-    refused("is not name=URL", "--data-dir", root + "/new", "--initial-cluster", "nonsense")
+    refused("already exists", "--data-dir", root + "/taken", *one)
+    refused("does not include this member", "--data-dir", root + "/new", "--name", "n3", *one[2:])
+    refused("does not match the --initial-cluster entry", "--data-dir", root + "/new", *one, "--initial-advertise-peer-urls", "http://127.0.0.1:3")
+    refused("must be set together", "--data-dir", root + "/new", *one, "--bump-revision", "5")
+    refused("must be set together", "--data-dir", root + "/new", *one, "--mark-compacted")
+    refused("overflows", "--data-dir", root + "/new", *one, "--mark-compacted", "--bump-revision", str(2**63 - 2))
+    refused("must have the form name=URL", "--data-dir", root + "/new", "--initial-cluster", "nonsense")
     equal(os.path.exists(root + "/new"), False)
 
 

@@ -274,7 +274,7 @@ def coxctl_signs_in():
     contains(out, "--user: etcdserver: authentication failed, invalid user ID or password")
     code, out = coxctl("ann", "get", "a", "--user", "root", check=False, stdin="")
     equal(code, 1)
-    contains(out, "there is no password")
+    contains(out, "no password given")
 
 
 def a_new_certificate_is_used_without_a_restart():
@@ -298,7 +298,7 @@ def a_broken_one_is_not_used_and_the_log_says_so():
     good = {end: read(path + end) for end in (".crt", ".key")}
 
     def complaints():
-        return one.said().count("the changed TLS files are not used")
+        return one.said().count("cannot reload the changed TLS files")
 
     for what, end, text in (("no PEM", ".crt", "garbage"), ("nothing", ".crt", ""), ("another's", ".key", read(root + "/ann.key")), ("a broken CA", "-ca.crt", "x")):
         seen = complaints()

@@ -60,8 +60,9 @@ TEST(MemberChecksTest, AnExchangeNamesMembersOnceAndLeavesAStartedMajority) {
         return s ? std::string() : s.error().message;
     };
     EXPECT_EQ(check({{Kind::kPromote, 4}, {Kind::kRemove, 1}, {Kind::kRemove, 2}}), "");
-    EXPECT_EQ(check({}), "nothing to promote and nobody to remove");
-    EXPECT_EQ(check({{Kind::kPromote, 4}, {Kind::kRemove, 4}}), "a member is named twice");
+    EXPECT_EQ(check({}), "no members to promote or remove");
+    EXPECT_EQ(check({{Kind::kPromote, 4}, {Kind::kRemove, 4}}),
+              "a member is listed more than once");
     EXPECT_EQ(check({{Kind::kRemove, 9}}), "etcdserver: member not found");
     EXPECT_EQ(check({{Kind::kPromote, 1}}), "etcdserver: can only promote a learner member");
     EXPECT_EQ(check({{Kind::kRemove, 1}, {Kind::kRemove, 2}, {Kind::kRemove, 3}}), kNotStarted);

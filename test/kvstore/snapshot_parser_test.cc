@@ -64,7 +64,7 @@ TEST_F(SnapshotParserTest, OneOfAnotherVersionIsRefused) {
         for (const std::size_t piece : {1U, 100U}) {
             const base::Status status = parse(bytes, piece);
             ASSERT_FALSE(status);
-            EXPECT_TRUE(status.error().message.starts_with("not a snapshot of Coxswain"));
+            EXPECT_TRUE(status.error().message.starts_with("unrecognized header"));
         }
     }
 }
@@ -105,18 +105,18 @@ TEST_F(SnapshotParserTest, WholeButWithWhatCannotBeReadItIsNotInstalled) {
         const base::Status status = install();
         return status ? std::string() : status.error().message;
     };
-    EXPECT_EQ(refused(), "the snapshot does not say that it is of this format");
+    EXPECT_EQ(refused(), "the snapshot has no valid format marker");
     db_->put(schema::kMetaFormat, schema::encode_number(schema::kFormat));
     EXPECT_EQ(refused(), "");
     db_->put(schema::lease_key(7), "\xff");
-    EXPECT_EQ(refused(), "the snapshot has a lease that cannot be read");
+    EXPECT_EQ(refused(), "the snapshot contains a lease that cannot be decoded");
     db_->erase(schema::lease_key(7));
     db_->put(schema::kMetaScrubbed, "none");
-    EXPECT_EQ(refused(), "the snapshot has mscrubbed that cannot be read");
+    EXPECT_EQ(refused(), "the snapshot contains mscrubbed that cannot be decoded");
     db_->put(schema::kMetaScrubbed, schema::encode_number(1));
     EXPECT_EQ(refused(), "");
     db_->put(schema::revision_key(1000), schema::encode_change({true, 1, "k"}));
-    EXPECT_EQ(refused(), "the snapshot has changes behind its revision");
+    EXPECT_EQ(refused(), "the snapshot contains changes newer than its revision");
 }
 
 TEST_F(SnapshotParserTest, RandomBytesAreRefused) {

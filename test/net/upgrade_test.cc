@@ -199,7 +199,7 @@ TEST(WebSocket, TalksAfterItsHandshake) {
     EXPECT_EQ(c.read_until("p"), std::string("\x81\x02hi\x8a\x01p"));
     c.send(client_frame(0x88, ""));
     EXPECT_EQ(c.read_all(), std::string("\x88\x02\x03\xe8"));
-    EXPECT_EQ(test::curl(s.url("/chat")), "not a WebSocket handshake of version 13");
+    EXPECT_EQ(test::curl(s.url("/chat")), "not a WebSocket version 13 handshake");
 }
 
 }  // namespace

@@ -497,7 +497,7 @@ TEST_F(WalTest, ALogOfFormatOneIsRefusedAndNothingIsTouched) {
     const auto status = open();
     ASSERT_FALSE(status);
     EXPECT_EQ(status.error().code, base::Code::kFailedPrecondition);
-    EXPECT_NE(status.error().message.find(".wal is of format 1"), std::string::npos);
+    EXPECT_NE(status.error().message.find(".wal uses log format 1"), std::string::npos);
     EXPECT_EQ(disk_.files(), before);
 }
 

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "base/blocking.h"
+#include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"
 
@@ -58,7 +59,7 @@ base::Status each_member(const std::function<base::Result<json::object>(const Ta
                                                  : json::serialize(value));
             fmt::print("\n");
         }
-    if (failed) return base::unavailable("a member does not answer");
+    if (failed) return base::unavailable("at least one member did not respond");
     return {};
 }
 
@@ -86,7 +87,7 @@ base::Status print_status() {
     if (clusters.size() <= 1) return {};
     return base::Error(base::Code::kFailedPrecondition,
                        "these members belong to different clusters. After coxctl recover or "
-                       "restore, run coxctl leave --force on each host of the old one");
+                       "restore, run coxctl leave --force on each node of the old cluster");
 }
 
 // Without a revision: at the newest of one member, for what they have each written last may differ
@@ -113,9 +114,9 @@ base::Status move_leader(const std::string& to) {
         call<pb::MemberListResponse>("/etcdserverpb.Cluster/MemberList", pb::MemberListRequest()));
     for (const auto& m : members.members())
         if (m.name() == to || fmt::format("{:x}", m.id()) == to) id = m.id();
-    if (id == 0) return base::invalid_argument("no member is called " + to);
+    if (id == 0) return base::invalid_argument("no such member: " + to);
     TRY(const Target all, every_member());
-    base::Status last = base::unavailable("no member leads now");
+    base::Status last = base::unavailable("the cluster has no leader");
     for (const auto& endpoint : all.endpoints) {
         const Target one = all.only(endpoint);
         pb::MoveLeaderRequest request;
@@ -123,7 +124,8 @@ base::Status move_leader(const std::string& to) {
         auto moved =
             call_at<pb::MoveLeaderResponse>(one, "/etcdserverpb.Maintenance/MoveLeader", request);
         if (moved) return fmt::print("leadership moved to {:x}\n", id), base::Status();
-        if (moved.error().message != "etcdserver: not leader") last = moved.error();
+        if (!kvstore::errors::is(moved.error(), kvstore::errors::not_leader()))
+            last = moved.error();
     }
     return last;
 }
@@ -160,7 +162,7 @@ base::Status lease_show(const std::string& text) {
     request.set_keys(true);
     TRY(auto response,
         call<pb::LeaseTimeToLiveResponse>("/etcdserverpb.Lease/LeaseTimeToLive", request));
-    if (response.ttl() < 0) return base::not_found("there is no lease " + text);
+    if (response.ttl() < 0) return base::not_found("no such lease: " + text);
     json::array keys(response.keys().begin(), response.keys().end());
     if (as_json())
         return print_json(json::object{{"id", text},
@@ -168,7 +170,7 @@ base::Status lease_show(const std::string& text) {
                                        {"granted_ttl", response.grantedttl()},
                                        {"keys", std::move(keys)}}),
                base::Status();
-    fmt::print("lease {}: {} of {} s left\n", text, response.ttl(), response.grantedttl());
+    fmt::print("lease {}: {} of {} s remaining\n", text, response.ttl(), response.grantedttl());
     for (const auto& key : response.keys())
         fmt::print("{}\n", key);
     return {};
@@ -200,9 +202,9 @@ base::Task<void> keep_alive_task(base::Loop* loop, Target t, std::int64_t id, bo
             if (!message || !*message) break;
             pb::LeaseKeepAliveResponse response;
             if (!response.ParseFromString(**message))
-                co_return base::internal_error("the answer cannot be read");
+                co_return undecodable_response(t, "/etcdserverpb.Lease/LeaseKeepAlive");
             if (response.ttl() <= 0)
-                co_return base::not_found(fmt::format("there is no lease {:x}", id));
+                co_return base::not_found(fmt::format("no such lease: {:x}", id));
             if (as_json())
                 print_json(json::object{{"id", fmt::format("{:x}", id)}, {"ttl", response.ttl()}});
             else
@@ -274,47 +276,59 @@ void add_admin_commands(CLI::App& app, int* exit_code) {
     static std::int64_t revision = 0;
     static bool physical = false;
     auto* compact_command =
-        store_command(app, exit_code, "compact", "forget what was before a revision",
+        store_command(app, exit_code, "compact", "Discard the key history before a revision.",
                       [] { return compact(revision, physical); });
-    compact_command->add_option("revision", revision, "the oldest that stays readable")->required();
-    compact_command->add_flag("--physical", physical, "wait until the space is freed");
-
-    store_command(app, exit_code, "status", "what each member says of itself", print_status);
-    store_command(app, exit_code, "hash",
-                  "each member's hash of the content; they must agree at a revision",
-                  [] { return hash(revision); })
-        ->add_option("--rev", revision, "up to this revision; 0: the newest");
-    static std::string text;
-    store_command(app, exit_code, "move-leader", "hand leadership over",
-                  [] { return move_leader(text); })
-        ->add_option("member", text, "name or id")
+    compact_command->add_option("revision", revision, "Oldest revision that stays readable.")
         ->required();
-    store_command(app, exit_code, "defrag", "give freed space back, on every member", defragment);
-    auto* alarm = app.add_subcommand("alarm", "what keeps the store from taking writes");
+    compact_command->add_flag(
+        "--physical", physical,
+        "Wait until the compacted history has been removed from the database.");
+
+    store_command(app, exit_code, "status", "Show the status of each datastore member.",
+                  print_status);
+    store_command(app, exit_code, "hash",
+                  "Print each member's hash of the key-value data. Healthy members have the same "
+                  "hash at the same revision.",
+                  [] { return hash(revision); })
+        ->add_option("--rev", revision,
+                     "Hash the data up to this revision. 0 means the latest revision.");
+    static std::string text;
+    store_command(app, exit_code, "move-leader", "Transfer datastore leadership to another member.",
+                  [] { return move_leader(text); })
+        ->add_option("member", text, "Name or hexadecimal ID of the new leader.")
+        ->required();
+    store_command(app, exit_code, "defrag",
+                  "Defragment the database of every member to release unused disk space.",
+                  defragment);
+    auto* alarm =
+        app.add_subcommand("alarm", "List and disarm datastore alarms, which block writes.");
     alarm->require_subcommand(1);
-    store_command(*alarm, exit_code, "list", "those that are raised", [] { return alarms(false); });
-    store_command(*alarm, exit_code, "disarm", "drop all of them", [] { return alarms(true); });
-    auto* lease_group = app.add_subcommand("lease", "leases");
+    store_command(*alarm, exit_code, "list", "List the active alarms.",
+                  [] { return alarms(false); });
+    store_command(*alarm, exit_code, "disarm", "Disarm all active alarms.",
+                  [] { return alarms(true); });
+    auto* lease_group = app.add_subcommand("lease", "Manage datastore leases.");
     lease_group->require_subcommand(1);
     static std::int64_t ttl = 0;
-    store_command(*lease_group, exit_code, "grant", "make one", [] { return lease_grant(ttl); })
-        ->add_option("ttl", ttl, "seconds")
+    store_command(*lease_group, exit_code, "grant", "Create a lease.",
+                  [] { return lease_grant(ttl); })
+        ->add_option("ttl", ttl, "Time to live, in seconds.")
         ->required();
-    store_command(*lease_group, exit_code, "revoke", "end one, and delete its keys",
+    store_command(*lease_group, exit_code, "revoke", "Revoke a lease and delete its keys.",
                   [] { return lease_revoke(text); })
-        ->add_option("id", text)
+        ->add_option("id", text, "Hexadecimal lease ID.")
         ->required();
-    store_command(*lease_group, exit_code, "show", "what is left of one, and its keys",
+    store_command(*lease_group, exit_code, "show", "Show a lease's remaining TTL and its keys.",
                   [] { return lease_show(text); })
-        ->add_option("id", text)
+        ->add_option("id", text, "Hexadecimal lease ID.")
         ->required();
     static bool once = false;
-    auto* keep_alive =
-        store_command(*lease_group, exit_code, "keep-alive", "renew one until this is stopped",
-                      [] { return lease_keep_alive(text, once); });
-    keep_alive->add_option("id", text, "its id")->required();
-    keep_alive->add_flag("--once", once, "renew it once");
-    store_command(*lease_group, exit_code, "list", "all of them", lease_list);
+    auto* keep_alive = store_command(*lease_group, exit_code, "keep-alive",
+                                     "Renew a lease continuously until interrupted.",
+                                     [] { return lease_keep_alive(text, once); });
+    keep_alive->add_option("id", text, "Hexadecimal lease ID.")->required();
+    keep_alive->add_flag("--once", once, "Renew the lease once and exit.");
+    store_command(*lease_group, exit_code, "list", "List all leases.", lease_list);
 }
 
 }  // namespace tools

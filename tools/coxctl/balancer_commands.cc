@@ -42,7 +42,7 @@ base::Result<std::vector<NamedHost>> balancers() {
     for (const auto& text : flags.balancers) {
         const auto equals = text.find('=');
         if (equals == 0 || equals == text.npos || equals + 1 == text.size())
-            return base::invalid_argument("--balancers " + text + " is not NAME=ADDRESS");
+            return base::invalid_argument("--balancers " + text + ": expected NAME=ADDRESS");
         out.push_back({text.substr(0, equals), text.substr(equals + 1)});
     }
     return out;
@@ -83,7 +83,7 @@ base::Result<HaproxyOptions> chosen_haproxy_options() {
         TRY(options.patience, base::parse_duration("--patience", flags.patience));
     }
     if (options.patience < std::chrono::milliseconds(30))
-        return base::invalid_argument("--patience must be 30ms at least");
+        return base::invalid_argument("--patience must be at least 30ms");
     TRY_VOID(check_word("--bind", options.bind, "-_.:,[]*@/"));
     if (!options.user.empty()) TRY_VOID(check_word("--user", options.user, "-_."));
     for (const auto& balancer : options.balancers) {
@@ -130,54 +130,64 @@ base::Status print_keepalived_config() {
 
 base::Status wake() {
     TRY(const std::size_t count, wake_clients(flags.socket));
-    fmt::print("{} connections\n", count);
+    fmt::print("notified {} connections\n", count);
     return {};
 }
 
 }  // namespace
 
 void add_balancer_commands(CLI::App& app, int* exit_code) {
-    auto* haproxy = host_command(app, exit_code, "haproxy-config",
-                                 "print a load balancer's configuration for this cluster",
-                                 print_haproxy_config, &flags.directory);
+    auto* haproxy = host_command(
+        app, exit_code, "haproxy-config",
+        "Print an HAProxy configuration that load-balances this cluster's API servers.",
+        print_haproxy_config, &flags.directory);
     haproxy->add_option("--from", flags.from,
-                        "The haproxy.cfg in use. Its --bind, --balancers, --patience and --user "
-                        "are kept unless they are given again");
-    haproxy->add_option("--bind", flags.bind,
-                        "host:port for the API's users. Default: 0.0.0.0:6443");
+                        "Path of the haproxy.cfg in use. Its --bind, --balancers, --patience and "
+                        "--user are kept unless they are given again.");
+    haproxy->add_option(
+        "--bind", flags.bind,
+        "Address (host:port) on which HAProxy accepts API clients. Default: 0.0.0.0:6443.");
     haproxy->add_option(
         "--patience", flags.patience,
-        "how long a master may be silent before its users go to the others; more where "
-        "hosts are short of CPU. Default: 540ms");
+        "How long an API server may fail health checks before HAProxy moves its clients to the "
+        "others, as a duration. Increase it on hosts that are short of CPU. Default: 540ms.");
     haproxy->add_option_function<std::string>(
         "--user", [](const std::string& user) { flags.user = user; },
-        "The user and group that HAProxy switches to, in the chroot /var/lib/haproxy; \"\" keeps "
-        "its privileges. Default: haproxy");
+        "User and group that HAProxy switches to, in the chroot /var/lib/haproxy. With \"\", "
+        "HAProxy keeps its privileges. Default: haproxy.");
     haproxy
         ->add_option("--balancers", flags.balancers,
-                     "NAME=ADDRESS of the hosts that share a floating address, by their host names")
+                     "Load balancer hosts that share a virtual IP, each as NAME=ADDRESS, where "
+                     "NAME is the hostname.")
         ->delimiter(',');
     auto* keepalived = host_command(app, exit_code, "keepalived-config",
-                                    "print what moves an address between two load balancers' hosts",
+                                    "Print a Keepalived configuration that fails a virtual IP over "
+                                    "between two load balancer hosts.",
                                     print_keepalived_config, &flags.directory);
     keepalived
-        ->add_option("--address", flags.floating, "the address, with its network: 10.0.0.9/24")
+        ->add_option("--address", flags.floating,
+                     "Virtual IP with its prefix length, such as 10.0.0.9/24.")
         ->required();
-    keepalived->add_option("--interface", flags.interface, "that has it")->capture_default_str();
     keepalived
-        ->add_option("--priority", flags.priority,
-                     "higher on a host that is to have the address whenever it can")
+        ->add_option("--interface", flags.interface,
+                     "Network interface that carries the virtual IP.")
+        ->capture_default_str();
+    keepalived
+        ->add_option(
+            "--priority", flags.priority,
+            "VRRP priority. The healthy host with the highest priority holds the virtual IP.")
         ->check(CLI::Range(1, 254))
         ->capture_default_str();
     keepalived
         ->add_option("--router-id", flags.router_id,
-                     "The VRRP router ID. It must differ between clusters on one network segment")
+                     "VRRP router ID. It must differ between clusters on one network segment.")
         ->check(CLI::Range(1, 255))
         ->capture_default_str();
     file_command(app, exit_code, "wake-clients",
-                 "on a host that got the floating address: let the other host's clients dial anew",
+                 "Make the clients of the failed load balancer reconnect. Keepalived runs this "
+                 "command on the host that takes over the virtual IP.",
                  wake)
-        ->add_option("--socket", flags.socket, "HAProxy's")
+        ->add_option("--socket", flags.socket, "Path of HAProxy's stats socket.")
         ->capture_default_str();
 }
 

@@ -39,9 +39,10 @@ base::Status up(ClusterOptions options) {
     if (!existing) opened = Cluster::create(options);
     if (!opened) return opened.error();
     Cluster& cluster = *opened;
-    fmt::print(stderr, "{} a cluster of {} in {}{}\n", existing ? "starting" : "made",
-               cluster.members().size(), options.directory,
-               existing ? ", as it was made: other options count only then" : "");
+    fmt::print(
+        stderr, "{} a {}-member cluster in {}{}\n", existing ? "starting" : "created",
+        cluster.members().size(), options.directory,
+        existing ? " with its original options; the flags for a new cluster are ignored" : "");
     for (const auto& member : cluster.members())
         TRY_VOID(cluster.start_member(member));
     TRY_VOID(cluster.wait_ready(kReadyTimeout));
@@ -131,7 +132,7 @@ base::Status signal_member(const std::string& directory, const std::string& whic
     TRY(Cluster cluster, Cluster::open(directory));
     TRY(const ClusterMember* member, cluster.find(which));
     TRY(const bool ran, cluster.daemon(member->name).stop(signal));
-    if (!ran) return base::unavailable("member " + member->name + " does not run");
+    if (!ran) return base::unavailable("member " + member->name + " is not running");
     fmt::print("{}\n", member->name);
     return {};
 }
@@ -147,7 +148,8 @@ base::Status start_member(const std::string& directory, const std::string& which
 }  // namespace
 
 void add_cluster_commands(CLI::App& app, int* exit_code) {
-    auto* cluster = app.add_subcommand("cluster", "a cluster of this machine's processes");
+    auto* cluster =
+        app.add_subcommand("cluster", "Run a local cluster as processes on this machine.");
     cluster->require_subcommand(1);
     // CLI11 keeps references: these live as long as the process.
     static ClusterOptions options;
@@ -156,32 +158,39 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
     static bool remove = false;
     auto command = [&](const char* name, const char* help) {
         auto* sub = cluster->add_subcommand(name, help);
-        sub->add_option("--dir", options.directory, "the cluster's directory")->required();
+        sub->add_option("--dir", options.directory,
+                        "Directory that holds the local cluster's configuration, data and logs.")
+            ->required();
         return sub;
     };
     auto* up_command = command("up",
-                               "make a cluster, or start what is not running of one that is there, "
-                               "and wait until it is healthy");
-    up_command->add_option("--members", options.members, "how many: 1, 3, 5, …")
+                               "Create a local cluster, or start the stopped processes of an "
+                               "existing one, and wait until it is healthy.");
+    up_command
+        ->add_option("--members", options.members,
+                     "Number of control-plane members. It must be odd.")
         ->capture_default_str();
-    up_command->add_option("--hollow-nodes", options.hollow_nodes, "simulated nodes")
+    up_command->add_option("--hollow-nodes", options.hollow_nodes, "Number of simulated nodes.")
         ->check(CLI::Range(0, 100000))
         ->capture_default_str();
-    up_command->add_flag("--haproxy", options.haproxy, "put HAProxy in front of the API servers");
-    up_command->add_flag("--insecure", options.insecure,
-                         "clear text without authentication, on loopback: for benchmarks");
+    up_command->add_flag("--haproxy", options.haproxy, "Run HAProxy in front of the API servers.");
+    up_command->add_flag(
+        "--insecure", options.insecure,
+        "Serve plain HTTP on loopback, without authentication. Use it only for benchmarks.");
     up_command->add_option("--base-port", options.base_port,
-                           "first of 3 ports a member and one more; default: free ones are chosen");
+                           "First port of a range with three ports per member, plus one. Default: "
+                           "free ports are chosen.");
     up_command->add_option("--set", options.extra_flags,
-                           "\"flag: value\" for every member's configuration");
+                           "Add a \"flag: value\" line to every member's configuration.");
     up_command->callback([exit_code] { *exit_code = report(up(options)); });
 
-    auto* down_command = command("down", "stop all of it");
-    down_command->add_flag("--remove", remove, "and remove the directory");
+    auto* down_command = command("down", "Stop all processes of the local cluster.");
+    down_command->add_flag("--remove", remove, "Also delete the cluster's directory.");
     down_command->callback([exit_code] { *exit_code = report(down(options.directory, remove)); });
 
-    auto* status_command = command("status", "who is healthy, who leads, where everything is");
-    status_command->add_option("-o,--output", format, "table or json")
+    auto* status_command =
+        command("status", "Show each member's health and endpoints, and the current leaders.");
+    status_command->add_option("-o,--output", format, "Output format: table or json.")
         ->check(CLI::IsMember({"table", "json"}))
         ->capture_default_str();
     status_command->callback(
@@ -189,14 +198,14 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
 
     auto member_command = [&](const char* name, const char* help, auto run) {
         auto* sub = command(name, help);
-        sub->add_option("member", which, "its name, its id, or \"leader\"")->required();
+        sub->add_option("member", which, "Member name, member ID, or \"leader\".")->required();
         sub->callback([exit_code, run] { *exit_code = report(run()); });
     };
-    member_command("stop-member", "stop a member in good order",
+    member_command("stop-member", "Stop a member gracefully (SIGTERM).",
                    [] { return signal_member(options.directory, which, SIGTERM); });
-    member_command("kill-member", "kill -9 a member",
+    member_command("kill-member", "Kill a member (SIGKILL).",
                    [] { return signal_member(options.directory, which, SIGKILL); });
-    member_command("start-member", "start a member that was stopped or killed",
+    member_command("start-member", "Start a member that was stopped or killed.",
                    [] { return start_member(options.directory, which); });
 }
 

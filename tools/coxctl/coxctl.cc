@@ -21,7 +21,7 @@ constexpr const char* kVersionLine = "coxctl " COXSWAIN_VERSION;
 }
 
 int main(int argc, char** argv) {
-    CLI::App app{"coxctl: the admin tool of Coxswain"};
+    CLI::App app{"Administer Coxswain clusters."};
     app.require_subcommand(1);
     app.set_version_flag("--version", kVersionLine);
     base::set_log_level(base::LogLevel::kError);
@@ -45,7 +45,7 @@ int main(int argc, char** argv) {
         return 0;
     }
     if (tools::asks_for_description(argc, argv)) {
-        app.name("coxctl")->description("the admin tool of Coxswain");
+        app.name("coxctl")->description("Administer Coxswain clusters.");
         return tools::describe(app, 1, kVersionLine, argc, argv);
     }
     CLI11_PARSE(app, argc, argv);

@@ -50,7 +50,7 @@ base::Result<scheduler::Framework> framework_of(const Pod& pod,
     for (auto& profile : configuration.profiles)
         if (profile.name == name) return scheduler::Framework(std::move(profile));
     return base::not_found(
-        fmt::format("the pod is for \"{}\", which is none of the scheduler's profiles", name));
+        fmt::format("the pod's schedulerName \"{}\" matches no scheduler profile", name));
 }
 
 base::Task<Answer> ask_for_explanation(std::shared_ptr<api::Client> client, Flags flags) {
@@ -122,15 +122,17 @@ void print_explanation(const Answer& answer) {
     const auto& nodes = answer.explanation.nodes;
     const auto feasible = std::count_if(nodes.begin(), nodes.end(),
                                         [](const auto& node) { return node.refused_by.empty(); });
-    if (!answer.runs_on.empty()) fmt::print("it runs on {}; if it came now:\n", answer.runs_on);
+    if (!answer.runs_on.empty())
+        fmt::print("the pod runs on {}; if it were scheduled now:\n", answer.runs_on);
     if (feasible > 0)
-        fmt::print("{} of {} nodes will do\n", feasible, nodes.size());
+        fmt::print("{} of {} nodes are feasible\n", feasible, nodes.size());
     else
         fmt::print("{}\n", answer.explanation.message);
     if (feasible > 0) print_scores(answer.explanation);
     if (feasible < std::ssize(nodes)) print_refused(answer.explanation);
     if (!answer.extenders.empty())
-        fmt::print("\nnot asked, though they have a say: {}\n", fmt::join(answer.extenders, ", "));
+        fmt::print("\nextenders that were not called and may change the result: {}\n",
+                   fmt::join(answer.extenders, ", "));
 }
 
 base::Status explain(Flags flags) {
@@ -150,17 +152,19 @@ base::Status explain(Flags flags) {
 
 void add_explain_command(CLI::App& app, int* exit_code) {
     static Flags flags;
-    auto* command = file_command(
-        app, exit_code, "explain-scheduling",
-        "say of each node why a pod cannot go there, or how good the scheduler's plugins find it",
-        [] { return explain(flags); });
-    command->add_option("pod", flags.pod, "its name")->required();
-    command->add_option("-n,--namespace", flags.namespace_name,
-                        "The pod's namespace. Default: that of the kubeconfig's current context");
+    auto* command = file_command(app, exit_code, "explain-scheduling",
+                                 "Show, for each node, why a pod does not fit or how the "
+                                 "scheduler's plugins score the node.",
+                                 [] { return explain(flags); });
+    command->add_option("pod", flags.pod, "Name of the pod.")->required();
+    command->add_option(
+        "-n,--namespace", flags.namespace_name,
+        "Namespace of the pod. Default: the namespace of the kubeconfig's current context.");
     command->add_option("--kubeconfig", flags.kubeconfig,
-                        "of the cluster; $KUBECONFIG or ~/.kube/config by default");
-    command->add_option("--scheduler-config", flags.configuration,
-                        "the file that the scheduler has been given, if any");
+                        "Path of the kubeconfig. Default: $KUBECONFIG, or ~/.kube/config.");
+    command->add_option(
+        "--scheduler-config", flags.configuration,
+        "Path of the KubeSchedulerConfiguration that the scheduler uses, if it has one.");
 }
 
 }  // namespace tools

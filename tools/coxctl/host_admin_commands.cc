@@ -50,9 +50,10 @@ base::Status create_token() {
     TRY(const MasterHost host, this_host());
     TRY(const base::Millis life, base::parse_duration("--ttl", flags.life));
     const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(life);
-    if (seconds.count() < 1) return base::invalid_argument("--ttl must be a second at least");
+    if (seconds.count() < 1) return base::invalid_argument("--ttl must be at least 1s");
     if (host.is_standby())
-        return base::invalid_argument("this host is a standby: run it on a master's");
+        return base::invalid_argument(
+            "this host is a standby; run the command on a control-plane node");
     if (!flags.replaces.empty()) {
         TRY(const Target store, host_target(host));
         TRY(const auto list, members_of(store));
@@ -142,7 +143,8 @@ base::Status wait_until_served(const MasterHost& host, const hosts::Keyring& key
         const auto answer = http_call(host.api_url() + "/livez", newest, kCallTimeout);
         if (answer) return {};
         if (std::chrono::steady_clock::now() > until)
-            return answer.error().with_context("the master does not use the new files");
+            return answer.error().with_context(
+                "the running control plane has not loaded the new certificates");
         std::this_thread::sleep_for(kPause);
     }
 }
@@ -177,8 +179,8 @@ base::Status certs_renew() {
     TRY(const auto written, host.files().refresh(keyring, host.identity(keyring), host.lifetimes(),
                                                  hosts::Clock::now(), true));
     for (const auto& file : written)
-        fmt::print("{}/{} is new\n", host.files().directory(), file);
-    if (for_all) fmt::print("the other masters follow within half a minute\n");
+        fmt::print("updated {}/{}\n", host.files().directory(), file);
+    if (for_all) fmt::print("the other control-plane nodes apply the change within 30 seconds\n");
     return host.runs() && !host.is_standby() ? wait_until_served(host, keyring) : base::Status();
 }
 
@@ -195,7 +197,8 @@ base::Result<RunbookFacts> runbook_facts() {
     const auto list = call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
                                                       pb::MemberListRequest());
     if (!list) {
-        fmt::print(stderr, "the store does not answer: only this master is named\n");
+        fmt::print(stderr,
+                   "cannot list the datastore members; the runbook covers only this node\n");
         (host.is_standby() ? facts.standbys : facts.masters) = {{host.name(), host.peer_url()}};
         return facts;
     }
@@ -227,7 +230,8 @@ base::Status print_runbook() {
         chosen.push_back(to_json(page));
     }
     if (chosen.empty())
-        return base::invalid_argument("there is no page " + flags.page + ", but " + names);
+        return base::invalid_argument("no such runbook page: " + flags.page + "; the pages are " +
+                                      names);
     if (as_json())
         print_json(json::object{{"pages", std::move(chosen)}});
     else
@@ -242,42 +246,57 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
                                      base::Status (*run)()) {
         return host_command(parent, exit_code, name, help, run, &flags.directory);
     };
-    auto* token =
-        app.add_subcommand("token", "what admits hosts that want to become masters or nodes");
+    auto* token = app.add_subcommand(
+        "token",
+        "Manage the tokens with which control-plane nodes, standbys and worker nodes join.");
     token->require_subcommand(1);
-    auto* create = command(*token, "create", "make one, and print what to run there", create_token);
-    create->add_option("--uses", flags.uses, "how many hosts it admits")
+    auto* create = command(*token, "create",
+                           "Create a join token and print the command to run on the joining host.",
+                           create_token);
+    create->add_option("--uses", flags.uses, "Number of hosts that can join with the token.")
         ->check(CLI::Range(1, 99))
         ->capture_default_str();
-    create->add_option("--ttl", flags.life, "how long it is good for")->capture_default_str();
+    create->add_option("--ttl", flags.life, "Lifetime of the token, as a duration such as 1h.")
+        ->capture_default_str();
 
     create->add_option("--replace", flags.replaces,
-                       "the master that is gone, whose place the host takes");
-    create->add_flag("--standby", flags.standby, "for a host that is to follow without a vote")
+                       "Name of the failed control-plane node that the joining host replaces.");
+    create
+        ->add_flag(
+            "--standby", flags.standby,
+            "Create a token for a standby, which replicates the datastore as a non-voting learner.")
         ->excludes("--replace");
-    create->add_flag("--node", flags.node, "for any number of nodes, which join by kubeadm")
+    create
+        ->add_flag(
+            "--node", flags.node,
+            "Create a bootstrap token with which any number of worker nodes can run kubeadm join.")
         ->excludes("--replace", "--standby", "--uses");
 
-    auto* certs = app.add_subcommand("certs", "the certificates of this host's master");
+    auto* certs = app.add_subcommand(
+        "certs", "Inspect and renew the certificates of this control-plane node.");
     certs->require_subcommand(1);
-    command(*certs, "status", "what they are for, and when they end", certs_status);
-    auto* renew =
-        command(*certs, "renew", "replace them now; running masters do so by themselves in time",
-                certs_renew);
+    command(*certs, "status", "List the certificates with their purposes and expiry dates.",
+            certs_status);
+    auto* renew = command(*certs, "renew",
+                          "Renew this node's certificates now. A running control plane also renews "
+                          "them automatically.",
+                          certs_renew);
     renew->add_flag("--authority", flags.authority,
-                    "the cluster's authorities, too: the old ones are believed until they end");
+                    "Also rotate the cluster's CAs. The old CAs stay trusted until they expire.");
     renew
-        ->add_option(
-            "--add-name", flags.names,
-            "host or host:port by which users reach the API, for all masters' certificates")
+        ->add_option("--add-name", flags.names,
+                     "Add a host or host:port at which clients reach the API to the serving "
+                     "certificates of all control-plane nodes.")
         ->delimiter(',');
     renew
         ->add_option("--remove-name", flags.removed_names,
-                     "A name of --add-name or init --api-address, to remove from all certificates")
+                     "Remove a name that --add-name or init --api-address added from all serving "
+                     "certificates.")
         ->delimiter(',');
 
-    command(app, "runbook", "what to do when something is lost, for this cluster", print_runbook)
-        ->add_option("page", flags.page, "one page only");
+    command(app, "runbook", "Print the disaster recovery procedures for this cluster.",
+            print_runbook)
+        ->add_option("page", flags.page, "Name of the one page to print. Default: all pages.");
 }
 
 }  // namespace tools

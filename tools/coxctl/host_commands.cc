@@ -59,14 +59,14 @@ base::Status check_settings(const std::vector<std::string>& settings) {
     std::set<std::string> seen;
     for (const auto& line : settings) {
         if (line.find(": ") == std::string::npos || line.find_first_of("\r\n") != std::string::npos)
-            return base::invalid_argument("--set \"" + line + "\" is not \"flag: value\"");
+            return base::invalid_argument("--set \"" + line + "\": expected \"flag: value\"");
         const std::string key = line.substr(0, line.find(':'));
         if (per_host.contains(key))
             return base::invalid_argument(
                 "--set cannot change " + key +
                 ", which coxctl sets for each host; see coxctl init --help");
         if (!seen.insert(key).second)
-            return base::invalid_argument("--set names " + key + " twice");
+            return base::invalid_argument("--set specifies " + key + " twice");
     }
     return {};
 }
@@ -87,11 +87,14 @@ base::Status init() {
         if (auto valid = hosts::parse_api_name(name); !valid)
             return valid.error().with_context("--api-address");
     TRY(const MasterHost host, MasterHost::plan(flags.host, flags.settings, ""));
-    say("the first master, {}, at {}", host.name(), host.address());
+    say("initializing the first control-plane node, {}, at {}", host.name(), host.address());
     if (flags.dry_run) {
-        fmt::print("make authorities, certificates and keys in {}\nwrite {}\nkeep data in {}\n{}\n",
-                   host.files().directory(), host.config_file(), host.data_dir(),
-                   host.describe_start());
+        fmt::print(
+            "generate CAs, certificates and keys in {}\n"
+            "write {}\n"
+            "store data in {}\n"
+            "{}\n",
+            host.files().directory(), host.config_file(), host.data_dir(), host.describe_start());
         return {};
     }
     if (auto written = write_first_host(host); !written) {
@@ -102,14 +105,15 @@ base::Status init() {
     if (ready) ready = host.wait_ready(kReadyTimeout);
     if (!ready) {
         (void)host.remove();
-        return ready.error().with_context("nothing is left of this try");
+        return ready.error().with_context("init failed and was rolled back");
     }
     end_well(host);
-    say("keep {} somewhere else, too: it opens the keys in snapshots",
+    say("back up {} to another host: restoring a snapshot requires it",
         host.files().path("cluster.key"));
     if (flags.masters < 2) return {};
     TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
-    say("within an hour, on each of the {} other masters' hosts:", flags.masters - 1);
+    say("within one hour, run this command on each of the {} other control-plane nodes:",
+        flags.masters - 1);
     fmt::print("{}\n", line);
     return {};
 }
@@ -132,7 +136,8 @@ base::Status leave_store(const MasterHost& host) {
     const auto list = members_of(store);
     if (!list)
         return list.error().with_context(
-            "the store does not answer (with --force this host's master goes all the same)");
+            "cannot list the datastore members (--force removes this node without contacting the "
+            "cluster)");
     // Its name may not have got there yet.
     const pb::Member* own = nullptr;
     for (const auto& m : list->members())
@@ -143,20 +148,22 @@ base::Status leave_store(const MasterHost& host) {
         return flags.dry_run ? base::Status() : remove_member(store, own->id());
     if (flags.yes) return {};
     return base::Error(base::Code::kFailedPrecondition,
-                       "this is the cluster's only master: with --delete-cluster it goes, and all "
-                       "that it holds");
+                       "this is the cluster's only control-plane node; add --delete-cluster to "
+                       "delete it and all cluster data");
 }
 
 base::Status leave() {
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
     if (!flags.force) TRY_VOID(leave_store(host));
     if (flags.dry_run) {
-        fmt::print("take {} out of the store\nstop it, and remove {} and what coxctl made in {}\n",
-                   host.name(), host.data_dir(), host.files().directory());
+        fmt::print(
+            "remove member {} from the datastore\n"
+            "stop it, and delete {} and the files that coxctl created in {}\n",
+            host.name(), host.data_dir(), host.files().directory());
         return {};
     }
     TRY_VOID(host.remove());
-    say("{} is no master any more", host.name());
+    say("{} is no longer a control-plane node", host.name());
     std::error_code missing;
     if (const std::string snapshots = host.state() + "/snapshots";
         !std::filesystem::is_empty(snapshots, missing) && !missing)
@@ -171,7 +178,8 @@ base::Status move(MasterHost* host) {
     if (auto valid = hosts::check_host(flags.address); !valid)
         return valid.error().with_context("--address");
     if (!may_be_own(flags.address))
-        return base::invalid_argument("--address " + flags.address + " is not one of this host's");
+        return base::invalid_argument("--address " + flags.address +
+                                      " is not an address of this host");
     TRY_VOID(host->stop());
     return host->set_address(flags.address);
 }
@@ -182,7 +190,7 @@ base::Status insist(const std::function<base::Status()>& what) {
         const auto done = what();
         if (done) return done;
         if (std::chrono::steady_clock::now() > until)
-            return done.error().with_context("the cluster does not learn of the new address");
+            return done.error().with_context("cannot register the new address with the cluster");
         std::this_thread::sleep_for(base::Millis(200));
     }
 }
@@ -192,7 +200,7 @@ base::Status insist(const std::function<base::Status()>& what) {
 base::Status tell_address(const MasterHost& host) {
     TRY_VOID(insist([&] { return update_peer_url(host); }));
     TRY_VOID(insist([&] { return confirm_client_url(host); }));
-    say("{} is at {} now: update the load balancers with coxctl haproxy-config --from haproxy.cfg",
+    say("{} moved to {}; update the load balancers with coxctl haproxy-config --from haproxy.cfg",
         host.name(), host.address());
     return {};
 }
@@ -200,7 +208,7 @@ base::Status tell_address(const MasterHost& host) {
 base::Status tell_ready(const MasterHost& host) {
     TRY_VOID(host.wait_ready(kReadyTimeout));
     if (host.is_standby())
-        say("{} follows the cluster", host.name());
+        say("{} is replicating the cluster as a standby", host.name());
     else
         say("ready: {}", host.api_url());
     return {};
@@ -211,7 +219,8 @@ base::Status start() {
     const bool moves = !flags.address.empty() && flags.address != host.address();
     if (flags.dry_run) {
         if (moves)
-            fmt::print("tell the cluster that {} is at {} now\n", host.name(), flags.address);
+            fmt::print("register {}'s new address, {}, with the cluster\n", host.name(),
+                       flags.address);
         return fmt::print("{}\n", host.describe_start()), base::Status();
     }
     if (moves) TRY_VOID(move(&host));
@@ -222,15 +231,15 @@ base::Status start() {
 
 base::Status stop() {
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
-    if (flags.dry_run) return fmt::print("stop the master of this host\n"), base::Status();
+    if (flags.dry_run) return fmt::print("stop the control plane on this host\n"), base::Status();
     return host.stop();
 }
 
 base::Status restart() {
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
-    if (!host.runs()) return say("this host's master does not run"), base::Status();
+    if (!host.runs()) return say("the control plane is not running on this host"), base::Status();
     if (flags.dry_run)
-        return fmt::print("stop the master of this host, and start it\n"), base::Status();
+        return fmt::print("restart the control plane on this host\n"), base::Status();
     TRY_VOID(host.restart());
     return tell_ready(host);
 }
@@ -245,7 +254,7 @@ base::Status configure_service() {
 CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* help,
                   base::Status (*run)()) {
     auto* sub = host_command(app, exit_code, name, help, run, &flags.host.directory);
-    sub->add_flag("--dry-run", flags.dry_run, "say what would be done, and do nothing");
+    sub->add_flag("--dry-run", flags.dry_run, "Print the planned steps without changing anything.");
     return sub;
 }
 
@@ -254,77 +263,94 @@ CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* h
 CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
                        std::function<base::Status()> run, std::string* directory) {
     auto* sub = file_command(parent, exit_code, name, help, std::move(run));
-    sub->add_option("--dir", *directory, "where this host's master has its files")
+    sub->add_option("--dir", *directory,
+                    "Directory with this node's configuration, certificates and keys.")
         ->envname("COXSWAIN_HOST_DIR")
         ->capture_default_str();
     return sub;
 }
 
 void add_host_options(CLI::App* sub, HostOptions* o) {
-    sub->add_option("--name", o->name, "of this master; default: the host's");
+    sub->add_option("--name", o->name, "Name of this control-plane node. Default: the hostname.");
     sub->add_option("--address", o->address,
-                    "IP address or name by which others reach this host; default: that of its way "
-                    "out");
-    sub->add_option("--state-dir", o->state, "data and log; default: /var/lib/coxswain");
-    sub->add_option("--api-port", o->api_port, "of the Kubernetes API, the same on all masters")
+                    "IP address or DNS name at which other hosts reach this one. Default: the "
+                    "source address of the default route.");
+    sub->add_option("--state-dir", o->state,
+                    "Directory for data, snapshots and the log. Default: /var/lib/coxswain, or the "
+                    "subdirectory state of a non-default --dir.");
+    sub->add_option("--api-port", o->api_port,
+                    "Port of the Kubernetes API. It must be the same on all control-plane nodes.")
         ->capture_default_str();
-    sub->add_option("--client-port", o->client_port, "of the store")->capture_default_str();
-    sub->add_option("--peer-port", o->peer_port, "of the masters among themselves")
+    sub->add_option("--client-port", o->client_port, "Port of the datastore's etcd API.")
+        ->capture_default_str();
+    sub->add_option("--peer-port", o->peer_port,
+                    "Port for Raft traffic between control-plane nodes.")
         ->capture_default_str();
 }
 
 void add_join_options(CLI::App* sub, JoinOptions* o) {
-    sub->add_option("api", o->api, "host:port of the cluster's API");
-    sub->add_option("--token", o->token, "that admits this host");
-    sub->add_option("--ca-hash", o->ca_hash, "digest of the cluster's authority");
+    sub->add_option("api", o->api, "Address (host:port) of the cluster's Kubernetes API.");
+    sub->add_option("--token", o->token, "Join token from coxctl init or coxctl token create.");
+    sub->add_option(
+        "--ca-hash", o->ca_hash,
+        "Hash of the cluster CA, with which this host verifies the cluster before it joins.");
 }
 
 void add_host_commands(CLI::App& app, int* exit_code) {
-    auto* first =
-        command(app, exit_code, "init", "make this host the first master of a cluster", init);
+    auto* first = command(app, exit_code, "init",
+                          "Create a cluster with this host as its first control-plane node.", init);
     add_host_options(first, &flags.host);
     first
-        ->add_option("--api-address", flags.api_names,
-                     "host or host:port by which users will reach the API, such as a load "
-                     "balancer's; may be several")
+        ->add_option(
+            "--api-address", flags.api_names,
+            "Host or host:port at which clients will reach the API, such as a load balancer's. It "
+            "is added to the serving certificates. Repeat the flag for several names.")
         ->delimiter(',');
-    first->add_option("--masters", flags.masters, "how many there will be: so many hosts may join")
+    first
+        ->add_option("--masters", flags.masters,
+                     "Planned number of control-plane nodes, including this one. The printed join "
+                     "token admits the others.")
         ->check(CLI::Range(1, 99))
         ->capture_default_str();
-    first->add_option("--set", flags.settings,
-                      "\"flag: value\" for the configuration of every master");
-    auto* other =
-        command(app, exit_code, "join",
-                "make this host another master; init and token create tell the line", join);
+    first->add_option(
+        "--set", flags.settings,
+        "Add a \"flag: value\" line to the configuration of every control-plane node.");
+    auto* other = command(app, exit_code, "join",
+                          "Add this host to a cluster as a control-plane node. coxctl init and "
+                          "coxctl token create print the full command.",
+                          join);
     add_join_options(other, &flags.join);
     for (const char* needed : {"api", "--token", "--ca-hash"})
         other->get_option(needed)->required();
     other->add_option("--replace", flags.join.replaces,
-                      "a master that is gone, whose place this takes");
+                      "Name of the failed control-plane node that this host replaces.");
     other->add_flag("--force", flags.join.force,
-                    "With --replace: remove that member even if it is running");
+                    "With --replace, remove that member even if it is running.");
     add_host_options(other, &flags.host);
-    command(app, exit_code, "start", "start this host's master, and wait until it is ready", start)
+    command(app, exit_code, "start",
+            "Start the control plane on this host and wait until it is ready.", start)
         ->add_option("--address", flags.address,
-                     "by which others reach this host from now on: IP address or name");
+                     "Change the IP address or DNS name at which other hosts reach this one.");
     command(app, exit_code, "stop",
             "Stop this host's control plane gracefully, and keep it from starting at boot until "
-            "coxctl start",
+            "coxctl start.",
             stop);
-    command(
-        app, exit_code, "restart",
-        "start this host's master anew if it runs, as after an upgrade, and wait until it is ready",
-        restart);
+    command(app, exit_code, "restart",
+            "Restart this host's control plane if it is running, for example after an upgrade, and "
+            "wait until it is ready.",
+            restart);
     host_command(app, exit_code, "configure-service",
-                 "Update this host's systemd unit from config.yaml without restarting it. start "
-                 "and restart do this too",
+                 "Update this host's systemd unit from config.yaml without restarting it. coxctl "
+                 "start and coxctl restart also do this.",
                  configure_service, &flags.host.directory);
-    auto* last = command(app, exit_code, "leave",
-                         "take this host's master out of its cluster, and remove it", leave);
-    last->add_flag("--delete-cluster", flags.yes, "even if it is the only one");
-    last->add_flag(
-        "--force", flags.force,
-        "without asking the cluster, which may be gone: the others still count this one");
+    auto* last = command(
+        app, exit_code, "leave",
+        "Remove this node from its cluster and delete its data, configuration and keys.", leave);
+    last->add_flag("--delete-cluster", flags.yes,
+                   "Allow removing the only control-plane node, which deletes the cluster.");
+    last->add_flag("--force", flags.force,
+                   "Do not contact the cluster. If it still exists, it keeps this node as a member "
+                   "until coxctl member remove.");
 }
 
 }  // namespace tools

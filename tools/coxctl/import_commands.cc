@@ -49,7 +49,7 @@ class Progress {
 base::Status import_all(const ImportFlags& flags) {
     TRY(const Target to, target());
     if (flags.from.empty() == flags.snapshot.empty())
-        return base::invalid_argument("say where from: either --from or --from-snapshot");
+        return base::invalid_argument("specify exactly one of --from and --from-snapshot");
     std::optional<StoreSession> source;
     std::unique_ptr<ImportSource> reader;
     if (flags.snapshot.empty()) {
@@ -68,7 +68,7 @@ base::Status import_all(const ImportFlags& flags) {
     if (!done) return done.error();
     if (!flags.options.users)
         if (const auto accounts = reader->accounts(); accounts && !accounts->users.empty())
-            fmt::print(stderr, "import: the source's {} users stay behind; --users copies them\n",
+            fmt::print(stderr, "import: skipping the source's {} users; add --users to copy them\n",
                        accounts->users.size());
     if (as_json())
         return print_json(json::object{{"revision", done->revision},
@@ -83,13 +83,15 @@ base::Status import_all(const ImportFlags& flags) {
     fmt::print("imported {} keys ({} bytes) and {} leases as of revision {}{}\n", done->keys,
                done->bytes, done->leases, done->revision,
                done->expired > 0
-                   ? fmt::format("; {} keys were left out, their leases ended", done->expired)
+                   ? fmt::format("; skipped {} keys whose leases expired", done->expired)
                    : "");
     if (flags.options.users) {
         fmt::print("imported {} roles and {} users\n", done->roles, done->users);
         if (done->locked > 0)
-            fmt::print("{} of the users need a new password: the source does not tell theirs\n",
-                       done->locked);
+            fmt::print(
+                "{} of the users need a new password: a running source does not expose password "
+                "hashes\n",
+                done->locked);
     }
     return {};
 }
@@ -98,27 +100,31 @@ base::Status import_all(const ImportFlags& flags) {
 
 void add_import_command(CLI::App& app, int* exit_code) {
     static ImportFlags flags;
-    auto* command =
-        store_command(app, exit_code, "import",
-                      "write what another etcd or Coxswain holds, or an etcd's snapshot, "
-                      "into this store",
-                      [] { return import_all(flags); });
-    command->add_option("--from", flags.from, "host:port of the members of the other store")
+    auto* command = store_command(app, exit_code, "import",
+                                  "Copy the keys of a running etcd or Coxswain cluster, or of an "
+                                  "etcd snapshot, into this datastore.",
+                                  [] { return import_all(flags); });
+    command->add_option("--from", flags.from, "Endpoints (host:port) of the source cluster.")
         ->delimiter(',');
     command->add_option("--from-snapshot", flags.snapshot,
-                        "a file of etcdctl snapshot save from an etcd, instead of a running one");
-    command->add_option("--from-cacert", flags.tls.ca, "PEM: who signed their certificates");
-    command->add_option("--from-cert", flags.tls.certificate, "PEM: the certificate to show them");
-    command->add_option("--from-key-file", flags.tls.key, "PEM: its private key");
-    command->add_option("--from-user", flags.user, "name:password of a user of theirs");
-    command->add_option("--prefix", flags.options.prefix, "only keys that begin with this");
+                        "Read from this etcdctl snapshot save file instead of a running cluster.");
+    command->add_option("--from-cacert", flags.tls.ca,
+                        "CA file (PEM) that verifies the source's serving certificates.");
+    command->add_option("--from-cert", flags.tls.certificate,
+                        "Client certificate (PEM) to present to the source.");
+    command->add_option("--from-key-file", flags.tls.key, "Private key (PEM) for --from-cert.");
+    command->add_option("--from-user", flags.user, "Credentials for the source, as name:password.");
+    command->add_option("--prefix", flags.options.prefix,
+                        "Import only the keys that have this prefix.");
     command->add_flag("--users", flags.options.users,
-                      "users and roles, too; only a snapshot has their passwords");
+                      "Also import users and roles. Passwords are imported only from a snapshot.");
     command->add_flag("--force", flags.options.force,
-                      "into a store that has keys there already, writing over the same ones");
+                      "Import even if the target already has keys in the range, overwriting those "
+                      "that the source also has.");
     command
         ->add_option("--ops-per-txn", flags.options.ops_per_txn,
-                     "keys written at once, at most; the target's --max-txn-ops is a limit")
+                     "Maximum number of keys per transaction. It must not exceed the target's "
+                     "--max-txn-ops.")
         ->check(CLI::Range(1, 100'000))
         ->capture_default_str();
 }

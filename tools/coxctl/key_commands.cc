@@ -129,11 +129,13 @@ base::Task<void> watch_task(base::Loop* loop, Target t, std::int64_t start) {
             if (!message || !*message) break;
             pb::WatchResponse response;
             if (!response.ParseFromString(**message))
-                co_return base::internal_error("the answer cannot be read");
+                co_return undecodable_response(t, "/etcdserverpb.Watch/Watch");
             if (response.compact_revision() > 0)
-                co_return base::Error(base::Code::kOutOfRange,
-                                      fmt::format("revision {} is compacted; the oldest is {}",
-                                                  start, response.compact_revision()));
+                co_return base::Error(
+                    base::Code::kOutOfRange,
+                    fmt::format(
+                        "revision {} has been compacted; the oldest available revision is {}",
+                        start, response.compact_revision()));
             if (response.canceled())
                 co_return base::unavailable("the watch was cancelled: " + response.cancel_reason());
             for (const auto& event : response.events()) {
@@ -169,7 +171,8 @@ base::Result<pb::Compare> parse_compare(std::string text) {
     pb::Compare out;
     const auto op = text.find_first_of("=<>!");
     if (op == std::string::npos)
-        return base::invalid_argument("--if \"" + text + "\" has none of = != < >");
+        return base::invalid_argument("--if \"" + text +
+                                      "\": expected one of the operators = != < >");
     const bool unequal = text[op] == '!' && op + 1 < text.size() && text[op + 1] == '=';
     out.set_result(unequal           ? pb::Compare::NOT_EQUAL
                    : text[op] == '=' ? pb::Compare::EQUAL
@@ -194,7 +197,7 @@ base::Result<pb::Compare> parse_compare(std::string text) {
     std::int64_t number = 0;
     const auto [end, ec] = std::from_chars(right.data(), right.data() + right.size(), number);
     if (ec != std::errc() || end != right.data() + right.size())
-        return base::invalid_argument("--if \"" + text + "\": " + right + " is no number");
+        return base::invalid_argument("--if \"" + text + "\": " + right + " is not a number");
     if (what == "mod") {
         out.set_target(pb::Compare::MOD);
         out.set_mod_revision(number);
@@ -209,7 +212,7 @@ base::Result<pb::Compare> parse_compare(std::string text) {
         out.set_lease(number);
     } else {
         return base::invalid_argument("--if \"" + text + "\": " + what +
-                                      " is none of mod, create, version, lease");
+                                      " is not one of mod, create, version, lease");
     }
     return out;
 }
@@ -221,7 +224,7 @@ base::Result<pb::RequestOp> parse_op(const std::string& text) {
     words >> verb >> key;
     std::getline(words >> std::ws, value);
     pb::RequestOp out;
-    if (key.empty()) return base::invalid_argument("operation \"" + text + "\" names no key");
+    if (key.empty()) return base::invalid_argument("operation \"" + text + "\" has no key");
     if (verb == "put") {
         out.mutable_request_put()->set_key(key);
         out.mutable_request_put()->set_value(value);
@@ -230,8 +233,7 @@ base::Result<pb::RequestOp> parse_op(const std::string& text) {
     } else if (verb == "del") {
         out.mutable_request_delete_range()->set_key(key);
     } else {
-        return base::invalid_argument("operation \"" + text +
-                                      "\" begins with none of put, get, del");
+        return base::invalid_argument("operation \"" + text + "\" must begin with put, get or del");
     }
     return out;
 }
@@ -277,51 +279,61 @@ base::Status txn(const std::vector<std::string>& ifs, const std::vector<std::str
 
 void add_key_commands(CLI::App& app, int* exit_code) {
     auto with_range = [](CLI::App* sub, bool key_required) {
-        auto* key = sub->add_option("key", range_args.key, "the key, or the first of a range");
+        auto* key = sub->add_option("key", range_args.key, "Key, or the first key of a range.");
         if (key_required) key->required();
-        sub->add_option("range-end", range_args.end, "the first key behind the range");
-        sub->add_flag("--prefix", range_args.prefix, "all keys that begin with the key");
+        sub->add_option("range-end", range_args.end, "End of the range (exclusive).");
+        sub->add_flag("--prefix", range_args.prefix,
+                      "Select all keys that have the given key as a prefix.");
     };
-    auto* get_command = store_command(app, exit_code, "get", "show keys", get);
+    auto* get_command =
+        store_command(app, exit_code, "get", "Print a key or a range of keys.", get);
     with_range(get_command, false);
-    get_command->add_option("--rev", range_args.revision, "as of this revision");
-    get_command->add_option("--limit", range_args.limit, "at most so many");
-    get_command->add_flag("--serializable", range_args.serializable,
-                          "whatever the asked member has, without a quorum");
-    get_command->add_flag("--keys-only", range_args.keys_only, "no values");
-    get_command->add_flag("--count-only", range_args.count_only, "just how many");
-    auto* list_command = store_command(app, exit_code, "list", "show the keys under a prefix", [] {
-        range_args.prefix = true;
-        range_args.keys_only = true;
-        return get();
-    });
-    list_command->add_option("prefix", range_args.key, "the prefix; none: everything");
-    list_command->add_option("--limit", range_args.limit, "at most so many");
-    list_command->add_option("--rev", range_args.revision, "as of this revision");
+    get_command->add_option("--rev", range_args.revision, "Read at this revision.");
+    get_command->add_option("--limit", range_args.limit, "Maximum number of keys to return.");
+    get_command->add_flag(
+        "--serializable", range_args.serializable,
+        "Read from the contacted member without a quorum. The result may be stale.");
+    get_command->add_flag("--keys-only", range_args.keys_only, "Print keys without their values.");
+    get_command->add_flag("--count-only", range_args.count_only, "Print only the number of keys.");
+    auto* list_command =
+        store_command(app, exit_code, "list", "List the keys that have a prefix.", [] {
+            range_args.prefix = true;
+            range_args.keys_only = true;
+            return get();
+        });
+    list_command->add_option("prefix", range_args.key, "Key prefix. Default: all keys.");
+    list_command->add_option("--limit", range_args.limit, "Maximum number of keys to return.");
+    list_command->add_option("--rev", range_args.revision, "Read at this revision.");
 
     static std::string value;
     static std::string lease;
     auto* put_command =
-        store_command(app, exit_code, "put", "write a key", [] { return put(value, lease); });
-    put_command->add_option("key", range_args.key, "the key")->required();
-    put_command->add_option("value", value, "the value; - reads it from the standard input")
+        store_command(app, exit_code, "put", "Write a key.", [] { return put(value, lease); });
+    put_command->add_option("key", range_args.key, "Key to write.")->required();
+    put_command->add_option("value", value, "Value to write. Use - to read it from standard input.")
         ->required();
-    put_command->add_option("--lease", lease, "id of the lease that it hangs on");
-    with_range(store_command(app, exit_code, "del", "delete keys", del), true);
-    auto* watch_command = store_command(
-        app, exit_code, "watch",
-        "show changes as they come; goes on with another member when one is lost", watch);
+    put_command->add_option("--lease", lease, "Hexadecimal ID of the lease to attach the key to.");
+    with_range(store_command(app, exit_code, "del", "Delete a key or a range of keys.", del), true);
+    auto* watch_command = store_command(app, exit_code, "watch",
+                                        "Print changes to keys as they happen. The watch resumes "
+                                        "on another member if its member fails.",
+                                        watch);
     with_range(watch_command, false);
-    watch_command->add_option("--rev", range_args.revision, "from this revision on");
+    watch_command->add_option("--rev", range_args.revision, "Start at this revision.");
 
     static std::vector<std::string> ifs, thens, elses;
     auto* txn_command = store_command(app, exit_code, "txn",
-                                      "compare, then do one thing or the other, in one revision",
+                                      "Run a transaction: evaluate the comparisons, then apply one "
+                                      "of two lists of operations atomically.",
                                       [] { return txn(ifs, thens, elses); });
-    txn_command->add_option(
-        "--if", ifs, "\"key = value\", \"mod(key) > 3\", \"version(key) = 0\"; all must hold");
-    txn_command->add_option("--then", thens, "\"put key value\", \"get key\", \"del key\"");
-    txn_command->add_option("--else", elses, "the same, for when not all hold");
+    txn_command->add_option("--if", ifs,
+                            "Comparison, such as \"key = value\", \"mod(key) > 3\" or "
+                            "\"version(key) = 0\". All comparisons must hold.");
+    txn_command->add_option("--then", thens,
+                            "Operation to apply if all comparisons hold: \"put key value\", \"get "
+                            "key\" or \"del key\".");
+    txn_command->add_option("--else", elses,
+                            "Operation to apply if any comparison fails, in the format of --then.");
 }
 
 }  // namespace tools

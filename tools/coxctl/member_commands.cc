@@ -58,7 +58,7 @@ base::Result<std::uint64_t> find_member(const std::string& text) {
     std::uint64_t id = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
     if (error != std::errc() || end != text.data() + text.size())
-        return base::invalid_argument("no member is called " + text);
+        return base::invalid_argument("no such member: " + text);
     return id;
 }
 
@@ -109,7 +109,7 @@ base::Status member_promote(const std::string& text) {
             call<pb::MemberPromoteResponse>("/etcdserverpb.Cluster/MemberPromote", request);
         if (response) return print_members(*response);
         const base::Error& error = response.error();
-        if (tries > 1 && error.message == kvstore::errors::not_learner().message)
+        if (tries > 1 && kvstore::errors::is(error, kvstore::errors::not_learner()))
             return member_list();
         const bool leader_failed =
             error.code == base::Code::kDeadlineExceeded || error.code == base::Code::kUnavailable;
@@ -135,7 +135,7 @@ base::Status members_change(const std::vector<std::string>& promote,
             call<coxswainpb::MembersChangeResponse>("/coxswainpb.Members/Change", request);
         if (response) return print_members(*response);
         const bool behind =
-            response.error().message.find("in sync with leader") != std::string::npos;
+            kvstore::errors::is(response.error(), kvstore::errors::learner_not_ready());
         if (!behind || std::chrono::steady_clock::now() >= until) return response.error();
         std::this_thread::sleep_for(base::Millis(200));
     }
@@ -147,34 +147,44 @@ void add_member_commands(CLI::App& app, int* exit_code) {
     static std::string text;
     static std::vector<std::string> urls;
     static bool learner = false;
-    auto* member = app.add_subcommand("member", "the members of the cluster");
+    auto* member = app.add_subcommand("member", "Manage the members of the datastore.");
     member->require_subcommand(1);
-    store_command(*member, exit_code, "list", "who they are", member_list);
-    auto* add = store_command(*member, exit_code, "add", "make room for one more",
-                              [] { return member_add(urls, learner); });
-    add->add_option("--peer-urls", urls, "where it will be")->delimiter(',')->required();
-    add->add_flag("--learner", learner, "it gets the data and has no vote until it is promoted");
-    auto* update = store_command(*member, exit_code, "update", "change where one is",
-                                 [] { return member_update(text, urls); });
-    update->add_option("member", text, "name or id")->required();
-    update->add_option("--peer-urls", urls, "where it is now")->delimiter(',')->required();
-    store_command(*member, exit_code, "remove", "take one out", [] { return member_remove(text); })
-        ->add_option("member", text, "name or id")
+    store_command(*member, exit_code, "list", "List the members.", member_list);
+    auto* add =
+        store_command(*member, exit_code, "add", "Add a member. Start it afterwards with --join.",
+                      [] { return member_add(urls, learner); });
+    add->add_option("--peer-urls", urls, "Peer URLs of the new member.")
+        ->delimiter(',')
         ->required();
-    store_command(*member, exit_code, "promote", "give a learner its vote",
+    add->add_flag("--learner", learner,
+                  "Add the member as a learner, which replicates data but does not vote until it "
+                  "is promoted.");
+    auto* update = store_command(*member, exit_code, "update", "Change a member's peer URLs.",
+                                 [] { return member_update(text, urls); });
+    update->add_option("member", text, "Name or hexadecimal ID of the member.")->required();
+    update->add_option("--peer-urls", urls, "New peer URLs of the member.")
+        ->delimiter(',')
+        ->required();
+    store_command(*member, exit_code, "remove", "Remove a member.",
+                  [] { return member_remove(text); })
+        ->add_option("member", text, "Name or hexadecimal ID of the member.")
+        ->required();
+    store_command(*member, exit_code, "promote", "Promote a learner to a voting member.",
                   [] { return member_promote(text); })
-        ->add_option("member", text, "name or id")
+        ->add_option("member", text, "Name or hexadecimal ID of the member.")
         ->required();
     static std::vector<std::string> promote;
     static std::vector<std::string> leave;
     static int wait_seconds = 0;
-    auto* change =
-        store_command(*member, exit_code, "change", "promote and remove several in one step",
-                      [] { return members_change(promote, leave, wait_seconds); });
-    change->add_option("--promote", promote, "learners that get a vote: names or ids")
+    auto* change = store_command(*member, exit_code, "change",
+                                 "Promote and remove several members in one atomic change.",
+                                 [] { return members_change(promote, leave, wait_seconds); });
+    change->add_option("--promote", promote, "Names or IDs of the learners to promote.")
         ->delimiter(',');
-    change->add_option("--remove", leave, "members that leave: names or ids")->delimiter(',');
-    change->add_option("--wait", wait_seconds, "seconds to wait until the learners keep up")
+    change->add_option("--remove", leave, "Names or IDs of the members to remove.")->delimiter(',');
+    change
+        ->add_option("--wait", wait_seconds,
+                     "Maximum time to wait for the learners to catch up, in seconds.")
         ->check(CLI::Range(0, 86400));
 }
 

@@ -62,7 +62,7 @@ base::Status make_data(const MasterHost& host, const std::string& file) {
     TRY(request.bump_revision, revision_bump(file));
     request.mark_compacted = true;
     TRY(const kvstore::Restored restored, restore_member(request));
-    say("{} keys are back, as of revision {}", restored.snapshot.keys, restored.snapshot.revision);
+    say("restored {} keys as of revision {}", restored.snapshot.keys, restored.snapshot.revision);
     return {};
 }
 
@@ -70,12 +70,12 @@ base::Status start_and_tell(const MasterHost& host) {
     TRY_VOID(host.start());
     TRY_VOID(host.wait_ready(kReadyTimeout));
     say("ready: {}", host.api_url());
-    say("update the load balancers with coxctl haproxy-config --from haproxy.cfg: they then use "
-        "this host, and no member of the old cluster");
+    say("update the load balancers with coxctl haproxy-config --from haproxy.cfg, so that they use "
+        "this node and no member of the old cluster");
     if (flags.masters < 2) return {};
     TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
-    say("within an hour, on each of the {} other masters' hosts, after coxctl leave --force where "
-        "there was one:",
+    say("within one hour, run this command on each of the {} other control-plane nodes (on a node "
+        "of the old cluster, run coxctl leave --force first):",
         flags.masters - 1);
     fmt::print("{}\n", line);
     return {};
@@ -84,8 +84,8 @@ base::Status start_and_tell(const MasterHost& host) {
 // --- recover
 
 const char* const kHasMajority =
-    "the cluster has a majority, and needs no recovery: a master that is lost is replaced by "
-    "coxctl token create --replace NAME, and the line that it prints, run on another host";
+    "the cluster has quorum and needs no recovery. To replace a failed node, run coxctl token "
+    "create --replace NAME, then run the printed command on the new host";
 
 base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host) {
     TRY(const std::string text, base::read_file(host.data_dir() + "/identity"));
@@ -118,7 +118,7 @@ base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept)
         (void)::rename(old.c_str(), host.data_dir().c_str());
         return made;
     }
-    say("the old data are in {}: remove them when all is well", old);
+    say("moved the old data to {}; delete it once the cluster is healthy", old);
     return {};
 }
 
@@ -138,13 +138,13 @@ base::Status recover() {
     base::Status done = kept ? replace_data(host, *kept) : base::Status(kept.error());
     if (!done) {
         if (ran) (void)host.start();
-        return done.error().with_context("nothing is changed");
+        return done.error().with_context("recovery failed and nothing was changed");
     }
-    say("what this host had, up to revision {}, is in {}", kept->revision, kept->file);
+    say("saved this node's data up to revision {} in {}", kept->revision, kept->file);
     for (const auto& m : kept->members)
         if (m.name != host.name() && !m.peer_urls.empty())
             say("{} at {} belongs to the old cluster: run coxctl leave --force there before it "
-                "runs again. Old members that regain a quorum accept writes, which the new cluster "
+                "starts again. Old members that regain quorum accept writes that the new cluster "
                 "never sees",
                 m.name, m.peer_urls.front());
     if (host.is_standby()) TRY_VOID(host.end_standby());
@@ -154,8 +154,9 @@ base::Status recover() {
 base::Status promote() {
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
     if (!host.is_standby())
-        return base::Error(base::Code::kFailedPrecondition,
-                           "this host is no standby (coxctl recover is for a master that is left)");
+        return base::Error(
+            base::Code::kFailedPrecondition,
+            "this host is not a standby; on a surviving control-plane node, use coxctl recover");
     return recover();
 }
 
@@ -172,7 +173,7 @@ base::Result<std::string> given_key() {
     const auto key = base::base64_decode(text);
     if (!key || key->size() != base::kSealKeyBytes)
         return base::invalid_argument(
-            "--cluster-key is neither a master's cluster.key nor what stands in it");
+            "--cluster-key: expected the path of a cluster.key file, or its contents");
     return *key;
 }
 
@@ -186,10 +187,9 @@ base::Result<std::string> keyring_in(const std::string& path) {
         return base::Status();
     }));
     if (out.empty())
-        return base::invalid_argument(
-            path +
-            " has no keys of masters in it: it is of a cluster that coxctl "
-            "init did not make (see coxctl snapshot restore)");
+        return base::invalid_argument(path +
+                                      " contains no cluster CAs or keys, because coxctl init did "
+                                      "not create its cluster; use coxctl snapshot restore");
     return out;
 }
 
@@ -212,34 +212,40 @@ base::Status restore() {
 CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* help,
                   base::Status (*run)()) {
     auto* sub = host_command(app, exit_code, name, help, run, &flags.host.directory);
-    sub->add_option("--masters", flags.masters, "how many there will be: so many hosts may join")
+    sub->add_option("--masters", flags.masters,
+                    "Planned number of control-plane nodes, including this one. The printed join "
+                    "token admits the others.")
         ->check(CLI::Range(1, 99))
         ->capture_default_str();
     return sub;
 }
 
 void add_force(CLI::App* sub) {
-    sub->add_flag("--force", flags.force, "even if there seems to be a majority");
+    sub->add_flag("--force", flags.force, "Proceed even if the cluster appears to have quorum.");
 }
 
 }  // namespace
 
 void add_promote_command(CLI::App& standby, int* exit_code) {
     add_force(command(standby, exit_code, "promote",
-                      "make this standby the master, when the cluster is gone for good", promote));
+                      "Turn this standby into the first control-plane node of a new cluster, after "
+                      "the old cluster is permanently lost.",
+                      promote));
 }
 
 void add_recovery_commands(CLI::App& app, int* exit_code) {
     add_force(command(app, exit_code, "recover",
-                      "go on with this host's master alone when the majority is lost for good",
+                      "Rebuild the cluster from this node's data after quorum is permanently lost.",
                       recover));
-    auto* again =
-        command(app, exit_code, "restore",
-                "make this host the first master of a lost cluster, from a snapshot", restore);
-    again->add_option("file", flags.file, "the snapshot")->required();
+    auto* again = command(
+        app, exit_code, "restore",
+        "Restore a lost cluster from a snapshot, with this host as its first control-plane node.",
+        restore);
+    again->add_option("file", flags.file, "Path of the snapshot.")->required();
     again
-        ->add_option("--cluster-key", flags.cluster_key,
-                     "cluster.key of any master that was, or what stands in it")
+        ->add_option(
+            "--cluster-key", flags.cluster_key,
+            "Path of cluster.key from any node of the lost cluster, or the contents of that file.")
         ->required();
     add_host_options(again, &flags.host);
 }

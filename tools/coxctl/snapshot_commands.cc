@@ -44,7 +44,8 @@ base::Status save(const std::string& path) {
 base::Status status(const std::string& path) {
     TRY(const auto file, kvstore::SnapshotFile::open(path));
     if (!file->has_checksum())
-        fmt::print(stderr, "{} has no SHA-256: it cannot be told whether it is damaged\n", path);
+        fmt::print(stderr, "{} has no SHA-256 checksum, so its integrity cannot be verified\n",
+                   path);
     TRY(const auto summary, file->summary());
     print(summary);
     return {};
@@ -70,47 +71,57 @@ base::Status restore(const RestoreRequest& flags) {
 void add_snapshot_commands(CLI::App& app, int* exit_code) {
     static std::string path;
     static RestoreRequest flags;
-    auto* snapshot = app.add_subcommand("snapshot", "copies of the whole store");
+    auto* snapshot =
+        app.add_subcommand("snapshot", "Save, inspect and restore datastore snapshots (backups).");
     snapshot->require_subcommand(1);
-    store_command(*snapshot, exit_code, "save", "write one to a file, and check it",
+    store_command(*snapshot, exit_code, "save",
+                  "Save a snapshot of the datastore to a file and verify it.",
                   [] { return save(path); })
-        ->add_option("file", path, "where to")
+        ->add_option("file", path, "Path of the snapshot to write.")
         ->required();
-    file_command(*snapshot, exit_code, "status", "check a file, and say what is in it",
+    file_command(*snapshot, exit_code, "status",
+                 "Verify a snapshot and print a summary of its contents.",
                  [] { return status(path); })
         ->add_option("file", path,
-                     "of snapshot save, coxctl's or etcdctl's; of Coxswain or of etcd")
+                     "Path of a Coxswain or etcd snapshot, saved by coxctl or etcdctl.")
         ->required();
-    auto* command = file_command(*snapshot, exit_code, "restore",
-                                 "make the data directory of a member of a new cluster from a "
-                                 "file; once for each member, with the same flags but --name",
-                                 [] { return restore(flags); });
+    auto* command =
+        file_command(*snapshot, exit_code, "restore",
+                     "Create the data directory of one member of a new cluster from a snapshot. "
+                     "Run it once per member, with the same --initial-cluster and token.",
+                     [] { return restore(flags); });
     command
         ->add_option("file", flags.file,
-                     "of snapshot save, coxctl's or etcdctl's; of Coxswain or of etcd")
+                     "Path of a Coxswain or etcd snapshot, saved by coxctl or etcdctl.")
         ->required();
-    command->add_option("--data-dir", flags.data_dir, "where to; must be empty or not there")
-        ->required();
-    command->add_option("--name", flags.name, "of this member")->capture_default_str();
     command
-        ->add_option("--initial-cluster", flags.initial_cluster,
-                     "name=https://host:port of every member, as the others reach it")
+        ->add_option("--data-dir", flags.data_dir,
+                     "Data directory to create. It must be empty or not exist.")
+        ->required();
+    command->add_option("--name", flags.name, "Name of this member.")->capture_default_str();
+    command
+        ->add_option(
+            "--initial-cluster", flags.initial_cluster,
+            "Name and peer URL of every member of the new cluster, each as name=https://host:port.")
         ->delimiter(',');
     command
         ->add_option("--initial-advertise-peer-urls", flags.advertise_peer,
-                     "of this member; checked against --initial-cluster")
+                     "Peer URL of this member. It must match --initial-cluster.")
         ->delimiter(',');
     command
-        ->add_option("--initial-cluster-token", flags.token,
-                     "clusters with different tokens refuse each other")
+        ->add_option(
+            "--initial-cluster-token", flags.token,
+            "Token that identifies the cluster. Members with different tokens reject each other.")
         ->capture_default_str();
     command->add_option("--bump-revision", flags.bump_revision,
-                        "add this to the revision, so that none is given twice to a client of the "
-                        "old cluster; needs --mark-compacted");
+                        "Increase the revision by this amount, so that clients of the old cluster "
+                        "never see a revision reused. Requires --mark-compacted.");
     command->add_flag("--mark-compacted", flags.mark_compacted,
-                      "what was before counts as compacted: watches from old revisions end");
+                      "Mark all earlier revisions as compacted, which cancels watches that resume "
+                      "from them. Requires --bump-revision.");
     command->add_flag("--skip-hash-check", flags.skip_hash_check,
-                      "take a file without a SHA-256, as an etcd member's own is");
+                      "Accept a file without a SHA-256 checksum, such as a database copied from an "
+                      "etcd data directory.");
 }
 
 }  // namespace tools

@@ -23,25 +23,26 @@ JoinOptions flags;
 base::Status follow() {
     if (flags.api.empty())
         return base::invalid_argument(
-            "say which cluster to follow: coxctl token create --standby on a master prints the "
-            "whole line. On a standby's host, coxctl standby status tells how it is");
+            "no cluster address given. Run coxctl token create --standby on a control-plane node "
+            "to get the full command, or coxctl standby status to check an existing standby");
     flags.standby = true;
     TRY_VOID(join_host(flags));
     if (flags.dry_run) return {};
-    fmt::print("{} follows the cluster\n", flags.host.name.empty() ? "this host" : flags.host.name);
+    fmt::print("{} is replicating the cluster as a standby\n",
+               flags.host.name.empty() ? "this host" : flags.host.name);
     return {};
 }
 
 base::Status status() {
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
     if (!host.is_standby())
-        return base::Error(base::Code::kFailedPrecondition, "this host is no standby");
+        return base::Error(base::Code::kFailedPrecondition, "this host is not a standby");
     TRY(const Lag lag, measure_lag(host, kPatience));
     if (lag.is_orphaned)
         return base::Error(base::Code::kFailedPrecondition,
-                           "the cluster was recovered or restored, and this standby still follows "
-                           "the old one. Do not promote it: run coxctl leave --force here, then "
-                           "the line that coxctl token create --standby prints");
+                           "the cluster was recovered or restored, and this standby still "
+                           "replicates the old one. Do not promote it: run coxctl leave --force "
+                           "here, then the command that coxctl token create --standby prints");
     if (as_json()) {
         json::object out{{"revision", lag.revision}, {"cluster_answers", lag.ahead.has_value()}};
         if (lag.ahead) out["revisions_behind"] = *lag.ahead;
@@ -49,7 +50,8 @@ base::Status status() {
         return print_json(out), base::Status();
     }
     if (!lag.ahead)
-        fmt::print("no master answers; this host has everything up to revision {}\n", lag.revision);
+        fmt::print("no control-plane node responds; this standby has all data up to revision {}\n",
+                   lag.revision);
     else if (!lag.delay)
         fmt::print("{} revisions behind, more than {} s; at revision {}\n", *lag.ahead,
                    kPatience.count() / 1000, lag.revision);
@@ -63,14 +65,16 @@ base::Status status() {
 
 void add_standby_commands(CLI::App& app, int* exit_code) {
     std::string* directory = &flags.host.directory;
-    auto* standby = host_command(app, exit_code, "standby",
-                                 "make this host a standby, which follows the cluster without a "
-                                 "vote; token create --standby tells the line",
-                                 follow, directory);
+    auto* standby =
+        host_command(app, exit_code, "standby",
+                     "Add this host to a cluster as a standby, which replicates the datastore as a "
+                     "non-voting learner. coxctl token create --standby prints the full command.",
+                     follow, directory);
     add_join_options(standby, &flags);
     add_host_options(standby, &flags.host);
-    standby->add_flag("--dry-run", flags.dry_run, "say what would be done, and do nothing");
-    host_command(*standby, exit_code, "status", "how far this standby is behind", status,
+    standby->add_flag("--dry-run", flags.dry_run,
+                      "Print the planned steps without changing anything.");
+    host_command(*standby, exit_code, "status", "Show this standby's replication lag.", status,
                  directory);
     add_promote_command(*standby, exit_code);
 }

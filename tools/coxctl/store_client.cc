@@ -27,27 +27,34 @@ struct Common {
 } common;
 
 void add_output(CLI::App* app) {
-    app->add_option("-o,--output", common.format, "table or json")
+    app->add_option("-o,--output", common.format, "Output format: table or json.")
         ->check(CLI::IsMember({"table", "json"}))
         ->capture_default_str();
 }
 
 void add_common(CLI::App* app) {
-    app->add_option("--cluster", common.cluster,
-                    "directory of a cluster that `coxctl cluster up` made");
+    app->add_option(
+        "--cluster", common.cluster,
+        "Connect to the local cluster that coxctl cluster up created in this directory.");
     app->add_option("--host-dir", common.host,
-                    "where this host's master has its files: its store is asked when nothing else "
-                    "is said")
+                    "Configuration directory of this control-plane node. Its datastore is used "
+                    "unless --cluster or --endpoints is given.")
         ->envname("COXSWAIN_HOST_DIR")
         ->capture_default_str();
-    app->add_option("--endpoints", common.endpoints, "host:port of members")->delimiter(',');
-    app->add_option("--cacert", common.tls.ca, "PEM: who signed the members' certificates");
-    app->add_option("--cert", common.tls.certificate, "PEM: the certificate to show");
-    app->add_option("--key-file", common.tls.key, "PEM: its private key");
+    app->add_option("--endpoints", common.endpoints,
+                    "Endpoints (host:port) of the datastore members.")
+        ->delimiter(',');
+    app->add_option("--cacert", common.tls.ca,
+                    "CA file (PEM) that verifies the members' serving certificates.");
+    app->add_option("--cert", common.tls.certificate,
+                    "Client certificate (PEM) to present to the datastore.");
+    app->add_option("--key-file", common.tls.key, "Private key (PEM) for --cert.");
     app->add_option("--user", common.user,
-                    "name:password of a user of the store; the name alone asks for the password");
+                    "Datastore credentials, as name:password. With only a name, coxctl prompts for "
+                    "the password.");
     add_output(app);
-    app->add_option("--timeout-ms", common.timeout_ms, "of a call")->capture_default_str();
+    app->add_option("--timeout-ms", common.timeout_ms, "Timeout of each request, in milliseconds.")
+        ->capture_default_str();
 }
 
 }  // namespace
@@ -56,11 +63,11 @@ namespace {
 
 base::Result<std::string> ask_password(const std::string& name) {
     if (::isatty(0) == 0)
-        return base::invalid_argument("--user " + name +
-                                      ": there is no password (name:password), and no terminal "
-                                      "to ask for it");
-    const char* typed = ::getpass(("Password of " + name + ": ").c_str());
-    if (typed == nullptr) return base::invalid_argument("no password was typed");
+        return base::invalid_argument(
+            "--user " + name +
+            ": no password given and no terminal to prompt on; use name:password");
+    const char* typed = ::getpass(("Password for " + name + ": ").c_str());
+    if (typed == nullptr) return base::invalid_argument("no password was entered");
     return std::string(typed);
 }
 
@@ -103,8 +110,8 @@ base::Result<Target> make_target(const std::vector<std::string>& endpoints,
                                  const net::TlsFiles& tls, const std::string& user) {
     if (endpoints.empty())
         return base::invalid_argument(
-            "say where the store is: --cluster DIR or --endpoints host:port,… (this host has no "
-            "master of its own)");
+            "no datastore specified, and this host is not a control-plane node; use --cluster DIR "
+            "or --endpoints host:port,...");
     TRY(Target out, target_at(endpoints, tls));
     out.timeout = call_timeout();
     TRY_VOID(sign_in(&out, user));
@@ -151,7 +158,7 @@ base::Result<std::int64_t> lease_id(const std::string& text) {
     std::uint64_t id = 0;
     const auto [end, ec] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
     if (ec != std::errc() || end != text.data() + text.size())
-        return base::invalid_argument("\"" + text + "\" is no lease id (hexadecimal)");
+        return base::invalid_argument("\"" + text + "\" is not a hexadecimal lease ID");
     return static_cast<std::int64_t>(id);
 }
 

@@ -9,34 +9,40 @@ namespace {
 
 void add_token_flags(CLI::App& app, ApiConfig& c) {
     flag(app, "service-account-issuer", c.service_account_issuers,
-         "who signs the tokens of service accounts, a URL; of several, the first one, and all are "
-         "believed");
+         "Issuer URL of service account tokens. If there are several, new tokens use the first and "
+         "all are accepted.");
     flag(app, "service-account-signing-key-file", c.service_account_signing_key,
-         "PEM: the private key, RSA or EC, that signs them");
+         "RSA or EC private key (PEM) that signs service account tokens.");
     flag(app, "service-account-key-file", c.service_account_keys,
-         "PEM: keys that they may be signed with; default: the signing key");
+         "Keys (PEM) that verify service account tokens. Default: the signing key.");
     flag(app, "api-audiences", c.api_audiences,
-         "whom a token must be for to be taken here; default: the issuers")
+         "Audiences that the API server accepts. A token must name at least one. Default: the "
+         "issuers.")
         ->delimiter(',');
     flag(app, "service-account-jwks-uri", c.service_account_jwks_uri,
-         "where others find the public keys; default: /openid/v1/jwks of this server");
+         "URL of the public keys in the OIDC discovery document. Default: /openid/v1/jwks on this "
+         "server.");
     flag(app, "service-account-max-token-expiration", c.service_account_max_expiration,
-         "longest life of a token, such as 24h; 0s: no limit");
+         "Maximum lifetime of a service account token, as a duration such as 24h. 0s means no "
+         "limit.");
     toggle(app, "service-account-extend-token-expiration", c.service_account_extend_expiration,
-           "tokens that pods have by default hold a year, for clients that read them once");
+           "Extend the default projected tokens of pods to one year, for clients that never reload "
+           "them.");
 }
 
 void add_kubelet_flags(CLI::App& app, ApiConfig& c) {
     flag(app, "kubelet-client-certificate", c.kubelet_certificate,
-         "PEM: the client certificate for requests to kubelets, such as logs and exec. The store "
+         "Client certificate (PEM) for requests to kubelets, such as logs and exec. The datastore "
          "rejects it if its CN is kube-apiserver-kubelet-client. Default: the one in --host-dir, "
-         "otherwise --client-cert-file or --cert-file");
-    flag(app, "kubelet-client-key", c.kubelet_key, "PEM: its private key");
+         "otherwise --client-cert-file or --cert-file.");
+    flag(app, "kubelet-client-key", c.kubelet_key,
+         "Private key (PEM) for --kubelet-client-certificate.");
     flag(app, "kubelet-certificate-authority", c.kubelet_ca,
-         "PEM: who signed the kubelets' certificates; default: they are not checked");
+         "CA file (PEM) that verifies the kubelets' serving certificates. Default: they are not "
+         "verified.");
     flag(app, "kubelet-preferred-address-types", c.kubelet_address_types,
-         "by which of a node's addresses its kubelet is reached, the best first; default: "
-         "InternalIP,ExternalIP,Hostname,InternalDNS,ExternalDNS")
+         "Node address types for connecting to kubelets, in order of preference. Default: "
+         "InternalIP,ExternalIP,Hostname,InternalDNS,ExternalDNS.")
         ->delimiter(',')
         ->check(
             CLI::IsMember({"InternalIP", "ExternalIP", "Hostname", "InternalDNS", "ExternalDNS"}));
@@ -61,41 +67,46 @@ base::Status check_kubelet_flags(const ApiConfig& c) {
 }  // namespace
 
 void add_flags(CLI::App& app, ApiConfig& c) {
-    flag(app, "listen-api", c.listen_api, "host:port of the Kubernetes API");
+    flag(app, "listen-api", c.listen_api,
+         "Address (host:port) on which to serve the Kubernetes API.");
     flag(app, "advertise-address", c.advertise_address,
-         "IP address of the API in the endpoints of the service kubernetes; default: "
-         "--listen-api's");
+         "IP address to publish in the endpoints of the kubernetes Service. Default: the address "
+         "of --listen-api.");
     flag(app, "client-ca-file", c.client_ca,
-         "PEM: who else signed certificates of the API's users; these do not open the store");
-    flag(app, "token-auth-file", c.token_file, "lines of token,user,uid,\"group1,group2\"");
+         "CA file (PEM) for the client certificates of API users. These certificates give no "
+         "datastore access.");
+    flag(app, "token-auth-file", c.token_file,
+         "Static token file, with lines of the form token,user,uid,\"group1,group2\".");
     add_audit_flags(app, c.audit);
     toggle(app, "anonymous-auth", c.anonymous,
-           "requests without credentials are system:anonymous; off: they are refused");
+           "Treat requests without credentials as system:anonymous. If false, they are rejected.");
     flag(app, "enable-admission-plugins", c.enabled_admission,
-         "optional plug-ins to add, by upstream's names")
+         "Admission plugins to enable in addition to the defaults, by their kube-apiserver names.")
         ->delimiter(',');
     flag(app, "disable-admission-plugins", c.disabled_admission,
-         "upstream's names, such as LimitRanger; without controllers, pods need ServiceAccount "
-         "to be off")
+         "Admission plugins to disable, by their kube-apiserver names, such as LimitRanger. To "
+         "create pods without running controllers, disable ServiceAccount.")
         ->delimiter(',');
     flag(app, "service-cluster-ip-range", c.service_range,
-         "IPv4 network of the services' addresses; counts when a cluster begins, later its "
-         "ServiceCIDRs do");
+         "IPv4 CIDR for Service cluster IPs. It applies only when the cluster is created; after "
+         "that, the ServiceCIDR objects apply.");
     flag(app, "etcd-compaction-interval", c.compaction_interval,
-         "how often what is older than this goes from the store's history; 0: never");
+         "Interval between datastore compactions, as a duration. Each discards the history that is "
+         "older than one interval. 0 disables them.");
     add_kubelet_flags(app, c);
     add_token_flags(app, c);
 }
 
 void add_audit_flags(CLI::App& app, apiserver::audit::Options& audit) {
     flag(app, "audit-policy-file", audit.policy_file,
-         "a Policy of audit.k8s.io/v1: which requests are logged");
-    flag(app, "audit-log-path", audit.path,
-         "the file that they are logged to; - is standard output");
+         "Audit policy file (audit.k8s.io/v1 Policy) that selects the requests to log.");
+    flag(app, "audit-log-path", audit.path, "Path of the audit log. Use - for standard output.");
     flag(app, "audit-log-maxsize", audit.max_size_mib,
-         "MiB at which a new file is begun; 0: never");
-    flag(app, "audit-log-maxbackup", audit.max_backups, "how many full files are kept; 0: all");
-    flag(app, "audit-log-maxage", audit.max_age_days, "how many days they are kept; 0: for ever");
+         "Size in MiB at which the audit log is rotated. 0 disables rotation.");
+    flag(app, "audit-log-maxbackup", audit.max_backups,
+         "Number of rotated audit logs to keep. 0 keeps all.");
+    flag(app, "audit-log-maxage", audit.max_age_days,
+         "Number of days to keep rotated audit logs. 0 means no limit.");
 }
 
 base::Status check(const ApiConfig& c, bool insecure) {

@@ -28,7 +28,7 @@ base::Result<std::int64_t> max_expiration(const std::string& text) {
     const std::int64_t seconds = parsed ? *parsed / kSecond : -1;
     if (seconds != 0 && (seconds < 3600 || seconds > std::int64_t{1} << 32))
         return base::invalid_argument("--service-account-max-token-expiration: " + text +
-                                      " is neither 0s nor a time like 24h, from 1h to 2^32 s");
+                                      " must be 0s, or a duration between 1h and 2^32 seconds");
     return seconds;
 }
 
@@ -43,8 +43,8 @@ base::Result<apiserver::TokenSettings> token_settings(const Config& config) {
         TRY(out.signing_key, base::read_file(config.api.service_account_signing_key));
     } else {
         LOG_WARN("api",
-                 "service accounts get no tokens, and pods none mounted: "
-                 "--service-account-signing-key-file and --service-account-issuer are not set");
+                 "service account tokens are disabled, and none are mounted into pods: set "
+                 "--service-account-signing-key-file and --service-account-issuer");
     }
     for (const auto& file : config.api.service_account_keys) {
         TRY(std::string pem, base::read_file(file));
@@ -60,9 +60,10 @@ apiserver::KubeletOptions kubelet_options(const Config& config) {
         out.key = net::PemSource::from_file(config.api.kubelet_key);
     } else if (!config.insecure) {
         LOG_WARN("api",
-                 "--kubelet-client-certificate is not set, so requests to kubelets present the "
-                 "certificate that also opens the store. A node that names the store's address as "
-                 "its own exposes the store to every user with the nodes/proxy permission");
+                 "--kubelet-client-certificate is not set, so requests to kubelets present a "
+                 "certificate that also has datastore access. A node that reports the datastore's "
+                 "address as its own exposes the datastore to every user with the nodes/proxy "
+                 "permission");
         const net::ClientTls own = config.tls.client();
         out.certificate = own.certificate;
         out.key = own.key;

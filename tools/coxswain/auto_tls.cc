@@ -37,11 +37,11 @@ base::Status use_auto_tls(Config* config) {
     net::TlsFiles& tls = config->tls;
     if (!tls.ca.empty() || !tls.certificate.empty() || !tls.key.empty())
         return base::invalid_argument(
-            "--auto-tls makes what --ca-file, --cert-file and --key-file "
-            "would name: give one or the other");
+            "--auto-tls cannot be combined with --ca-file, --cert-file or --key-file");
     if (config->store.initial_cluster.size() > 1 || !config->store.join.empty())
         return base::invalid_argument(
-            "--auto-tls is for a member alone: others would not know its authority");
+            "--auto-tls requires a single-member cluster: other members would not trust the "
+            "generated CA");
     const std::string directory = config->store.data_dir + "/auto-tls";
     TRY_VOID(base::make_directories(directory, 0700));
     const std::string ca = directory + "/ca", own = directory + "/member";

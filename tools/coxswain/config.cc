@@ -73,11 +73,11 @@ base::Status complete(Config* c, FlagGroups groups) {
         const auto own = own_address();
         if (!own)
             return base::invalid_argument(
-                fmt::format("{} is needed: {} is every address of this host, and none of them is "
-                            "the one by which others reach it",
+                fmt::format("{} is required: {} is a wildcard address, and no address that other "
+                            "hosts can reach was detected",
                             flag, listen));
         *out = with_port ? before + net::Endpoint{*own, endpoint->port}.to_string() : *own;
-        LOG_INFO("main", "{} is {}, by this host's default route", flag, *out);
+        LOG_INFO("main", "{} defaults to {}, from this host's default route", flag, *out);
         return {};
     };
     if (groups.store) {

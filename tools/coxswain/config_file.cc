@@ -1,25 +1,16 @@
 #include "tools/coxswain/config_file.h"
 
 #include <fmt/format.h>
-#include <yaml-cpp/yaml.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <map>
 
+#include "hosts/lifecycle/settings.h"
 #include "tools/coxswain/config.h"
 
 namespace tools {
 namespace {
-
-// YAML counts a lone CR as a line break, and yaml-cpp does not.
-std::string with_line_feeds(std::string text) {
-    const bool is_utf16 = text.find('\0') != text.npos;
-    if (is_utf16 && text.find('\n') != text.npos) return text;
-    for (std::size_t i = 0; i < text.size(); ++i)
-        if (text[i] == '\r' && text[i + 1] != '\n') text[i] = '\n';
-    return text;
-}
 
 class YamlConfig : public CLI::Config {
   public:
@@ -28,44 +19,19 @@ class YamlConfig : public CLI::Config {
     std::string to_config(const CLI::App*, bool, bool, std::string) const override { return {}; }
 
     std::vector<CLI::ConfigItem> from_config(std::istream& input) const override {
-        std::vector<YAML::Node> documents;
-        try {
-            documents = YAML::LoadAll(with_line_feeds({std::istreambuf_iterator<char>(input), {}}));
-        } catch (const YAML::Exception& e) {
-            throw error(e.mark, "invalid YAML: " + e.msg);
-        }
-        std::vector<CLI::ConfigItem> out;
-        bool has_settings = false;
-        for (const auto& document : documents) {
-            if (document.IsNull()) continue;
-            if (std::exchange(has_settings, true))
-                throw error(document.Mark(),
-                            "a second YAML document begins here; remove the --- above it");
-            if (!document.IsMap())
-                throw error(document.Mark(), "expected a mapping of flag names to values");
-            out = read_settings(document);
-        }
-        return out;
-    }
-
-  private:
-    CLI::ConfigError error(const YAML::Mark& at, const std::string& problem) const {
-        const auto file = app_->get_config_ptr()->as<std::vector<std::string>>().back();
-        return CLI::ConfigError(fmt::format("{}:{}: {}", file, at.line + 1, problem));
-    }
-
-    std::vector<CLI::ConfigItem> read_settings(const YAML::Node& mapping) const {
+        const std::string text{std::istreambuf_iterator<char>(input), {}};
+        const auto settings = parse_settings(text, file());
+        if (!settings) throw CLI::ConfigError(settings.error().message);
         std::vector<CLI::ConfigItem> out;
         std::map<std::string, std::pair<int, std::vector<std::string>>> seen;  // line and values
-        for (const auto& entry : mapping) {
+        for (const auto& setting : settings->entries) {
             CLI::ConfigItem item;
-            item.name = entry.first.Scalar();
-            item.inputs = read_values(entry.first, entry.second);
-            const auto [first, is_new] =
-                seen.try_emplace(item.name, entry.first.Mark().line + 1, item.inputs);
+            item.name = setting.key;
+            item.inputs = read_values(setting);
+            const auto [first, is_new] = seen.try_emplace(item.name, setting.line, item.inputs);
             if (first->second.second != item.inputs)
                 throw error(
-                    entry.first.Mark(),
+                    setting,
                     fmt::format("{} has a different value on line {}; remove one of the two",
                                 item.name, first->second.first));
             if (is_new && !item.inputs.empty()) out.push_back(std::move(item));
@@ -73,40 +39,45 @@ class YamlConfig : public CLI::Config {
         return out;
     }
 
-    const CLI::Option& find_flag(const YAML::Node& key) const {
-        if (const auto* flag = app_->get_option_no_throw("--" + key.Scalar())) return *flag;
-        std::string meant = key.Scalar();
+  private:
+    std::string file() const {
+        return app_->get_config_ptr()->as<std::vector<std::string>>().back();
+    }
+
+    CLI::ConfigError error(const Setting& at, const std::string& problem) const {
+        return CLI::ConfigError(fmt::format("{}:{}: {}", file(), at.line, problem));
+    }
+
+    const CLI::Option& find_flag(const Setting& setting) const {
+        if (const auto* flag = app_->get_option_no_throw("--" + setting.key)) return *flag;
+        std::string meant = setting.key;
         std::ranges::replace(meant, '_', '-');
         meant.erase(0, meant.find_first_not_of('-'));
         const bool exists = app_->get_option_no_throw("--" + meant) != nullptr;
-        throw error(key.Mark(), fmt::format("unknown key \"{}\"; {}", key.Scalar(),
-                                            exists ? "did you mean " + meant + "?"
-                                                   : app_->get_name() + " --help lists the flags"));
+        throw error(setting, fmt::format("unknown key \"{}\"; {}", setting.key,
+                                         exists ? "did you mean " + meant + "?"
+                                                : app_->get_name() + " --help lists the flags"));
     }
 
-    std::vector<std::string> read_values(const YAML::Node& key, const YAML::Node& value) const {
-        const CLI::Option& flag = find_flag(key);
-        const auto problem = [&](const char* text) {
-            return error(key.Mark(), key.Scalar() + text);
-        };
-        if (value.IsNull()) throw problem(" has no value");
-        std::vector<YAML::Node> items{value};
-        if (value.IsSequence()) items = value.as<std::vector<YAML::Node>>();
+    std::vector<std::string> read_values(const Setting& setting) const {
+        const CLI::Option& flag = find_flag(setting);
+        const auto problem = [&](const char* text) { return error(setting, setting.key + text); };
+        if (setting.is_null) throw problem(" has no value");
         const bool takes_list = flag.get_items_expected_max() > 1;
-        if (items.size() != 1 && !takes_list) throw problem(" takes exactly one value");
+        if (setting.values.size() != 1 && !takes_list) throw problem(" takes exactly one value");
         const std::string& default_list = flag.get_default_str();
-        if (items.empty() && default_list.find_first_not_of("[]{}") != default_list.npos)
+        if (setting.values.empty() && default_list.find_first_not_of("[]{}") != default_list.npos)
             throw problem(" must not be empty");
         std::vector<std::string> out;
-        for (const auto& item : items) {
-            if (!item.IsScalar())
+        for (const auto& value : setting.values) {
+            if (!value)
                 throw problem(takes_list ? " takes a list of plain values"
                                          : " takes a plain value");
-            if (flag.get_delimiter() == '\0' || item.Scalar().empty()) {
-                out.push_back(item.Scalar());
+            if (flag.get_delimiter() == '\0' || value->empty()) {
+                out.push_back(*value);
                 continue;
             }
-            for (auto part : CLI::detail::split(item.Scalar(), flag.get_delimiter()))
+            for (auto part : CLI::detail::split(*value, flag.get_delimiter()))
                 out.push_back(CLI::detail::trim(part));
         }
         return out;
@@ -118,8 +89,9 @@ class YamlConfig : public CLI::Config {
 }  // namespace
 
 void add_config_file_flag(CLI::App& app) {
-    app.set_config("--config", "",
-                   "YAML file with any of these flags, without the dashes in front");
+    app.set_config(
+        "--config", "",
+        "YAML configuration file. Its keys are the flag names without the leading dashes.");
     app.config_formatter(std::make_shared<YamlConfig>(&app));
     app.allow_config_extras(CLI::config_extras_mode::error);
 }

@@ -11,66 +11,74 @@ namespace {
 // Certificates by what they are for, and what TLS may be; the names are etcd's.
 void add_tls_flags(CLI::App& app, Config& c) {
     flag(app, "client-cert-file", c.tls.client_certificate,
-         "PEM: what this process shows as a client, to members, the store and the API; default: "
-         "--cert-file");
-    flag(app, "client-key-file", c.tls.client_key, "PEM: its private key");
+         "Client certificate (PEM) that this process presents to peers, the datastore and the API. "
+         "Default: --cert-file.");
+    flag(app, "client-key-file", c.tls.client_key, "Private key (PEM) for --client-cert-file.");
     flag(app, "cipher-suites", c.cipher_suites,
-         "IANA's names, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256; default: OpenSSL's choice")
+         "Allowed TLS cipher suites, by IANA name, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256. "
+         "Default: OpenSSL's list.")
         ->delimiter(',');
-    flag(app, "tls-min-version", c.tls_min_version, "TLS1.2 or TLS1.3")
+    flag(app, "tls-min-version", c.tls_min_version, "Minimum TLS version: TLS1.2 or TLS1.3.")
         ->check(CLI::IsMember({"TLS1.2", "TLS1.3"}));
 }
 
 void add_host_flags(CLI::App& app, Config& c) {
     flag(app, "host-dir", c.host_dir,
-         "what coxctl init or join made: the keys and certificates in there are used and renewed");
+         "Directory that coxctl init or coxctl join created. The server uses the certificates and "
+         "keys in it and renews them.");
     flag(app, "certificate-lifetime", c.certificate_lifetime,
-         "of certificates in --host-dir; they are renewed when half of it is left");
+         "Lifetime of the certificates in --host-dir, as a duration. They are renewed halfway "
+         "through it.");
     flag(app, "authority-lifetime", c.authority_lifetime,
-         "of the authorities that sign them; they are replaced when half of it is left");
+         "Lifetime of the cluster's CAs, as a duration. They are rotated halfway through it.");
     flag(app, "role-isolation", c.role_isolation,
-         "process: run the controllers and the scheduler in supervised child processes, so that "
-         "their crash or hang does not affect the API server or the store. none: run everything in "
-         "one process. auto: process with --host-dir, otherwise none")
+         "Where the controllers and the scheduler run. \"process\" uses supervised child "
+         "processes, so that a crash or hang does not affect the API server or the datastore. "
+         "\"none\" runs everything in one process. \"auto\" means \"process\" with --host-dir, "
+         "otherwise \"none\".")
         ->check(CLI::IsMember({"auto", "process", "none"}));
     toggle(app, "standby", c.standby,
-           "only follow the store, and serve nobody: for a member without a vote (coxctl standby)");
+           "Run as a standby: replicate the datastore as a learner and do not serve the Kubernetes "
+           "API. coxctl standby sets this flag.");
 }
 
 }  // namespace
 
 void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
     add_config_file_flag(app);
-    flag(app, "log-level", c.log_level, "debug, info, warn, error or off")
+    flag(app, "log-level", c.log_level, "Log level: debug, info, warn, error or off.")
         ->check(CLI::IsMember({"debug", "info", "warn", "error", "off"}));
     toggle(app, "insecure", c.insecure,
-           "clear text and no authentication, on loopback addresses only: for benchmarks");
+           "Disable TLS and authentication. Only loopback addresses are allowed. Use it only for "
+           "benchmarks.");
     flag(app, "ca-file", c.tls.ca,
-         "PEM: the authority that signed the certificates of peers and clients");
+         "Cluster CA. Every certificate it signs gets full peer and datastore access. For users, "
+         "use --client-ca-file.");
     flag(app, "cert-file", c.tls.certificate,
-         "PEM: this process's certificate, as a server and as a client");
-    flag(app, "key-file", c.tls.key, "PEM: its private key");
+         "Certificate (PEM) that this process presents as a server and, by default, as a client.");
+    flag(app, "key-file", c.tls.key, "Private key (PEM) for --cert-file.");
     add_tls_flags(app, c);
-    flag(app, "name", c.name, "this member's name; the identity in elections");
+    flag(app, "name", c.name, "Name of this member, and its identity in leader elections.");
     if (groups.store) add_flags(app, c.store);
     if (groups.store && groups.api) add_host_flags(app, c);
     if (groups.store || groups.api)
         flag(app, "shutdown-delay-duration", c.shutdown_delay,
-             "how long a process that is to stop still serves, while its health checks send "
-             "clients elsewhere");
+             "How long to keep serving after SIGTERM while readiness checks fail, so that load "
+             "balancers can move clients away, as a duration.");
     if (groups.store_client)
         flag(app, "store", c.store_endpoints,
-             "host:port of the store's members (Coxswain or etcd); http:// in front: in clear text")
+             "Endpoints (host:port) of the datastore, which may be Coxswain or etcd. Prefix an "
+             "endpoint with http:// to connect without TLS.")
             ->delimiter(',')
             ->required();
     if (groups.api) add_flags(app, c.api);
     if (groups.controllers) add_flags(app, c.controllers);
     if (groups.controllers && groups.api_client)
         toggle(app, "use-service-account-credentials", c.controllers.use_service_accounts,
-               "Each controller acts as its own service account in kube-system, with a token that "
-               "this process requests. coxswain server always uses these identities");
+               "Run each controller as its own service account in kube-system, with a token that "
+               "this process requests. coxswain server always uses these identities.");
     if (groups.api_client)
-        flag(app, "server", c.api_endpoint, "URL of the Kubernetes API")->required();
+        flag(app, "server", c.api_endpoint, "URL of the Kubernetes API.")->required();
     if (groups.election) add_flags(app, c.election);
     if (groups.hollow) add_flags(app, c.hollow);
 }

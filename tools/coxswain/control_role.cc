@@ -105,7 +105,7 @@ struct ControlRole::Impl {
         auto keys = base::JwsKey::read_all(pem);
         if (!keys) return keys.error().with_context(file);
         if (!keys->front().can_sign())
-            return base::invalid_argument(file + " holds no private key");
+            return base::invalid_argument(file + " contains no private key");
         options->token_key = keys->front();
         return {};
     }
@@ -130,7 +130,8 @@ struct ControlRole::Impl {
                       &out->initial_readiness_delay));
         out->tolerance = config.controllers.autoscaler_tolerance;
         if (out->sync_period > base::Millis(0)) return {};
-        return base::invalid_argument("--horizontal-pod-autoscaler-sync-period is not above 0");
+        return base::invalid_argument(
+            "--horizontal-pod-autoscaler-sync-period must be greater than 0");
     }
 
     base::Result<scheduler::Configuration> scheduler_configuration() const {
@@ -170,7 +171,7 @@ struct ControlRole::Impl {
             TRY(const std::string text, base::read_file(file));
             auto read = stages::read_stages(text);
             if (!read) return read.error().with_context(file);
-            if (read->empty()) LOG_WARN("hollow", "--stages {} has no stage to play", file);
+            if (read->empty()) LOG_WARN("hollow", "--stages {} contains no usable Stage", file);
             std::move(read->begin(), read->end(), std::back_inserter(play.stages));
         }
         HollowNodesOptions options;
@@ -242,7 +243,7 @@ struct ControlRole::Impl {
         set_election(kControllersRole, &options);
         if (!options.token_key)
             LOG_WARN("controllers",
-                     "secrets of type kubernetes.io/service-account-token stay without a token: "
+                     "Secrets of type kubernetes.io/service-account-token will not get a token: "
                      "--service-account-private-key-file is not set");
         if (member.api != nullptr || member.supervisor != nullptr ||
             config.controllers.use_service_accounts)

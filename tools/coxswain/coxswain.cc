@@ -61,7 +61,8 @@ void stop_when_removed(tools::StoreRole& store) {
 void serve_on(const Config& config, const sigset_t& signals) {
     const auto delay = base::parse_duration("--shutdown-delay-duration", config.shutdown_delay);
     if (!delay || *delay <= delay->zero()) return;
-    LOG_INFO("main", "not ready any more; serving for another {}", config.shutdown_delay);
+    LOG_INFO("main", "shutting down: readiness checks now fail; serving for another {}",
+             config.shutdown_delay);
     timespec time{};
     time.tv_sec = delay->count() / 1000;
     time.tv_nsec = delay->count() % 1000 * 1'000'000;
@@ -186,35 +187,38 @@ struct Command {
 
 const Command kCommands[] = {
     {"server",
-     "a whole master member: store, API server, scheduler and controllers",
+     "Run a complete control-plane node: datastore, API server, scheduler and controllers.",
      {.store = true, .api = true, .election = true, .controllers = true},
      run_server},
     {"store",
-     "a member of the replicated store alone, with the etcd v3 API",
+     "Run only a datastore member, which serves the etcd v3 API.",
      {.store = true},
      run_store},
     {"apiserver",
-     "the Kubernetes API alone, on a store elsewhere",
+     "Run only the API server, against an external datastore.",
      {.store_client = true, .api = true},
      run_apiserver},
     {"controllers",
-     "the controllers alone, on an API elsewhere",
+     "Run only the controllers, against an external API server.",
      {.api_client = true, .election = true, .controllers = true},
      run_controllers},
     {"scheduler",
-     "the scheduler alone, on an API elsewhere",
+     "Run only the scheduler, against an external API server.",
      {.api_client = true, .election = true},
      run_scheduler},
     {"hollow-nodes",
-     "simulated nodes: they register and run pods as state changes",
+     "Run simulated nodes, which register and report pod status without running containers.",
      {.api_client = true, .hollow = true},
      run_hollow_nodes},
 };
 
 int usage(std::FILE* out) {
     fmt::print(out,
-               "Coxswain: a Kubernetes master in one binary, its store included\n\nusage: coxswain "
-               "COMMAND [flags]; coxswain COMMAND --help tells the flags\n\n");
+               "Coxswain: a Kubernetes control plane and its datastore in one binary.\n"
+               "\n"
+               "Usage: coxswain COMMAND [flags]\n"
+               "Run coxswain COMMAND --help to list a command's flags.\n"
+               "\n");
     for (const auto& command : kCommands)
         fmt::print(out, "  {:<14} {}\n", command.name, command.help);
     return out == stdout ? 0 : 2;
@@ -224,7 +228,7 @@ constexpr const char* kVersion = "coxswain " COXSWAIN_VERSION;
 
 // All commands in one App.
 int describe_all(int argc, char** argv) {
-    CLI::App app{"a Kubernetes master in one binary, its store included", "coxswain"};
+    CLI::App app{"Run a Kubernetes control plane and its datastore from one binary.", "coxswain"};
     Config config;
     for (const auto& command : kCommands)
         tools::add_flags(*app.add_subcommand(command.name, command.help), config, command.groups);
@@ -269,6 +273,6 @@ int main(int argc, char** argv) {
             return fail(valid.error());
         return command.run(config, signals);
     }
-    if (!first.empty()) fmt::print(stderr, "coxswain: there is no command {}\n\n", first);
+    if (!first.empty()) fmt::print(stderr, "coxswain: unknown command {}\n\n", first);
     return usage(stderr);
 }

@@ -14,7 +14,7 @@ namespace tools {
 
 namespace {
 
-constexpr const char* kWithoutEffect = "Taken, and without effect here";
+constexpr const char* kWithoutEffect = "Accepted and ignored";
 // What tests give and do not see the effect of.
 constexpr const char* kNoMatterToApiserver[] = {"allow-privileged",
 
@@ -85,8 +85,9 @@ base::Result<std::string> listen_address(const char* flag, const std::string& ur
     auto endpoint = net::Endpoint::parse(url);
     if (!endpoint) return endpoint.error().with_context(flag);
     if (url.starts_with("https://"))
-        return base::invalid_argument(
-            fmt::format("{}: {}: this etcd speaks clear text only", flag, url));
+        return base::invalid_argument(fmt::format(
+            "{}: {}: TLS is not supported in etcd compatibility mode; use an http:// URL", flag,
+            url));
     if (endpoint->host == "localhost" || endpoint->host == "0.0.0.0") endpoint->host = "127.0.0.1";
     return endpoint->to_string();
 }
@@ -122,58 +123,79 @@ base::Status check_known(const char* flag, const std::vector<std::string>& value
                          std::initializer_list<std::string_view> known) {
     for (const auto& value : values)
         if (std::ranges::find(known, value) == known.end())
-            return base::invalid_argument(fmt::format("{}: there is no {} here, only {}", flag,
-                                                      value, fmt::join(known, ", ")));
+            return base::invalid_argument(
+                fmt::format("{}: {} is not supported; the supported values are {}", flag, value,
+                            fmt::join(known, ", ")));
     return {};
 }
 
 }  // namespace
 
 void add_kube_apiserver_flags(CLI::App& app, Config& c, KubeApiserverFlags& f) {
-    flag(app, "etcd-servers", c.store_endpoints, "URLs of the store");
-    flag(app, "bind-address", f.bind_address, "where to listen");
-    flag(app, "secure-port", f.secure_port, "the port there")->check(CLI::Range(0, 65535));
-    flag(app, "cert-dir", f.cert_dir,
-         "where apiserver.crt and apiserver.key are; they are made if they are not there");
-    flag(app, "tls-cert-file", c.tls.certificate, "PEM: another certificate")
+    flag(app, "etcd-servers", c.store_endpoints, "URLs of the datastore.");
+    flag(app, "bind-address", f.bind_address, "IP address on which to serve the Kubernetes API.");
+    flag(app, "secure-port", f.secure_port, "Port on which to serve the Kubernetes API.")
+        ->check(CLI::Range(0, 65535));
+    flag(
+        app, "cert-dir", f.cert_dir,
+        "Directory with apiserver.crt and apiserver.key. They are generated if they do not exist.");
+    flag(app, "tls-cert-file", c.tls.certificate,
+         "Serving certificate (PEM) to use instead of the one in --cert-dir.")
         ->check(CLI::ExistingFile);
-    flag(app, "tls-private-key-file", c.tls.key, "PEM: its key")->check(CLI::ExistingFile);
-    flag(app, "client-ca-file", c.api.client_ca, "PEM: who signed the certificates of users")
+    flag(app, "tls-private-key-file", c.tls.key, "Private key (PEM) for --tls-cert-file.")
         ->check(CLI::ExistingFile);
-    flag(app, "token-auth-file", c.api.token_file, "lines of token,user,uid,\"group1,group2\"");
+    flag(app, "client-ca-file", c.api.client_ca,
+         "CA file (PEM) for the client certificates of API users.")
+        ->check(CLI::ExistingFile);
+    flag(app, "token-auth-file", c.api.token_file,
+         "Static token file, with lines of the form token,user,uid,\"group1,group2\".");
     add_audit_flags(app, c.api.audit);
     toggle(app, "anonymous-auth", c.api.anonymous,
-           "requests without credentials are system:anonymous's");
-    flag(app, "authorization-mode", f.authorization_modes, "RBAC, Node");
+           "Treat requests without credentials as system:anonymous. If false, they are rejected.");
+    flag(app, "authorization-mode", f.authorization_modes,
+         "Authorization modes. Only RBAC and Node are accepted.");
     flag(app, "advertise-address", c.api.advertise_address,
-         "in the endpoints of the service kubernetes");
-    flag(app, "disable-admission-plugins", c.api.disabled_admission, "plug-ins to leave out");
-    flag(app, "enable-admission-plugins", c.api.enabled_admission, "plug-ins that must be there");
-    flag(app, "service-cluster-ip-range", c.api.service_range, "the services' addresses");
+         "IP address to publish in the endpoints of the kubernetes Service.");
+    flag(app, "disable-admission-plugins", c.api.disabled_admission,
+         "Admission plugins to disable.");
+    flag(app, "enable-admission-plugins", c.api.enabled_admission,
+         "Admission plugins to enable in addition to the defaults, by their kube-apiserver names.");
+    flag(app, "service-cluster-ip-range", c.api.service_range,
+         "IPv4 CIDR for Service cluster IPs.");
     flag(app, "service-account-issuer", c.api.service_account_issuers,
-         "who signs the tokens of service accounts");
+         "Issuer URL of service account tokens. If there are several, new tokens use the first and "
+         "all are accepted.");
     flag(app, "service-account-signing-key-file", c.api.service_account_signing_key,
-         "PEM: the private key that signs them");
+         "RSA or EC private key (PEM) that signs service account tokens.");
     flag(app, "service-account-key-file", c.api.service_account_keys,
-         "PEM: keys or certificates that they may be signed with");
-    flag(app, "api-audiences", c.api.api_audiences, "whom a token must be for to be taken");
+         "Keys or certificates (PEM) that verify service account tokens.");
+    flag(app, "api-audiences", c.api.api_audiences,
+         "Audiences that the API server accepts. A token must name at least one. Default: the "
+         "issuers.");
     flag(app, "service-account-jwks-uri", c.api.service_account_jwks_uri,
-         "where others find the keys");
+         "URL of the public keys in the OIDC discovery document. Default: /openid/v1/jwks on this "
+         "server.");
     flag(app, "service-account-max-token-expiration", c.api.service_account_max_expiration,
-         "longest life of a token");
+         "Maximum lifetime of a service account token, as a duration such as 24h. 0s means no "
+         "limit.");
     toggle(app, "service-account-extend-token-expiration", c.api.service_account_extend_expiration,
-           "tokens that pods have by default hold a year");
-    flag(app, "etcd-compaction-interval", c.api.compaction_interval, "of the store's history");
-    flag(app, "shutdown-delay-duration", c.shutdown_delay, "serve on for so long when told to end");
+           "Extend the default projected tokens of pods to one year, for clients that never reload "
+           "them.");
+    flag(app, "etcd-compaction-interval", c.api.compaction_interval,
+         "Interval between datastore compactions, as a duration. Each discards the history that is "
+         "older than one interval. 0 disables them.");
+    flag(app, "shutdown-delay-duration", c.shutdown_delay,
+         "How long to keep serving after SIGTERM while readiness checks fail, so that load "
+         "balancers can move clients away, as a duration.");
     flag(app, "hollow-nodes", f.hollow_nodes,
-         "with controllers, a scheduler and so many simulated nodes")
+         "Also run the controllers, the scheduler and this many simulated nodes.")
         ->envname("COXSWAIN_HOLLOW_NODES")
         ->check(CLI::Range(0, 1000));
     ignore(app, kNoMatterToApiserver);
 }
 
 base::Status complete(Config* c, const KubeApiserverFlags& f) {
-    if (c->store_endpoints.empty()) return base::invalid_argument("--etcd-servers is needed");
+    if (c->store_endpoints.empty()) return base::invalid_argument("--etcd-servers is required");
     TRY_VOID(check_known("--authorization-mode", f.authorization_modes, {"RBAC", "Node"}));
     const std::string host = f.bind_address == "localhost" ? "127.0.0.1" : f.bind_address;
     c->api.listen_api = net::Endpoint{host, static_cast<std::uint16_t>(f.secure_port)}.to_string();
@@ -185,19 +207,31 @@ base::Status complete(Config* c, const KubeApiserverFlags& f) {
 }
 
 void add_etcd_flags(CLI::App& app, Config& c, EtcdFlags& f) {
-    flag(app, "name", c.name, "the member's name");
-    flag(app, "data-dir", c.store.data_dir, "where the data lies");
-    flag(app, "listen-client-urls", f.listen_client, "where clients are served");
-    flag(app, "advertise-client-urls", f.advertise_client, "what they are told of that");
-    flag(app, "listen-peer-urls", f.listen_peer, "where other members would be served");
-    flag(app, "initial-advertise-peer-urls", f.advertise_peer, "what they would be told of that");
-    app.add_flag("--unsafe-no-fsync", c.store.without_fsync, "never wait for the disk");
-    flag(app, "quota-backend-bytes", c.store.settings.quota_bytes, "largest size of the database");
-    flag(app, "max-request-bytes", c.store.settings.max_request_bytes, "largest request");
-    flag(app, "max-txn-ops", c.store.settings.max_txn_ops, "most operations of a transaction");
-    flag(app, "auto-compaction-mode", c.store.auto_compaction_mode, "periodic or revision");
-    flag(app, "auto-compaction-retention", c.store.auto_compaction_retention, "history that stays");
-    flag(app, "log-level", c.log_level, "debug, info, warn or error")
+    flag(app, "name", c.name, "Name of this member.");
+    flag(app, "data-dir", c.store.data_dir, "Directory for the Raft log and the database.");
+    flag(app, "listen-client-urls", f.listen_client, "URLs on which to serve clients.");
+    flag(app, "advertise-client-urls", f.advertise_client,
+         "Client URL to advertise. Only the first is used.");
+    flag(app, "listen-peer-urls", f.listen_peer,
+         "URL on which to listen for peers. Only the first is used.");
+    flag(app, "initial-advertise-peer-urls", f.advertise_peer,
+         "Peer URL to advertise. Only the first is used.");
+    app.add_flag("--unsafe-no-fsync", c.store.without_fsync,
+                 "Disable fsync. Writes survive a process crash but not a power loss. Use it only "
+                 "for tests.");
+    flag(app, "quota-backend-bytes", c.store.settings.quota_bytes,
+         "Maximum size of the database in bytes. Above it, the NOSPACE alarm blocks writes. 0 "
+         "means no limit.");
+    flag(app, "max-request-bytes", c.store.settings.max_request_bytes,
+         "Maximum size of a request in bytes. Values above 63 MiB count as 63 MiB.");
+    flag(app, "max-txn-ops", c.store.settings.max_txn_ops,
+         "Maximum number of operations in a transaction.");
+    flag(app, "auto-compaction-mode", c.store.auto_compaction_mode,
+         "Unit of --auto-compaction-retention: periodic (time) or revision (number of revisions).");
+    flag(app, "auto-compaction-retention", c.store.auto_compaction_retention,
+         "History that automatic compaction keeps: hours or a duration such as 30m in periodic "
+         "mode, a number of revisions in revision mode. 0 disables it.");
+    flag(app, "log-level", c.log_level, "Log level: debug, info, warn or error.")
         ->check(CLI::IsMember({"debug", "info", "warn", "error"}));
     ignore(app, kNoMatterToEtcd);
 }

@@ -85,7 +85,8 @@ std::vector<std::string> words(int argc, char** argv) {
 template <class Flags>
 int run(std::string_view name, int argc, char** argv, void (*add)(CLI::App&, Config&, Flags&),
         base::Status (*go)(const Config&)) {
-    CLI::App app{"Coxswain in the place of this program, for tests", std::string(name)};
+    CLI::App app{"Run Coxswain as a drop-in replacement for this binary in tests.",
+                 std::string(name)};
     Config config;
     Flags flags;
     add(app, config, flags);

@@ -28,10 +28,10 @@ base::Status check_address(const std::string& text, const char* flag_name, bool 
 base::Status check_file(const std::string& path, const char* flag_name) {
     if (path.empty())
         return base::invalid_argument(
-            fmt::format("{} is needed (or --insecure, on loopback)", flag_name));
+            fmt::format("{} is required, unless --insecure is used on loopback", flag_name));
     std::error_code ec;
     if (!std::filesystem::is_regular_file(path, ec))
-        return base::invalid_argument(fmt::format("{}: there is no file {}", flag_name, path));
+        return base::invalid_argument(fmt::format("{}: no such file: {}", flag_name, path));
     return {};
 }
 

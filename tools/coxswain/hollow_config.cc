@@ -9,26 +9,31 @@
 namespace tools {
 
 void add_flags(CLI::App& app, HollowConfig& c) {
-    flag(app, "count", c.count, "how many nodes")->check(CLI::Range(1, 100000));
-    flag(app, "name-prefix", c.node_prefix, "nodes are called <prefix>0, <prefix>1, …");
-    flag(app, "start-delay-ms", c.start_delay_ms, "from a pod's binding until it runs")
+    flag(app, "count", c.count, "Number of simulated nodes.")->check(CLI::Range(1, 100000));
+    flag(app, "name-prefix", c.node_prefix,
+         "Prefix of the node names, which are <prefix>0, <prefix>1 and so on.");
+    flag(app, "start-delay-ms", c.start_delay_ms,
+         "Delay between a pod's binding and its Running status, in milliseconds.")
         ->check(CLI::Range(0, 3600000));
     flag(app, "kubelet-address", c.kubelet_address,
-         "IP address of this host on which the nodes' kubelets listen; default: a loopback address "
-         "for each");
-    flag(app, "logs-file", c.logs_file, "what kubectl logs shows of every container");
-    flag(app, "exec-file", c.exec_file, "what every command in a container says, and attach shows");
+         "IP address of this host on which the simulated kubelets listen. Default: one loopback "
+         "address per node.");
+    flag(app, "logs-file", c.logs_file,
+         "File whose contents kubectl logs returns for every container.");
+    flag(app, "exec-file", c.exec_file,
+         "File whose contents kubectl exec and kubectl attach return for every container.");
     flag(app, "port-forward-to", c.port_forward_to,
-         "where ports of pods lead: a port of this host, or a file that is sent");
+         "Target of kubectl port-forward: a port on this host, or a file whose contents are "
+         "returned.");
     flag(app, "stages", c.stages,
-         "files of KWOK's kind Stage, which say what becomes of pods and nodes, and when")
+         "Files with KWOK Stage objects, which define the lifecycle of pods and nodes.")
         ->delimiter(',');
 }
 
 base::Status check(const HollowConfig& c) {
     if (!c.kubelet_address.empty() && !may_be_own(c.kubelet_address))
         return base::invalid_argument("--kubelet-address: " + c.kubelet_address +
-                                      " is no address of this host");
+                                      " is not an address of this host");
     TRY_VOID(check_file_if_said(c.logs_file, "--logs-file"));
     TRY_VOID(check_file_if_said(c.exec_file, "--exec-file"));
     const std::string& to = c.port_forward_to;

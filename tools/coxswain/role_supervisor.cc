@@ -111,7 +111,7 @@ struct RoleSupervisor::Impl {
     static base::Counter& restart_counter(const ElectedRole& role) {
         return base::metrics().counter(
             "coxswain_role_restarts_total",
-            "Crashes and hangs of the controllers' and the scheduler's processes.",
+            "Number of restarts of the controller or scheduler process after a crash or hang.",
             {{"role", role.name}});
     }
 

@@ -13,48 +13,57 @@ namespace {
 
 void add_peer_tls_flags(CLI::App& app, StoreConfig& c) {
     flag(app, "peer-trusted-ca-file", c.peer_tls.ca,
-         "PEM: the authority of the members' certificates among themselves; default: --ca-file");
+         "CA file (PEM) that verifies peer certificates. Default: --ca-file.");
     flag(app, "peer-cert-file", c.peer_tls.certificate,
-         "PEM: this member's certificate towards the others; default: --cert-file");
-    flag(app, "peer-key-file", c.peer_tls.key, "PEM: its private key");
+         "Certificate (PEM) that this member presents to its peers. Default: --cert-file.");
+    flag(app, "peer-key-file", c.peer_tls.key, "Private key (PEM) for --peer-cert-file.");
     flag(app, "peer-client-cert-file", c.peer_tls.client_certificate,
-         "PEM: what it shows when it dials them; default: --peer-cert-file");
-    flag(app, "peer-client-key-file", c.peer_tls.client_key, "PEM: its private key");
-    flag(app, "peer-crl-file", c.peer_crl, "certificates that members are refused with, a CRL");
+         "Client certificate (PEM) for outgoing peer connections. Default: --peer-cert-file.");
+    flag(app, "peer-client-key-file", c.peer_tls.client_key,
+         "Private key (PEM) for --peer-client-cert-file.");
+    flag(app, "peer-crl-file", c.peer_crl,
+         "Certificate revocation list (CRL) for peer certificates.");
     flag(app, "peer-cert-allowed-cn", c.peer_allowed_cn,
-         "only certificates with these common names are members'")
+         "Accept only peer certificates that have one of these common names.")
         ->delimiter(',');
     flag(app, "client-crl-file", c.client_crl,
-         "certificates that the store's clients are refused with, a CRL");
+         "Certificate revocation list (CRL) for the certificates of datastore clients.");
     toggle(app, "auto-tls", c.auto_tls,
-           "a member alone makes an authority and certificates of its own, in the data directory");
+           "Generate a CA and certificates in the data directory. Only a single-member cluster can "
+           "use this flag.");
 }
 
 void add_service_flags(CLI::App& app, StoreConfig& c) {
     flag(app, "listen-metrics-urls", c.listen_metrics,
-         "URLs for /metrics and health checks alone; those with http:// want no certificate")
+         "Additional URLs that serve only /metrics and the health checks. http:// URLs require no "
+         "client certificate.")
         ->delimiter(',');
     flag(app, "watch-progress-notify-interval", c.progress_interval,
-         "how often watches that ask for it are told that nothing happened");
+         "Interval between progress notifications on idle watches that request them, as a "
+         "duration.");
     flag(app, "auth-token", c.auth_token,
-         "tokens of the store's users: simple, or "
-         "jwt,pub-key=FILE,priv-key=FILE,sign-method=RS256,ttl=5m");
+         "Type of the datastore's authentication tokens: simple, or "
+         "jwt,pub-key=FILE,priv-key=FILE,sign-method=RS256,ttl=5m.");
     flag(app, "auth-token-ttl", c.auth_token_ttl,
-         "seconds that a simple token is good for after its last use")
+         "Lifetime of a simple token after its last use, in seconds.")
         ->check(CLI::Range(1, 1'000'000'000));
     flag(app, "snapshot-schedule", c.snapshot_schedule,
-         "when this member saves a snapshot: a cron expression in UTC (0 */12 * * *) or how often "
-         "(12h)");
-    flag(app, "snapshot-dir", c.snapshot_dir, "where to; default: snapshots, beside --data-dir");
-    flag(app, "snapshot-keep", c.snapshot_keep, "how many stay; the oldest go")
+         "Schedule on which this member saves snapshots: a cron expression in UTC, such as \"0 "
+         "*/12 * * *\", or an interval, such as 12h.");
+    flag(app, "snapshot-dir", c.snapshot_dir,
+         "Directory for scheduled snapshots. Default: the directory snapshots next to --data-dir.");
+    flag(app, "snapshot-keep", c.snapshot_keep,
+         "Number of scheduled snapshots to keep. Older ones are deleted.")
         ->check(CLI::Range(1, 100000));
-    flag(app, "bcrypt-cost", c.bcrypt_cost, "of the store's passwords; a step takes twice the time")
+    flag(app, "bcrypt-cost", c.bcrypt_cost,
+         "Cost factor of bcrypt for datastore passwords. Each increment doubles the hashing time.")
         ->check(CLI::Range(4, 15));
     flag(app, "trusted-ca-file", c.trusted_ca,
-         "PEM: who else signed certificates of the store's clients; these are no members'");
+         "Additional CA file (PEM) for datastore clients. Its certificates are not accepted from "
+         "peers.");
     toggle(app, "client-cert-auth", c.client_cert_auth,
-           "the store's clients must show a certificate; off: who shows none is nobody, or who "
-           "the password says");
+           "Require a certificate from datastore clients. If false, a client without a certificate "
+           "is anonymous unless it logs in with a password.");
 }
 
 base::Status check_store_files(const StoreConfig& c) {
@@ -71,67 +80,83 @@ base::Status check_initial_cluster(const StoreConfig& c, const std::string& name
     for (const auto& member : c.initial_cluster) {
         const auto equals = member.find('=');
         if (equals == std::string::npos || equals == 0)
-            return base::invalid_argument("--initial-cluster: \"" + member + "\" is not name=URL");
+            return base::invalid_argument("--initial-cluster: \"" + member +
+                                          "\" must have the form name=URL");
         auto url = net::Endpoint::parse(member.substr(equals + 1));
         if (!url) return base::invalid_argument("--initial-cluster: " + url.error().message);
         found = found || member.substr(0, equals) == name;
     }
     if (!found)
-        return base::invalid_argument("--initial-cluster does not name this member, " + name);
+        return base::invalid_argument("--initial-cluster does not include this member, " + name);
     return {};
 }
 
 }  // namespace
 
 void add_flags(CLI::App& app, StoreConfig& c) {
-    flag(app, "data-dir", c.data_dir, "directory of the log and the database");
+    flag(app, "data-dir", c.data_dir, "Directory for the Raft log and the database.");
     app.add_flag("--unsafe-no-fsync", c.without_fsync,
-                 "never wait for the disk: what was written outlives the process, but not the "
-                 "machine; for tests")
+                 "Disable fsync. Writes survive a process crash but not a power loss. Use it only "
+                 "for tests.")
         ->envname("COXSWAIN_UNSAFE_NO_FSYNC");
-    flag(app, "cluster-token", c.cluster_token, "clusters with different tokens refuse each other");
+    flag(app, "cluster-token", c.cluster_token,
+         "Token that identifies the cluster. Members with different tokens reject each other.");
     flag(app, "initial-cluster", c.initial_cluster,
-         "name=https://host:port of every member at the very first start; none: this member "
-         "alone")
+         "Name and peer URL of every member, each as name=https://host:port. It is used only on "
+         "the first start. Default: a single-member cluster.")
         ->delimiter(',');
     flag(app, "join", c.join,
-         "client URLs of a running cluster that has this member's peer URL (coxctl member add)")
+         "Client URLs of a running cluster to join. First add this member's peer URL with coxctl "
+         "member add.")
         ->delimiter(',');
     flag(app, "join-user", c.join_user,
-         "name:password of a user of that cluster, where users are checked and there is no TLS");
+         "Credentials for --join, as name:password. They are required if that cluster has "
+         "authentication enabled and does not use TLS.");
     flag(app, "advertise-peer", c.advertise_peer,
-         "URL of this member as the other members reach it; default: --listen-peer");
+         "URL at which the other members reach this one. Default: derived from --listen-peer.");
     flag(app, "quota-backend-bytes", c.settings.quota_bytes,
-         "largest size of the database; above it writes are refused; 0: no limit")
+         "Maximum size of the database in bytes. Above it, the NOSPACE alarm blocks writes. 0 "
+         "means no limit.")
         ->check(CLI::NonNegativeNumber);
-    flag(app, "auto-compaction-mode", c.auto_compaction_mode, "periodic or revision");
+    flag(app, "auto-compaction-mode", c.auto_compaction_mode,
+         "Unit of --auto-compaction-retention: periodic (time) or revision (number of revisions).");
     flag(app, "auto-compaction-retention", c.auto_compaction_retention,
-         "history that stays: hours or a duration (30m), or a number of revisions; 0: all");
-    flag(app, "max-txn-ops", c.settings.max_txn_ops, "most operations of a transaction")
+         "History that automatic compaction keeps: hours or a duration such as 30m in periodic "
+         "mode, a number of revisions in revision mode. 0 disables it.");
+    flag(app, "max-txn-ops", c.settings.max_txn_ops,
+         "Maximum number of operations in a transaction.")
         ->check(CLI::Range(1, 100000));
     flag(app, "max-request-bytes", c.settings.max_request_bytes,
-         "largest request; more than 63 MiB counts as that")
+         "Maximum size of a request in bytes. Values above 63 MiB count as 63 MiB.")
         ->check(CLI::Range(std::int64_t{1}, std::int64_t{UINT32_MAX}));
-    flag(app, "listen-peer", c.listen_peer, "host:port for the other members");
-    flag(app, "listen-client", c.listen_client, "host:port of the etcd v3 API; may be several")
+    flag(app, "listen-peer", c.listen_peer, "Address (host:port) on which to listen for peers.");
+    flag(app, "listen-client", c.listen_client,
+         "Addresses (host:port) on which to serve the etcd v3 API.")
         ->delimiter(',');
     flag(app, "advertise-client", c.advertise_client,
-         "URL of the etcd v3 API as others reach it; default: --listen-client");
-    flag(app, "heartbeat-ms", c.settings.heartbeat_ms, "how often a leader is heard of")
+         "URL at which clients reach this member's etcd v3 API. Default: derived from "
+         "--listen-client.");
+    flag(app, "heartbeat-ms", c.settings.heartbeat_ms,
+         "Interval between the Raft leader's heartbeats, in milliseconds.")
         ->check(CLI::Range(10, 5000));
     flag(app, "election-ms", c.settings.election_ms,
-         "shortest time without a leader before an election; the longest is twice this")
+         "Minimum Raft election timeout, in milliseconds. The actual timeout is random, up to "
+         "twice this value.")
         ->check(CLI::Range(50, 50000));
     flag(app, "leader-priority", c.leader_priority,
-         "the leadership goes to the member with the highest one that keeps up");
+         "Leadership priority. Leadership moves to the up-to-date member with the highest "
+         "priority.");
     flag(app, "read-mode", c.read_mode,
-         "linearizable reads: index (the leader asks a majority) or lease (it answers alone "
-         "while its lease holds; needs clocks that run alike); the same on all members")
+         "How linearizable reads are confirmed. With \"index\", the leader contacts a quorum. With "
+         "\"lease\", it responds alone while its lease is valid, which requires bounded clock "
+         "drift. Use the same mode on all members.")
         ->check(CLI::IsMember({"index", "lease"}));
-    flag(app, "max-learners", c.settings.max_learners, "most members without a vote at one time")
+    flag(app, "max-learners", c.settings.max_learners,
+         "Maximum number of learners (non-voting members).")
         ->check(CLI::Range(0, 100));
     flag(app, "lease-checkpoint-interval", c.settings.lease_checkpoint_seconds,
-         "seconds between notes of what is left of longer leases, for the next leader; 0: none")
+         "Interval at which the remaining TTLs of long leases are checkpointed for the next "
+         "leader, in seconds. 0 disables checkpoints.")
         ->check(CLI::Range(0, 1000000));
     add_service_flags(app, c);
     add_peer_tls_flags(app, c);
@@ -143,7 +168,7 @@ base::Status check(const StoreConfig& c, const std::string& name, bool insecure)
     TRY(const base::Millis progress,
         base::parse_duration("--watch-progress-notify-interval", c.progress_interval));
     if (progress <= progress.zero())
-        return base::invalid_argument("--watch-progress-notify-interval must be more than 0");
+        return base::invalid_argument("--watch-progress-notify-interval must be greater than 0");
     TRY_VOID(check_address(c.listen_peer, "--listen-peer", insecure));
     for (const auto& address : c.listen_client)
         TRY_VOID(check_address(address, "--listen-client", insecure));
@@ -156,9 +181,7 @@ base::Status check(const StoreConfig& c, const std::string& name, bool insecure)
     for (const auto& endpoint : c.join)
         TRY_VOID(check_address(endpoint, "--join"));
     if (!c.join.empty() && !c.initial_cluster.empty())
-        return base::invalid_argument(
-            "--join and --initial-cluster exclude each other: a member joins a cluster or "
-            "begins one");
+        return base::invalid_argument("--join and --initial-cluster are mutually exclusive");
     if (!c.advertise_peer.empty()) TRY_VOID(check_address(c.advertise_peer, "--advertise-peer"));
     return check_initial_cluster(c, name);
 }
@@ -168,7 +191,7 @@ base::Result<Times> snapshot_times(const StoreConfig& c) {
     if (c.snapshot_schedule.empty()) return Times([](auto) { return std::nullopt; });
     if (const auto often = base::parse_duration(kFlag, c.snapshot_schedule)) {
         if (*often < base::Millis(1000))
-            return base::invalid_argument(std::string(kFlag) + " must be a second at least");
+            return base::invalid_argument(std::string(kFlag) + " must be at least 1s");
         return Times([every = *often](auto time) { return std::optional(time + every); });
     }
     auto schedule = base::Schedule::parse(c.snapshot_schedule);

@@ -12,6 +12,7 @@
 #include "base/metrics.h"
 #include "base/sync.h"
 #include "hosts/lifecycle/own_address.h"
+#include "kvstore/admin/find_identity.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/backup/snapshot_series.h"
 #include "kvstore/lanes.h"
@@ -26,11 +27,26 @@
 #include "kvstore/server/store_metrics.h"
 #include "net/client.h"
 #include "net/grpc.h"
-#include "tools/coxswain/find_identity.h"
 
 namespace tools {
 
 namespace {
+
+std::string advertised_peer(const Config& c) {
+    if (!c.store.advertise_peer.empty()) return c.store.advertise_peer;
+    return (c.insecure ? "http://" : "https://") + c.store.listen_peer;
+}
+
+IdentityOptions identity_options(const Config& c) {
+    return {c.name,
+            c.store.data_dir,
+            c.store.cluster_token,
+            advertised_peer(c),
+            c.store.initial_cluster,
+            c.store.join,
+            c.store.join_user,
+            c.insecure ? std::nullopt : std::optional(c.tls.client())};
+}
 
 constexpr base::Millis kDrain{2000};
 // What a request's message may have beside the request, as for etcd: a little more is told so in
@@ -78,7 +94,7 @@ base::Result<std::shared_ptr<const kvstore::Jwt>> token_signer(const Config& c) 
     if (c.store.auth_token == "simple") return std::shared_ptr<const kvstore::Jwt>();
     if (!c.store.auth_token.starts_with("jwt,"))
         return base::invalid_argument("--auth-token " + c.store.auth_token +
-                                      ": is neither simple nor jwt,…");
+                                      ": expected simple or jwt,OPTIONS");
     auto jwt = kvstore::Jwt::open(c.store.auth_token.substr(4));
     if (!jwt) return jwt.error().with_context("--auth-token");
     return jwt;
@@ -144,13 +160,13 @@ struct StoreRole::Impl {
         };
         if (!kvstore::own_member(host->replica()) && !host->replica().members().empty())
             return base::Error(base::Code::kFailedPrecondition,
-                               "this member was removed from the cluster; a new one needs an empty "
-                               "--data-dir and coxctl member add");
+                               "this member was removed from the cluster; to add it again, run "
+                               "coxctl member add and start it with an empty --data-dir");
         host->replica().on_storage_state([](const base::Status& state) {
             if (state)
-                LOG_INFO("store", "the disk takes writes again");
+                LOG_INFO("store", "the disk accepts writes again");
             else
-                LOG_ERROR("store", "writes wait for the disk: {}", state.error().message);
+                LOG_ERROR("store", "writes are blocked by the disk: {}", state.error().message);
         });
         machine->tokens().set_ttl(config.store.auth_token_ttl * 1000);
         check_own_url();
@@ -171,8 +187,8 @@ struct StoreRole::Impl {
             const auto known = net::Endpoint::parse(m.peer_urls.front());
             if (!known || (known->port == listen->port && may_be_own(known->host))) continue;
             LOG_WARN("store",
-                     "the cluster knows this member at {}, and it listens on {}: if the others do "
-                     "not reach it, tell them by coxctl member update {:x} --peer-urls URL",
+                     "this member's registered peer URL is {}, but it listens on {}; if its peers "
+                     "cannot reach it, run coxctl member update {:x} --peer-urls URL",
                      m.peer_urls.front(), config.store.listen_peer, m.id);
         }
     }
@@ -258,10 +274,12 @@ struct StoreRole::Impl {
     static void note_snapshot(const base::Result<std::string>& saved) {
         static auto& last =
             base::metrics().gauge("coxswain_snapshot_timestamp_seconds",
-                                  "When this member last saved a snapshot of itself.");
-        if (!saved) return LOG_ERROR("store", "no snapshot was saved: {}", saved.error().message);
+                                  "Unix time in seconds of this member's last scheduled snapshot.");
+        if (!saved)
+            return LOG_ERROR("store", "cannot save the scheduled snapshot: {}",
+                             saved.error().message);
         last.set(Clock::to_time_t(Clock::now()));
-        LOG_INFO("store", "saved the snapshot {}", *saved);
+        LOG_INFO("store", "saved snapshot {}", *saved);
     }
 
     base::Status listen_on(const char* flag, const std::string& where,
@@ -335,7 +353,7 @@ StoreRole::~StoreRole() {
 base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) {
     if (config.store.without_fsync) base::do_without_syncs();
     TRY_VOID(base::make_directories(config.store.data_dir, 0700));
-    TRY(Identity identity, find_identity(config));
+    TRY(Identity identity, find_identity(identity_options(config)));
     auto impl = std::make_unique<Impl>(config, std::move(identity));
     impl->loop.start();
     base::Status opened;

@@ -235,7 +235,7 @@ TEST_F(PeersTest, AnEarlierStreamOfTheSameMemberIsNotMixedWithTheNewOne) {
     wait_until([&] { return receiver_.taken == "new"; });
     old->write(FrameKind::kSnapshotChunk, "late");
     old->write(FrameKind::kSnapshotEnd, "");
-    EXPECT_EQ(old->answer(), "another snapshot took its place");
+    EXPECT_EQ(old->answer(), "superseded by another snapshot");
     old->socket.close();
     fresh->write(FrameKind::kSnapshotChunk, "er");
     fresh->write(FrameKind::kSnapshotEnd, "");

@@ -63,7 +63,7 @@ struct KeepingPeers final : raft::Peers {
                        base::UniqueFunction<void(base::Status)> done) override {
         auto old = streams.empty() ? nullptr : std::exchange(streams.back().done, nullptr);
         streams.push_back({std::move(head), std::move(done)});
-        if (old) old(base::cancelled("another snapshot took its place"));
+        if (old) old(base::cancelled("superseded by another snapshot"));
     }
 
     raft::PeerHandler* handler = nullptr;

@@ -65,10 +65,10 @@ TEST(JsonPath, FindsWhatItLeadsTo) {
         {".spec..name", R"("http" "https" "x")"},
         {".spec.*",
          R"(3 [{"port":80,"name":"http"},{"port":443,"name":"https"},{"port":9,"name":"x"}])"},
-        {".spec.", "error: the path ends too early"},
+        {".spec.", "error: unexpected end of the path"},
         {"spec", "error: unexpected 's' at 1"},
-        {".spec[", "error: the path ends too early"},
-        {".spec[?(@.a", "error: the path ends too early"},
+        {".spec[", "error: unexpected end of the path"},
+        {".spec[?(@.a", "error: unexpected end of the path"},
         {".a[?(@.b==c)]", "error: unexpected 'c' at 11"},
         {".a[1:2:0]", "error: step must be > 0"},
     };

@@ -1,4 +1,4 @@
-#include "tools/coxswain/find_identity.h"
+#include "kvstore/admin/find_identity.h"
 
 #include <fmt/format.h>
 
@@ -23,28 +23,25 @@ constexpr auto kJoinPatience = std::chrono::seconds(30);
 constexpr auto kJoinPause = std::chrono::milliseconds(500);
 constexpr base::Millis kAskTimeout{3000};
 
-base::Result<Identity> ask_cluster(const Config& config) {
+base::Result<Identity> ask_cluster(const IdentityOptions& config) {
     Target target;
-    for (const auto& text : config.store.join) {
+    for (const auto& text : config.join) {
         TRY(auto endpoint, net::Endpoint::parse(text));
         target.endpoints.push_back(std::move(endpoint));
     }
-    if (!config.insecure) target.tls = config.tls.client();
-    if (!config.store.join_user.empty()) {
-        const auto colon =
-            std::min(config.store.join_user.find(':'), config.store.join_user.size());
-        target.user = config.store.join_user.substr(0, colon);
-        target.password =
-            config.store.join_user.substr(std::min(colon + 1, config.store.join_user.size()));
+    target.tls = config.join_tls;
+    if (!config.join_user.empty()) {
+        const auto colon = std::min(config.join_user.find(':'), config.join_user.size());
+        target.user = config.join_user.substr(0, colon);
+        target.password = config.join_user.substr(std::min(colon + 1, config.join_user.size()));
         TRY_VOID(sign_in(&target, kAskTimeout));
     }
     pb::MemberListRequest request;
     request.set_linearizable(true);
-    TRY(const std::string bytes, call_bytes(target, "/etcdserverpb.Cluster/MemberList",
-                                            request.SerializeAsString(), kAskTimeout));
-    pb::MemberListResponse response;
-    if (!response.ParseFromString(bytes)) return base::internal_error("the answer cannot be read");
-    const std::string own = advertised_peer(config);
+    target.timeout = kAskTimeout;
+    TRY(const auto response,
+        call_at<pb::MemberListResponse>(target, "/etcdserverpb.Cluster/MemberList", request));
+    const std::string own = config.advertise_peer;
     Identity out;
     out.joined = true;
     out.cluster = response.header().cluster_id();
@@ -61,11 +58,11 @@ base::Result<Identity> ask_cluster(const Config& config) {
     if (out.id == 0)
         return base::Error(base::Code::kFailedPrecondition,
                            "the cluster has no member with the peer URL " + own +
-                               " (coxctl member add makes one)");
+                               "; add it with coxctl member add");
     return out;
 }
 
-base::Result<Identity> join(const Config& config) {
+base::Result<Identity> join(const IdentityOptions& config) {
     const auto until = std::chrono::steady_clock::now() + kJoinPatience;
     for (;;) {
         auto identity = ask_cluster(config);
@@ -74,44 +71,38 @@ base::Result<Identity> join(const Config& config) {
         if (code == base::Code::kFailedPrecondition || code == base::Code::kInvalidArgument ||
             std::chrono::steady_clock::now() > until)
             return identity.error().with_context("--join");
-        LOG_INFO("store", "--join: {}; trying again", identity.error().message);
+        LOG_INFO("store", "--join: {}; retrying", identity.error().message);
         std::this_thread::sleep_for(kJoinPause);
     }
 }
 
-Identity configured(const Config& config) {
+Identity configured(const IdentityOptions& config) {
     Identity out;
-    out.id = member_id(config.store.cluster_token, config.name);
-    std::vector<std::string> members = config.store.initial_cluster;
-    if (members.empty()) members = {config.name + "=" + advertised_peer(config)};
+    out.id = member_id(config.cluster_token, config.name);
+    std::vector<std::string> members = config.initial_cluster;
+    if (members.empty()) members = {config.name + "=" + config.advertise_peer};
     // Whatever the order in which each host has them.
     std::sort(members.begin(), members.end());
-    out.cluster = cluster_id(config.store.cluster_token, members);
+    out.cluster = cluster_id(config.cluster_token, members);
     return out;
 }
 
 // Of a member that began before identities were written down: names only, in the order given.
-Identity before_identities(const Config& config) {
+Identity before_identities(const IdentityOptions& config) {
     Identity out;
-    out.id = member_id(config.store.cluster_token, config.name);
+    out.id = member_id(config.cluster_token, config.name);
     std::vector<std::string> names;
-    for (const auto& m : config.store.initial_cluster)
+    for (const auto& m : config.initial_cluster)
         names.push_back(m.substr(0, m.find('=')));
-    out.cluster = cluster_id(config.store.cluster_token, names);
+    out.cluster = cluster_id(config.cluster_token, names);
     return out;
 }
 
 }  // namespace
 
-std::string advertised_peer(const Config& c) {
-    if (!c.store.advertise_peer.empty()) return c.store.advertise_peer;
-    return (c.insecure ? "http://" : "https://") + c.store.listen_peer;
-}
-
-base::Result<Identity> find_identity(const Config& config) {
-    TRY(std::shared_ptr<const base::PlaceInUse> place,
-        base::PlaceInUse::claim(config.store.data_dir));
-    const std::string path = config.store.data_dir + "/identity";
+base::Result<Identity> find_identity(const IdentityOptions& config) {
+    TRY(std::shared_ptr<const base::PlaceInUse> place, base::PlaceInUse::claim(config.data_dir));
+    const std::string path = config.data_dir + "/identity";
     std::error_code ignored;
     if (std::filesystem::exists(path, ignored)) {
         TRY(const std::string text, base::read_file(path));
@@ -121,9 +112,9 @@ base::Result<Identity> find_identity(const Config& config) {
         return identity;
     }
     Identity out;
-    if (std::filesystem::exists(config.store.data_dir + "/log", ignored)) {
+    if (std::filesystem::exists(config.data_dir + "/log", ignored)) {
         out = before_identities(config);
-    } else if (config.store.join.empty()) {
+    } else if (config.join.empty()) {
         out = configured(config);
     } else {
         TRY(out, join(config));

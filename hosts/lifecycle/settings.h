@@ -1,0 +1,37 @@
+#pragma once
+// Parser for the server's config.yaml: one YAML mapping from flag names to scalars or lists. Values
+// stay text, so `name: no` and `cluster-token: 0123` mean what they would on a command line. Pure.
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+
+namespace tools {
+
+struct Setting {
+    std::string key;
+    int line = 0;  // of the key, from 1
+    bool is_null = false;
+    // One element for a scalar, one per item for a list. Nullopt: null or a nested collection.
+    std::vector<std::optional<std::string>> values;
+};
+
+struct Settings {
+    std::vector<Setting> entries;  // in file order, including repeated keys
+
+    // The scalar values of the first entry with this key; empty if there is none.
+    std::vector<std::string> list(std::string_view key) const;
+    // The first of list(key), or `fallback`.
+    std::string text(std::string_view key, std::string_view fallback = "") const;
+    // Whether text(key) is one of YAML's spellings of true.
+    bool is_true(std::string_view key) const;
+};
+
+// Accepts UTF-8, and UTF-16 with a byte order mark. Empty documents are ignored. Returns
+// InvalidArgument, as "`source`:LINE: problem", for anything but a single mapping.
+base::Result<Settings> parse_settings(std::string_view text, std::string_view source);
+
+}  // namespace tools
