@@ -8,7 +8,8 @@ namespace {
 
 bool as_number(const std::string& text, std::int64_t* out) {
     const auto end = text.data() + text.size();
-    return !text.empty() && std::from_chars(text.data(), end, *out).ptr == end;
+    const auto [parsed_to, error] = std::from_chars(text.data(), end, *out);
+    return error == std::errc() && parsed_to == end;
 }
 
 // `value` is null when the node has no such label.

@@ -4,6 +4,7 @@
 
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
+#include "api/node_affinity.h"
 #include "api/proto/core_v1_pod.pb.h"
 
 namespace {
@@ -70,6 +71,23 @@ status:
     pending->set_type("PodResizePending");
     pending->set_reason("Infeasible");
     EXPECT_EQ(totals_text(api::pod_requests(pod, kStatus)), "cpu=3 memory=2Gi");
+}
+
+TEST(NodeAffinity, ANumberOutOfRangeMatchesNeitherGtNorLt) {
+    const auto matches = [](const char* label, const char* op, const char* bound) {
+        api::core::Node node;
+        (*node.mutable_metadata()->mutable_labels())["n"] = label;
+        api::core::NodeSelectorTerm term;
+        auto* requirement = term.add_matchexpressions();
+        requirement->set_key("n");
+        requirement->set_operator_(op);
+        requirement->add_values(bound);
+        return api::matches_node(term, node);
+    };
+    EXPECT_TRUE(matches("9223372036854775807", "Gt", "5"));
+    EXPECT_FALSE(matches("9223372036854775808", "Lt", "5"));
+    EXPECT_FALSE(matches("5", "Gt", "9223372036854775808"));
+    EXPECT_FALSE(matches("", "Lt", "5"));
 }
 
 TEST(PodTotals, OnlyTheSchedulerCountsThePodLevelStatus) {
