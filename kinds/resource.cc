@@ -46,9 +46,31 @@ void check_template_update(const ResourceClaimTemplate& now, const ResourceClaim
         (at / "spec").invalid_json(go_json(now.spec()), "field is immutable");
 }
 
+using DeviceKey = std::tuple<std::string, std::string, std::string, std::string>;
+
+// Of an allocation result or a device status.
+DeviceKey device_key(const auto& device) {
+    return {device.driver(), device.pool(), device.device(), device.shareid()};
+}
+
+std::set<DeviceKey> allocated_devices(const ResourceClaimStatus& status) {
+    std::set<DeviceKey> out;
+    for (const auto& result : status.allocation().devices().results())
+        out.insert(device_key(result));
+    return out;
+}
+
 void prepare_claim_update(ResourceClaim* now, const ResourceClaim& old,
                           std::string_view subresource) {
-    if (subresource == "status") keep_meta(now->mutable_metadata(), old.metadata());
+    if (subresource != "status") return;
+    keep_meta(now->mutable_metadata(), old.metadata());
+    // A client that deallocates need not remove what the drivers have reported.
+    const auto before = allocated_devices(old.status());
+    const auto after = allocated_devices(now->status());
+    for (int i = now->status().devices_size() - 1; i >= 0; --i)
+        if (const auto key = device_key(now->status().devices(i));
+            before.contains(key) && !after.contains(key))
+            now->mutable_status()->mutable_devices()->DeleteSubrange(i, 1);
 }
 
 std::string bad_uuid(std::string_view text) {
@@ -134,22 +156,16 @@ void check_network(const devices::NetworkDeviceData& data, const Place& at) {
 // What drivers say of devices that the claim has.
 void check_statuses(const ResourceClaimStatus& status, const Place& at) {
     constexpr int kMostConditions = 8;
-    using Key = std::tuple<std::string, std::string, std::string, std::string>;
-    const auto key = [](const auto& d) {
-        return Key(d.driver(), d.pool(), d.device(), d.shareid());
-    };
-    std::set<Key> given;
-    std::set<Key> seen;
-    for (const auto& result : status.allocation().devices().results())
-        given.insert(key(result));
+    const auto given = allocated_devices(status);
+    std::set<DeviceKey> seen;
     for (int i = 0; i < status.devices_size(); ++i) {
         const auto& device = status.devices(i);
         check_driver_name(device.driver(), at[i] / "driver");
         check_pool_name(device.pool(), at[i] / "pool");
         (at[i] / "device").obeys(device.device(), api::bad_dns1123_label);
         if (device.has_shareid()) (at[i] / "shareID").obeys(device.shareid(), bad_uuid);
-        if (!seen.insert(key(device)).second) at[i].duplicate_json(api::to_json(device));
-        if (!given.contains(key(device)))
+        if (!seen.insert(device_key(device)).second) at[i].duplicate_json(api::to_json(device));
+        if (!given.contains(device_key(device)))
             at[i].invalid_json(api::json_text(boost::json::object{{"Driver", device.driver()},
                                                                   {"Pool", device.pool()},
                                                                   {"Device", device.device()},
