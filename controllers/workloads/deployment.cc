@@ -50,7 +50,8 @@ void annotate_new(const Deployment& d, std::int64_t revision, bool exists, Repli
         }
         annotations[kRevision] = std::to_string(revision);
     }
-    annotate_sizes(d, rs);
+    // An existing one keeps them until it is scaled: they determine its proportional share.
+    if (!exists) annotate_sizes(d, rs);
 }
 
 // Whether a pod is still there, has not ended, and has kept its controller.

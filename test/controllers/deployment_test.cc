@@ -406,6 +406,35 @@ TEST_F(DeploymentTest, SpreadsANewSizeOverAllActiveReplicaSets) {
     EXPECT_GT(steps[0].replicas, steps[1].replicas);
 }
 
+TEST_F(DeploymentTest, ScalingDuringARolloutGivesTheNewReplicaSetItsShare) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        auto d = deployment("web", 20);
+        d->mutable_spec()->set_paused(true);
+        server_->put(d);
+        const auto add = [this](const std::string& image, int replicas) {
+            auto rs = replica_set("web", replicas);
+            *rs->mutable_spec()->mutable_template_() = pod_template("web", image);
+            auto* m = rs->mutable_metadata();
+            m->set_name("web-" + image);
+            *m->mutable_labels() = rs->spec().template_().metadata().labels();
+            *m->add_ownerreferences() = api::controller_ref(*web());
+            (*m->mutable_annotations())[controllers::kDesiredReplicas] = "10";
+            (*m->mutable_annotations())[controllers::kMaxReplicas] = "13";
+            server_->put(rs);
+        };
+        add("v0", 8);
+        add("v1", 5);
+        co_await begin();
+        const auto size = [this](const std::string& image) {
+            return server_->find<ReplicaSet>("default/web-" + image)->spec().replicas();
+        };
+        const auto scaled = [&] { return size("v0") + size("v1") == 25; };
+        EXPECT_TRUE(co_await test::eventually(scaled));
+        EXPECT_EQ(size("v1"), 10);
+        co_await stop();
+    });
+}
+
 TEST_F(DeploymentTest, WhilePausedTheCurrentReplicaSetFollowsAnnotations) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         co_await begin();
