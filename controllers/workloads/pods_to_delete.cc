@@ -49,9 +49,10 @@ auto progress_rank(const api::core::Pod& pod) {
 }
 
 auto job_order_of(const api::core::Pod& pod) {
-    const auto ready_since = is_ready(pod)
-                                 ? api::from_time(pod_condition(pod, "Ready")->lasttransitiontime())
-                                 : WallTime();
+    const auto* ready = pod_condition(pod, "Ready");
+    const auto ready_since = is_ready(pod) && ready->has_lasttransitiontime()
+                                 ? api::from_time(ready->lasttransitiontime())
+                                 : WallTime::max();
     return std::tuple(progress_rank(pod), -ready_since.time_since_epoch(), restart_rank(pod),
                       -pod.metadata().creationtimestamp().seconds(),
                       std::string_view(pod.metadata().uid()));

@@ -362,6 +362,21 @@ TEST(JobPlan, TheNewestSurplusPodIsDeletedWhateverItsDeletionCost) {
     EXPECT_EQ(step_in_words(view), "remove b");
 }
 
+TEST(JobPlan, APodWithoutAReadyTimeCountsAsReadyMostRecently) {
+    Pods pods;
+    for (int i = 0; i < 2; ++i) {
+        auto pod = api::copy(*pod_of("Running", i));
+        pod->mutable_status()->clear_conditions();
+        auto* ready = pod->mutable_status()->add_conditions();
+        ready->set_type("Ready");
+        ready->set_status("True");
+        if (i == 0) *ready->mutable_lasttransitiontime() = api::to_time(kNow);
+        pods.push_back(pod);
+    }
+    const JobView view{job_of("parallelism: 1"), pods, &kNone, kNow};
+    EXPECT_EQ(step_in_words(view), "remove b");
+}
+
 TEST(JobPlan, ATemplateWithTheTrackingFinalizerDoesNotGetItTwice) {
     const auto job =
         job_of("template: {metadata: {finalizers: [batch.kubernetes.io/job-tracking]}}");
