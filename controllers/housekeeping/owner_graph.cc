@@ -42,11 +42,11 @@ std::string group_kind(const api::ResourceInfo& resource) {
 
 OwnerGraph::OwnerGraph(base::Loop& loop, std::shared_ptr<api::Client> client,
                        api::Informers& informers)
-    : client_(client),
+    : client_(std::move(client)),
       informers_(informers),
-      aggregated_(client, informers),
+      aggregated_(client_, informers),
       dynamic_(
-          loop, client, [this](api::Informer& informer) { add(informer); },
+          loop, client_, [this](api::Informer& informer) { add(informer); },
           [this](api::Informer& informer) { remove(informer); }) {}
 
 void OwnerGraph::watch(Handlers handlers) {
