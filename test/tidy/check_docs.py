@@ -105,8 +105,6 @@ def cited_metrics_exist(page):
 
 
 def wording_is_standard(page):
-    if page.parent.name == "reference":
-        return
     # Flags, paths and identifiers in generated help text are not in code spans.
     text = re.sub(r"\S*(--|\w[/_:.]\w)\S*", "", SPAN.sub("", re.sub(r"\]\(.*?\)", "", prose(page))))
     for pattern, better in WORDING.items():
