@@ -1,7 +1,7 @@
 #pragma once
-// SnapshotExport: the store as a snapshot file of etcd's (docs/storage.md): a bbolt database with
-// etcd's buckets, and its SHA-256. It holds what can be read, at every revision, and leases, users
-// and roles; not who the members are, nor alarms.
+// SnapshotExport: the store as a snapshot file of etcd's (docs/internals/storage.md): a bbolt
+// database with etcd's buckets, and its SHA-256. It holds what can be read, at every revision, and
+// leases, users and roles; not who the members are, nor alarms.
 
 #include <cstdint>
 #include <memory>

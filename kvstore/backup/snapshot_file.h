@@ -1,8 +1,8 @@
 #pragma once
 // SnapshotFile: reads what `coxctl snapshot save` and `etcdctl snapshot save` write, of Coxswain
-// and of an etcd: a bbolt database with etcd's buckets, and its SHA-256 (docs/storage.md); also an
-// etcd member's own file, which has none. The file is mapped, and views point into it. Blocking;
-// one thread.
+// and of an etcd: a bbolt database with etcd's buckets, and its SHA-256
+// (docs/internals/storage.md); also an etcd member's own file, which has none. The file is mapped,
+// and views point into it. Blocking; one thread.
 
 #include <cstdint>
 #include <functional>

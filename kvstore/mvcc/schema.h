@@ -16,7 +16,7 @@
 // A record is a serialized mvccpb.KeyValue, so that a range answer can carry it as it lies here; a
 // head is one without key and value (RecordView::encode_head). A record is written once, and moved
 // by nothing but LevelDB, which hardly rewrites what comes in the order of its keys: so large
-// values have that of revisions. Documented in docs/storage.md.
+// values have that of revisions. Documented in docs/internals/storage.md.
 
 #include <cstdint>
 #include <optional>

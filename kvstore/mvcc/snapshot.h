@@ -1,7 +1,8 @@
 #pragma once
 // Snapshots: a consistent copy of the whole database as a stream of chunks, and its installation in
 // place of the present one. The stream is a header, then every key and value in order, then a
-// trailer with the count and a CRC-32C over everything before it. Documented in docs/storage.md.
+// trailer with the count and a CRC-32C over everything before it. Documented in
+// docs/internals/storage.md.
 
 #include <cstdint>
 #include <memory>

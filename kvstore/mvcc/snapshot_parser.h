@@ -1,6 +1,6 @@
 #pragma once
-// SnapshotParser: reads the stream that SnapshotSource writes (docs/storage.md), cut anywhere, and
-// checks it. Pure; the bytes may come from anybody.
+// SnapshotParser: reads the stream that SnapshotSource writes (docs/internals/storage.md), cut
+// anywhere, and checks it. Pure; the bytes may come from anybody.
 
 #include <cstdint>
 #include <functional>

@@ -77,7 +77,7 @@ struct ReplicaOptions {
     // A leader that others have kept up with hands over to the one of the highest priority.
     std::uint32_t leader_priority = 0;
     // A leader answers linearizable reads alone while its lease holds; it needs clocks that run
-    // alike within a quarter (docs/members.md). All members alike.
+    // alike within a quarter (docs/datastore-membership.md). All members alike.
     bool lease_reads = false;
     // Everything in the log counts as committed: for one who is left alone with it, and is about to
     // make another cluster of it (kvstore/backup/salvage.h). Never in a group that goes on.
