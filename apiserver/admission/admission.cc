@@ -55,8 +55,11 @@ bool is_control_plane_write(const AdmittedWrite& write, const User& user) {
         return write.namespace_name == "kube-system" &&
                (write.name == "kube-controller-manager" || write.name == "kube-scheduler") &&
                (user.name == "system:" + write.name || user.in_group(kMastersGroup));
+    // The API server writes pods only to carry out an Eviction, which has been admitted.
+    const bool is_eviction_step = resource.qualified() == "pods" &&
+                                  (write.object == nullptr || write.subresource == "status");
     return user.name == kApiServer && user.in_group(kMastersGroup) &&
-           (resource.group == "rbac.authorization.k8s.io" ||
+           (resource.group == "rbac.authorization.k8s.io" || is_eviction_step ||
             kBootstrapped.contains(resource.qualified()));
 }
 

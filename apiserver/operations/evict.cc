@@ -193,6 +193,8 @@ base::Task<void> evict_pod(Registry& registry, std::string namespace_name, std::
     CO_TRY_VOID(co_await registry.admission().admit_request(request, context));
     context.dry_run = context.dry_run || asks_dry_run();
     CO_TRY_VOID(co_await registry.admission().confirm_request(request, context));
+    // Only the Eviction is admitted as the user's request; what follows is the server's own work.
+    context.user = WriteContext::own().user;
     RemoveOptions options;
     const auto& wanted = eviction->deleteoptions();
     if (wanted.has_graceperiodseconds())

@@ -55,6 +55,9 @@ def custom_resources_have_a_storage_version_hash():
 
 def a_create_is_validated_before_its_resource_version_is_rejected():
     api.expect(422, "POST", NS + "/configmaps", {"metadata": {"name": "Bad_Name", "resourceVersion": "5"}})
+    body = json.dumps({"metadata": {"name": "valid", "resourceVersion": "5"}}).encode()
+    _, _, answer = api.send("POST", NS + "/configmaps", {"Content-Type": "application/json"}, body)
+    contains(answer, b"resourceVersion should not be set")
 
 
 def add_pod(name, phase, ready):
@@ -94,6 +97,23 @@ def pods_that_are_exempt_from_the_budget_are_marked_as_evicted():
         equal(conditions(f"{NS}/pods/{name}")["DisruptionTarget"], ("True", "EvictionByEvictionAPI"))
 
 
+def policies_judge_an_eviction_but_not_its_writes_to_the_pod():
+    admission = "/apis/admissionregistration.k8s.io/v1/"
+    for name in ("guarded", "pinned"):
+        add_pod(name, "Pending", "False")
+    resources = ["pods", "pods/status", "pods/eviction"]
+    rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["*"], "resources": resources}
+    allowed = "request.operation == 'CREATE' && request.name != 'pinned'"
+    spec = {"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": allowed}]}
+    api.expect(201, "POST", admission + "validatingadmissionpolicies", {"metadata": {"name": "p"}, "spec": spec})
+    binding = {"metadata": {"name": "p"}, "spec": {"policyName": "p", "validationActions": ["Deny"]}}
+    api.expect(201, "POST", admission + "validatingadmissionpolicybindings", binding)
+    eventually("the policy applies", lambda: api.expect(422, "DELETE", NS + "/pods/guarded?dryRun=All"))
+    equal(evict("pinned"), (422, None))
+    equal(evict("guarded"), (201, None))
+    equal(conditions(NS + "/pods/guarded")["DisruptionTarget"], ("True", "EvictionByEvictionAPI"))
+
+
 main(
     [
         set_up,
@@ -103,5 +123,6 @@ main(
         a_create_is_validated_before_its_resource_version_is_rejected,
         only_a_stale_budget_makes_clients_retry_an_eviction,
         pods_that_are_exempt_from_the_budget_are_marked_as_evicted,
+        policies_judge_an_eviction_but_not_its_writes_to_the_pod,
     ]
 )
