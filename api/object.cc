@@ -41,9 +41,11 @@ T make_time(std::chrono::system_clock::time_point t) {
 
 template <class T>
 std::chrono::system_clock::time_point read_time(const T& t) {
+    // The years 1875 to 2128: differences, and sums with any int32 of seconds, fit a time_point.
+    const auto seconds = std::clamp<std::int64_t>(t.seconds(), -3'000'000'000, 5'000'000'000);
     return std::chrono::system_clock::time_point(
         std::chrono::duration_cast<std::chrono::system_clock::duration>(
-            std::chrono::seconds(t.seconds()) + std::chrono::nanoseconds(t.nanos())));
+            std::chrono::seconds(seconds) + std::chrono::nanoseconds(t.nanos())));
 }
 
 template <class Map>

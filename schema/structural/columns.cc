@@ -20,8 +20,8 @@ namespace {
 std::string age(std::string_view time, std::chrono::system_clock::time_point now) {
     const auto t = codec::parse_rfc3339(time, false);
     if (!t) return "<invalid>";
-    const auto since = now - std::chrono::system_clock::from_time_t(t->seconds);
-    return human_duration(std::chrono::duration_cast<std::chrono::seconds>(since));
+    return human_duration(
+        std::chrono::seconds(std::chrono::system_clock::to_time_t(now) - t->seconds));
 }
 
 // Any value as text, as Go prints it.

@@ -1,8 +1,8 @@
 sources = files(
   'all_messages.cc', 'cron_schedule_test.cc', 'json_test.cc', 'patch_test.cc', 'pod_test.cc', 'proto_table_test.cc', 'quantity_test.cc', 'selector_test.cc', 'status_test.cc',
-  'yaml_test.cc')
+  'time_test.cc', 'yaml_test.cc')
 api_test = executable('api_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  cpp_pch: joined ? [] : '../../api/pch/objects_pch.h',
+  cpp_pch: '../../api/pch/objects_pch.h',
   cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
   dependencies: [api_dep, dep_gtest])
 test('api', api_test, suite: 'unit', protocol: 'gtest', timeout: 120)
