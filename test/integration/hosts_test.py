@@ -384,6 +384,15 @@ def a_standby_takes_the_place_of_a_cluster_that_is_gone():
     contains(out, "has quorum")
     b.kill()
     contains(e.coxctl("standby", "status"), "no control-plane node responds")
+    # Without the data that it has replicated, a promotion would start an empty cluster.
+    e.coxctl("stop")
+    data = e.state() / "data"
+    replicated = data.rename(e.state() / "replicated")
+    data.mkdir()
+    shutil.copy(replicated / "identity", data)
+    contains(e.coxctl("standby", "promote", check=False)[1], "has not received the cluster's data")
+    shutil.rmtree(data)
+    replicated.rename(data)
     follow(page(e, "promote-e"))
     contains(e.kubectl("get", "configmaps"), "for-the-standby")
     code, out = e.coxctl("standby", "status", check=False)

@@ -65,8 +65,8 @@ for file in sorted(ROOT.glob("*/**/*")):
             faults["arrows"].append(f"{name} includes {include}: raft/ uses net/ in its transport only")
         if room in ("apiserver", "hosts") and target == "kvstore" and include not in CLIENT_SIDE and not name.startswith("hosts/lifecycle/"):
             faults["arrows"].append(f"{name} includes {include}: {room}/ sees the store through its client only")
-        if name.startswith("hosts/lifecycle/") and target == "kvstore" and not include.startswith(("kvstore/admin/", "kvstore/errors.h", *CLIENT_SIDE)):
-            faults["arrows"].append(f"{name} includes {include}: hosts/lifecycle/ uses the datastore through kvstore/admin/ only")
+        if name.startswith("hosts/lifecycle/") and target == "kvstore" and not include.startswith(("kvstore/admin/", "kvstore/backup/", "kvstore/errors.h", *CLIENT_SIDE)):
+            faults["arrows"].append(f"{name} includes {include}: hosts/lifecycle/ uses the datastore through kvstore/admin/ and kvstore/backup/ only")
     if room != "tools" and "<CLI/" in text:
         faults["arrows"].append(f"{name} includes CLI11: command lines belong in tools/")
     for part in PURE:

@@ -1,0 +1,208 @@
+#include "hosts/lifecycle/recovery.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <filesystem>
+
+#include "base/bytes.h"
+#include "base/file.h"
+#include "base/random.h"
+#include "base/seal.h"
+#include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/progress.h"
+#include "kvstore/admin/identity.h"
+#include "kvstore/admin/snapshots.h"
+#include "kvstore/backup/salvage.h"
+#include "kvstore/backup/snapshot_file.h"
+#include "kvstore/proto/rpc.pb.h"
+
+namespace tools {
+
+namespace fs = std::filesystem;
+namespace {
+
+constexpr base::Millis kReadyTimeout{60'000};
+constexpr std::chrono::seconds kTokenLife = std::chrono::hours(1);
+// For a clock that is behind the snapshot: more than a cluster writes between two snapshots.
+constexpr std::int64_t kLostRevisions = 1'000'000'000;
+
+std::string now_text() {
+    return fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(std::time(nullptr)));
+}
+
+// Clients have seen revisions that the snapshot lacks, perhaps those of an earlier restore. So the
+// new revision is the number of microseconds since 2025, which no cluster's writes catch up with.
+base::Result<std::int64_t> revision_bump(const std::string& snapshot) {
+    using namespace std::chrono;
+    TRY(const auto file, kvstore::SnapshotFile::open(snapshot));
+    TRY(const auto summary, file->summary());
+    const std::int64_t now = (system_clock::now() - sys_days(2025y / 1 / 1)) / 1us;
+    return now > summary.revision ? now - summary.revision : kLostRevisions;
+}
+
+// This host's data from a snapshot, as those of a cluster of its own: members of the one that was
+// are refused by it, and refuse it.
+base::Status make_data(const MasterHost& host, const std::string& file) {
+    RestoreRequest request;
+    request.file = file;
+    request.data_dir = host.data_dir();
+    request.name = host.name();
+    request.token = base::hex_encode(base::random_bytes(8));
+    request.advertise_peer = {host.peer_url()};
+    TRY(request.bump_revision, revision_bump(file));
+    request.mark_compacted = true;
+    TRY(const kvstore::Restored restored, restore_member(request));
+    say("restored {} keys as of revision {}", restored.snapshot.keys, restored.snapshot.revision);
+    return {};
+}
+
+base::Status start_and_tell(const MasterHost& host, const RecoveryOptions& flags) {
+    TRY_VOID(host.start());
+    TRY_VOID(host.wait_ready(kReadyTimeout));
+    say("ready: {}", host.api_url());
+    say("update the load balancers with coxctl haproxy-config --from haproxy.cfg, so that they use "
+        "this node and no member of the old cluster");
+    if (flags.masters < 2) return {};
+    TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
+    say("within one hour, run this command on each of the {} other control-plane nodes (on a node "
+        "of the old cluster, run coxctl leave --force first):",
+        flags.masters - 1);
+    fmt::print("{}\n", line);
+    return {};
+}
+
+// --- recover
+
+const char* const kHasMajority =
+    "the cluster has quorum and needs no recovery. To replace a failed node, run coxctl token "
+    "create --replace NAME, then run the printed command on the new host";
+
+base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host) {
+    TRY(const std::string text, base::read_file(host.data_dir() + "/identity"));
+    TRY(const Identity identity, decode_identity(text));
+    TRY(const auto ours, base::PlaceInUse::claim(host.data_dir()));
+    kvstore::SalvageOptions options;
+    options.directory = host.data_dir();
+    options.cluster_id = identity.cluster;
+    options.id = raft::NodeId(identity.id);
+    options.snapshots = {host.state(), "recovered", 0};
+    return kvstore::salvage(options);
+}
+
+// Asked at the others, for this host's master did not run.
+bool others_have_majority(const MasterHost& host, const std::vector<kvstore::Member>& members) {
+    std::vector<std::string> urls;
+    for (const auto& m : members)
+        if (m.name != host.name() && !m.learner)
+            urls.insert(urls.end(), m.client_urls.begin(), m.client_urls.end());
+    if (urls.empty()) return false;
+    const auto others = host_target(host, std::move(urls));
+    return others && members_of(*others);
+}
+
+base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept) {
+    const std::string old = host.data_dir() + "-" + now_text();
+    if (::rename(host.data_dir().c_str(), old.c_str()) != 0)
+        return base::errno_error(errno, "rename " + host.data_dir());
+    if (auto made = make_data(host, kept.file); !made) {
+        (void)::rename(old.c_str(), host.data_dir().c_str());
+        return made;
+    }
+    say("moved the old data to {}; delete it once the cluster is healthy", old);
+    return {};
+}
+
+// --- restore
+
+base::Result<std::string> given_key(std::string text) {
+    std::error_code ignored;
+    if (fs::exists(text, ignored)) {
+        TRY(text, base::read_file(text));
+    }
+    while (!text.empty() && text.back() == '\n')
+        text.pop_back();
+    const auto key = base::base64_decode(text);
+    if (!key || key->size() != base::kSealKeyBytes)
+        return base::invalid_argument(
+            "--cluster-key: expected the path of a cluster.key file, or its contents");
+    return *key;
+}
+
+// The newest that the snapshot has.
+base::Result<std::string> keyring_in(const std::string& path) {
+    TRY(const auto file, kvstore::SnapshotFile::open(path));
+    std::string out;
+    TRY_VOID(file->for_each_version([&out](const kvstore::SnapshotFile::Version& version) {
+        if (version.record.key == hosts::kKeyringKey)
+            out = version.is_deletion ? std::string() : std::string(version.record.value);
+        return base::Status();
+    }));
+    if (out.empty())
+        return base::invalid_argument(path +
+                                      " contains no cluster CAs or keys, because coxctl init did "
+                                      "not create its cluster; use coxctl snapshot restore");
+    return out;
+}
+
+}  // namespace
+
+base::Status recover(const RecoveryOptions& flags) {
+    TRY(MasterHost host, MasterHost::open(flags.host.directory));
+    TRY(const Target store, host_target(host));
+    // It waits as long as an election may take.
+    if (!flags.force && members_of(store))
+        return base::Error(base::Code::kFailedPrecondition, kHasMajority);
+    const bool ran = host.runs();
+    TRY_VOID(host.stop());
+    auto kept = salvage_data(host);
+    // A standby's configuration says who the masters were when it began; its data, who they are.
+    const bool asks = !ran || host.is_standby();
+    if (kept && !flags.force && asks && others_have_majority(host, kept->members))
+        kept = base::Error(base::Code::kFailedPrecondition, kHasMajority);
+    if (kept && host.is_standby() && !keyring_in(kept->file))
+        kept = base::Error(base::Code::kFailedPrecondition,
+                           "this standby has not received the cluster's data; restore a snapshot "
+                           "with coxctl restore");
+    base::Status done = kept ? replace_data(host, *kept) : base::Status(kept.error());
+    if (!done) {
+        if (ran) (void)host.start();
+        return done.error().with_context("recovery failed and nothing was changed");
+    }
+    say("saved this node's data up to revision {} in {}", kept->revision, kept->file);
+    for (const auto& m : kept->members)
+        if (m.name != host.name() && !m.peer_urls.empty())
+            say("{} at {} belongs to the old cluster: run coxctl leave --force there before it "
+                "starts again. Old members that regain quorum accept writes that the new cluster "
+                "never sees",
+                m.name, m.peer_urls.front());
+    if (host.is_standby()) TRY_VOID(host.end_standby());
+    return start_and_tell(host, flags);
+}
+
+base::Status promote(const RecoveryOptions& flags) {
+    TRY(const MasterHost host, MasterHost::open(flags.host.directory));
+    if (!host.is_standby())
+        return base::Error(
+            base::Code::kFailedPrecondition,
+            "this host is not a standby; on a surviving control-plane node, use coxctl recover");
+    return recover(flags);
+}
+
+base::Status restore(const RecoveryOptions& flags) {
+    TRY(const std::string key, given_key(flags.cluster_key));
+    TRY(const std::string sealed, keyring_in(flags.file));
+    auto keyring = hosts::open_keyring(sealed, key);
+    if (!keyring) return keyring.error().with_context("--cluster-key");
+    TRY(const MasterHost host, MasterHost::plan(flags.host, keyring->settings, ""));
+    auto written = host.write(
+        *keyring, key, fmt::format("initial-cluster: {}={}\n", host.name(), host.peer_url()));
+    if (written) written = make_data(host, flags.file);
+    if (!written) {
+        (void)host.forget();
+        return written;
+    }
+    return start_and_tell(host, flags);
+}
+
+}  // namespace tools

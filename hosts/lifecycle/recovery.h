@@ -1,0 +1,27 @@
+#pragma once
+// Disaster recovery: each function makes this host the first control-plane node of a new cluster,
+// starts it, and prints the join command for the others. The new cluster has a new ID and a higher
+// revision. If the data cannot be created, the host is left as it was. Blocking; main thread.
+
+#include <string>
+
+#include "hosts/lifecycle/master_host.h"
+
+namespace tools {
+
+struct RecoveryOptions {
+    HostOptions host;
+    bool force = false;       // proceed even if the old cluster has quorum
+    std::string file;         // restore: the snapshot
+    std::string cluster_key;  // restore: the path of cluster.key, or its contents
+    int masters = 3;          // planned number of control-plane nodes
+};
+
+// From this node's own data. FailedPrecondition while the old cluster has quorum.
+base::Status recover(const RecoveryOptions& flags);
+// The same for a standby. FailedPrecondition if this host is not one, or has never been in sync.
+base::Status promote(const RecoveryOptions& flags);
+// From a snapshot, on a host that has no node.
+base::Status restore(const RecoveryOptions& flags);
+
+}  // namespace tools
