@@ -24,7 +24,9 @@ CLI::Option* flag(CLI::App& app, const std::string& name, T& value, const std::s
 // --name and --no-name.
 inline CLI::Option* toggle(CLI::App& app, const std::string& name, bool& value,
                            const std::string& help) {
-    return app.add_flag("--" + name + ",!--no-" + name, value, help)->envname(variable_of(name));
+    return app.add_flag("--" + name + ",!--no-" + name, value, help)
+        ->envname(variable_of(name))
+        ->default_str(value ? "true" : "");
 }
 
 }  // namespace tools
