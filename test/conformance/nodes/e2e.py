@@ -25,7 +25,8 @@ EXTENDED_LEFT_OUT = {
     r"\[Provider:|gce-localssd": "it needs a cloud provider",
     r"\[Disruptive\]": "it restarts nodes over SSH",
     r"PersistentVolumes NFS": "it needs an NFS server image and the kernel's nfsd",
-    r"Volume type: block|loopback local block": "it would attach the machine's loop devices",
+    r"Deploy clustered applications": "it needs the images of real databases",
+    r"LocalVolumeType: block|loopback local block": "it would attach the machine's loop devices",
     r"FeatureGate:ContainerRestartRules": "the feature is off in the 1.34 kubelet",
     r"\[Flaky\]": "upstream marks it as flaky",
 }
@@ -73,12 +74,14 @@ def main():
     isolate()
     cluster = RealCluster(workers=3 if args.extended else 2)
     cluster.join()
+    if args.extended:
+        # Before kube-proxy starts: that of 1.34 loses its nftables service map when its node's zone changes.
+        for node in cluster.workers:
+            cluster.kubectl("label", "node", node.name, f"topology.kubernetes.io/zone=zone-{node.name}")
     cluster.add_proxy_and_dns()
     cluster.load(images(cluster.base))
     if args.extended:
         provisioner.start(cluster)
-        for node in cluster.workers:
-            cluster.kubectl("label", "node", node.name, f"topology.kubernetes.io/zone=zone-{node.name}")
     sys.exit(subprocess.run([program("ginkgo"), f"--procs={args.at_once}", "--no-color", "--silence-skips", "--timeout=3h", f"--label-filter={args.labels or labels}",
                              f"--focus={args.focus or focus}", *([f"--json-report={args.report}"] if args.report else []),
                              *(f"--skip={words}" for words in left_out), program("e2e.test"), "--", f"--kubectl-path={KUBECTL}", "--dump-logs-on-failure=false"],

@@ -22,7 +22,7 @@ def with_libraries(*programs):
 def busybox():
     """For layer(): the least that a shell script expects."""
     links = {f"/bin/{name}": "busybox" for name in run("busybox", "--list").split()}
-    return {**links, "/bin/busybox": pathlib.Path(shutil.which("busybox")), "/tmp": None, "/root": None, "/etc/passwd": b"root:x:0:0::/root:/bin/sh\n", "/etc/group": b"root:x:0:\n"}
+    return {**links, "/bin/busybox": pathlib.Path(shutil.which("busybox")), "/tmp": None, "/var/tmp": None, "/root": None, "/etc/passwd": b"root:x:0:0::/root:/bin/sh\n", "/etc/group": b"root:x:0:\n"}
 
 
 def layer(files):
