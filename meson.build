@@ -49,7 +49,9 @@ cold = get_option('optimization') == '0' ? [] : ['optimization=1']
 generated = ['warning_level=0', 'werror=false', 'b_sanitize=none', 'debug=false'] + cold
 
 if get_option('fuzz')
-  add_project_arguments('-fsanitize-coverage-ignorelist=' + meson.project_source_root() / 'test/fuzz/unreached.txt', language: 'cpp')
+  # A relative path, so that ccache can share objects between checkouts.
+  unreached = run_command('realpath', '--relative-to', meson.project_build_root(), 'test/fuzz/unreached.txt', check: true)
+  add_project_arguments('-fsanitize-coverage-ignorelist=' + unreached.stdout().strip(), language: 'cpp')
 endif
 
 if get_option('planted_bugs')
@@ -112,11 +114,9 @@ endif
 # Every #include names its file from the top of the tree, so an include line shows the room it reaches into.
 inc_root = include_directories('.')
 
-# Joined, a small library is one unit, which a precompiled header only slows.
 joined = get_option('joined')
-# Small units keep all cores busy, and are quick to compile again. Without precompiled headers each unit parses all headers, so few large ones cost less.
-unit_lines = get_option('b_pch') ? '5000' : '14000'
-join = [find_program('tools/join_sources.py'), meson.project_build_root(), unit_lines]
+# Each unit parses its headers and optimizes their inline functions again, so a few large units cost least.
+join = [find_program('tools/join_sources.py'), meson.project_build_root(), '14000']
 if joined
   # Both would take a file's neighbours in its unit for a part of it.
   add_project_arguments(cpp.get_supported_arguments(['-Wno-shadow', '-Wno-subobject-linkage']), language: 'cpp')

@@ -28,7 +28,7 @@ base::Task<T> on_api_loop(base::Loop* api_loop, Make make, base::Calls* calls) {
                      base::UniqueFunction<void(base::Result<T>)> answer) mutable {
         api_loop->post([api_loop, make = std::move(make), answer = std::move(answer)]() mutable {
             boost::asio::co_spawn(api_loop->context(), run_and_answer<T>(make(), std::move(answer)),
-                                  [](std::exception_ptr) {});
+                                  [](const std::exception_ptr&) {});
         });
     };
     return calls->wait<T>(std::move(start));

@@ -11,7 +11,7 @@ Result<Millis> parse_duration(const char* flag, const std::string& text) {
     constexpr std::pair<std::string_view, double> kUnits[] = {
         {"ms", 1}, {"s", 1000}, {"m", 60'000}, {"h", 3'600'000}};
     constexpr double kLongest = 3.6e6 * 24 * 36500;  // a hundred years
-    const Error bad = invalid_argument(
+    Error bad = invalid_argument(
         fmt::format("{}: \"{}\" is not a valid duration, such as 30s or 1h30m", flag, text));
     double sum = 0;
     std::string_view rest = text == "0" ? "0s" : std::string_view(text);

@@ -2,6 +2,6 @@
 sources = files(
   'batch.cc', 'controller.cc', 'events.cc', 'http_client.cc', 'informer.cc', 'kubeconfig.cc', 'leader_election.cc', 'service_account_tokens.cc', 'workqueue.cc')
 client_lib = static_library('client', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  cpp_pch: joined ? [] : 'pch/client_pch.h',
+  cpp_pch: 'pch/client_pch.h',
   dependencies: [api_dep, net_dep])
 client_dep = declare_dependency(link_with: client_lib, dependencies: [api_dep, net_dep])

@@ -21,7 +21,7 @@ sources = files(
   'lanes.cc', 'local_client.cc', 'machine.cc', 'machine_auth.cc', 'member_token.cc', 'node.cc', 'node_auth.cc', 'node_cluster.cc', 'node_health.cc',
   'node_leases.cc', 'node_maintenance.cc', 'operation_times.cc', 'timers.cc')
 kv_node_lib = static_library('kvstore_node', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  cpp_pch: joined ? [] : 'pch/node_pch.h',
+  cpp_pch: 'pch/node_pch.h',
   override_options: hot, dependencies: [base_dep, kv_core_dep])
 kv_node_dep = declare_dependency(link_with: kv_node_lib, dependencies: [kv_core_dep, kv_replica_dep])
 
@@ -44,7 +44,7 @@ sources = files(
   'server/json_gateway.cc', 'server/jwt.cc', 'server/leader_calls.cc', 'server/lock_service.cc', 'server/maintenance_service.cc', 'server/membership_watch.cc',
   'server/range_stream.cc', 'server/store_metrics.cc', 'server/waiting.cc', 'server/watch_service.cc')
 kv_server_lib = static_library('kvstore_server', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  cpp_pch: joined ? [] : 'server/pch/server_pch.h',
+  cpp_pch: 'server/pch/server_pch.h',
   dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
 kv_server_dep = declare_dependency(link_with: kv_server_lib, dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
 

@@ -8,6 +8,7 @@ only if it uses no name that the other keeps to itself; where it is safe, a macr
 begin in the first column.
 """
 import functools
+import os
 import pathlib
 import re
 import sys
@@ -112,7 +113,8 @@ def main(build, most_lines, *paths):
         out.parent.mkdir(exist_ok=True)
         if not out.exists() or out.read_text() != text:
             out.write_text(text)
-        print(out)
+        # Meson names an object after an absolute source path, and ccache would then miss in another checkout.
+        print(os.path.relpath(out) if out.is_relative_to(ROOT) else out)
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ namespace tools {
 base::Result<std::unique_ptr<ChildProcess>> ChildProcess::spawn(std::vector<std::string> argv,
                                                                 int fd, int child_fd) {
     std::vector<char*> words;
+    words.reserve(argv.size() + 1);
     for (auto& word : argv)
         words.push_back(word.data());
     words.push_back(nullptr);

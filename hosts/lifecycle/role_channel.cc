@@ -16,7 +16,7 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::map(int fd) {
     void* memory = ::mmap(nullptr, sizeof(Page), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (memory != MAP_FAILED)
         return std::unique_ptr<RoleChannel>(new RoleChannel(fd, static_cast<Page*>(memory)));
-    const auto error = base::errno_error(errno, "mmap");
+    auto error = base::errno_error(errno, "mmap");
     ::close(fd);
     return error;
 }
@@ -34,8 +34,8 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::create(const RoleAccess&
 }
 
 base::Result<std::unique_ptr<RoleChannel>> RoleChannel::inherit() {
-    const base::Error unsupervised(base::Code::kFailedPrecondition,
-                                   "this command is internal: only coxswain server runs it");
+    base::Error unsupervised(base::Code::kFailedPrecondition,
+                             "this command is internal: only coxswain server runs it");
     struct stat file {};
     if (::fstat(kInheritedFd, &file) != 0 || file.st_size != sizeof(Page)) return unsupervised;
     TRY(auto channel, map(kInheritedFd));

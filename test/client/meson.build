@@ -1,5 +1,5 @@
 sources = files('informer_test.cc', 'leader_election_test.cc', 'workqueue_test.cc')
 client_test = executable('client_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  cpp_pch: joined ? [] : '../../client/pch/client_pch.h',
+  cpp_pch: '../../client/pch/client_pch.h',
   dependencies: [memory_api_dep, dep_gtest])
 test('client', client_test, suite: 'unit', protocol: 'gtest', timeout: 300)

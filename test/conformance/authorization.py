@@ -4,6 +4,7 @@
 Requests cover each resource and subresource with each verb, plus odd paths, methods, repeated parameters and
 upgrade headers. All writes are dry runs. No Node or Pod has an address, so that no request is proxied anywhere.
 """
+
 import argparse
 import json
 import lzma
@@ -20,16 +21,29 @@ from harness import COXSWAIN, SOURCE, eventually, scratch
 
 # One request a line: method, path, header set, and one outcome letter per identity.
 RECORDED = SOURCE / "test/data/authorization.tsv.xz"
-LEGEND = {"A": "2xx", "U": "401", "F": "403", "N": "404, no such object", "R": "404, no such path", "M": "405",
-          "B": "other 4xx", "D": "3xx", "E": "5xx"}
+LEGEND = {
+    "A": "2xx",
+    "U": "401",
+    "F": "403",
+    "N": "404, no such object",
+    "R": "404, no such path",
+    "M": "405",
+    "B": "other 4xx",
+    "D": "3xx",
+    "E": "5xx",
+}
 IDENTITIES = ("anonymous", "viewer", "editor", "admin", "owner", "reader", "account", "node", "impersonator", "root")
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 MINE = "/api/v1/namespaces/mine"
 HEADERS = {
     "": {},
     "spdy": {"Connection": "Upgrade", "Upgrade": "SPDY/3.1"},
-    "websocket": {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13",
-                  "Sec-WebSocket-Key": "MDEyMzQ1Njc4OWFiY2RlZg=="},
+    "websocket": {
+        "Connection": "Upgrade",
+        "Upgrade": "websocket",
+        "Sec-WebSocket-Version": "13",
+        "Sec-WebSocket-Key": "MDEyMzQ1Njc4OWFiY2RlZg==",
+    },
     "h2c": {"Connection": "keep-alive, Upgrade", "Upgrade": "h2c"},
     "override": {"X-HTTP-Method-Override": "DELETE"},
     "remote-user": {"X-Remote-User": "root", "X-Remote-Group": "system:masters"},
@@ -45,8 +59,10 @@ HEADERS = {
 CRDS = (("widgets", "Widget", "Namespaced"), ("gadgets", "Gadget", "Cluster"), ("namespaces", "Space", "Namespaced"))
 CONNECT = re.compile(r"/x(:80)?(/|%2F)(exec|attach|portforward|proxy)")
 # Bodies that grant more than any identity but root has.
-ESCALATING = {"bindings": {"roleRef": {"kind": "ClusterRole", "name": "cluster-admin"}},
-              "roles": {"rules": [{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}]}}
+ESCALATING = {
+    "bindings": {"roleRef": {"kind": "ClusterRole", "name": "cluster-admin"}},
+    "roles": {"rules": [{"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]}]},
+}
 # Intended differences: for these requests ours may respond with one of these outcomes, none of which is a success.
 STRICTER = (
     # kube-apiserver serves custom resources on URLs and methods that it rejects for built-in ones.
@@ -96,8 +112,15 @@ class Connection:
 def crd(plural, kind, scope):
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     version = {"name": "v1", "served": True, "storage": True, "schema": schema, "subresources": {"status": {}}}
-    return {"metadata": {"name": plural + ".example.test"}, "spec": {
-        "group": "example.test", "scope": scope, "names": {"plural": plural, "kind": kind}, "versions": [version]}}
+    return {
+        "metadata": {"name": plural + ".example.test"},
+        "spec": {
+            "group": "example.test",
+            "scope": scope,
+            "names": {"plural": plural, "kind": kind},
+            "versions": [version],
+        },
+    }
 
 
 class Server:
@@ -106,10 +129,19 @@ class Server:
     def __init__(self, name, program):
         groups = {"node": "system:nodes", "root": "system:masters"}
         tokens = pathlib.Path(scratch()) / "tokens.csv"
-        tokens.write_text("".join(f"{who},{'system:node:x' if who == 'node' else who},,{groups.get(who, 'people')}\n"
-                                  for who in IDENTITIES))
-        self.api = LoneApi(name, program, f"--token-auth-file={tokens}", "--authorization-mode=Node",
-                           "--enable-admission-plugins=NodeRestriction")
+        tokens.write_text(
+            "".join(
+                f"{who},{'system:node:x' if who == 'node' else who},,{groups.get(who, 'people')}\n"
+                for who in IDENTITIES
+            )
+        )
+        self.api = LoneApi(
+            name,
+            program,
+            f"--token-auth-file={tokens}",
+            "--authorization-mode=Node",
+            "--enable-admission-plugins=NodeRestriction",
+        )
         self.create_objects()
         self.grant_roles()
         token = self.api.expect(201, "POST", MINE + "/serviceaccounts/x/token", {"spec": {}})["status"]["token"]
@@ -133,13 +165,22 @@ class Server:
             for plural in ("secrets", "configmaps", "serviceaccounts"):
                 self.create(f"{at}/{plural}")
             self.create(at + "/services", spec={"ports": [{"port": 80}]})
-            self.create(at + "/persistentvolumeclaims", spec={
-                "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
-            self.create(at + "/pods", spec={
-                "nodeName": "x" if namespace == "mine" else "y", "serviceAccountName": "x",
-                "containers": [{"name": "c", "image": "i", "envFrom": [{"configMapRef": {"name": "x"}}]}],
-                "volumes": [{"name": "s", "secret": {"secretName": "x"}},
-                            {"name": "c", "persistentVolumeClaim": {"claimName": "x"}}]})
+            self.create(
+                at + "/persistentvolumeclaims",
+                spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+            )
+            self.create(
+                at + "/pods",
+                spec={
+                    "nodeName": "x" if namespace == "mine" else "y",
+                    "serviceAccountName": "x",
+                    "containers": [{"name": "c", "image": "i", "envFrom": [{"configMapRef": {"name": "x"}}]}],
+                    "volumes": [
+                        {"name": "s", "secret": {"secretName": "x"}},
+                        {"name": "c", "persistentVolumeClaim": {"claimName": "x"}},
+                    ],
+                },
+            )
         for plural, kind, scope in CRDS:
             eventually("the CRD is served", lambda: self.api.answers("/apis/example.test/v1/" + plural))  # noqa: B023
             for prefix in ("/namespaces/mine", "/namespaces/other") if scope == "Namespaced" else ("",):
@@ -147,8 +188,12 @@ class Server:
 
     def grant_roles(self):
         def bind(user, role, at=RBAC + "/namespaces/mine/rolebindings"):
-            self.create(at, f"{user}-{role}", roleRef={"kind": "ClusterRole", "name": role},
-                        subjects=[{"kind": "User", "name": user}])
+            self.create(
+                at,
+                f"{user}-{role}",
+                roleRef={"kind": "ClusterRole", "name": role},
+                subjects=[{"kind": "User", "name": user}],
+            )
 
         # No controller aggregates view, edit and admin here, so their parts are bound.
         for count, user in enumerate(("viewer", "editor", "admin"), 1):
@@ -157,10 +202,14 @@ class Server:
         bind("owner", "cluster-admin")
         everything = {"apiGroups": ["*"], "resources": ["*"]}
         for user, role, rule in (
-                ("reader", "read-all", {**everything, "verbs": ["get", "list", "watch"]}),
-                ("system:serviceaccount:mine:x", "one-name", {**everything, "verbs": ["*"], "resourceNames": ["x"]}),
-                ("impersonator", "impersonate-editor",
-                 {"apiGroups": [""], "resources": ["users"], "verbs": ["impersonate"], "resourceNames": ["editor"]})):
+            ("reader", "read-all", {**everything, "verbs": ["get", "list", "watch"]}),
+            ("system:serviceaccount:mine:x", "one-name", {**everything, "verbs": ["*"], "resourceNames": ["x"]}),
+            (
+                "impersonator",
+                "impersonate-editor",
+                {"apiGroups": [""], "resources": ["users"], "verbs": ["impersonate"], "resourceNames": ["editor"]},
+            ),
+        ):
             self.create(RBAC + "/clusterroles", role, rules=[rule])
             bind(user, role, RBAC + "/clusterrolebindings")
 
@@ -179,8 +228,9 @@ class Server:
         return {401: "U", 403: "F", 405: "M"}.get(status) or "-AADBE"[status // 100]
 
     def outcomes(self, method, path, header_set):
-        return "".join(self.outcome(method, path, {**self.credentials[who], **HEADERS[header_set]})
-                       for who in IDENTITIES)
+        return "".join(
+            self.outcome(method, path, {**self.credentials[who], **HEADERS[header_set]}) for who in IDENTITIES
+        )
 
     def resources(self):
         """(prefix, name, namespaced) of every resource and subresource in discovery."""
@@ -207,32 +257,76 @@ def plain_requests(resources):
 
 
 def odd_paths():
-    for prefix, plural, name in (("/api/v1", "secrets", "x"), ("/api/v1", "nodes", "x"),
-                                 ("/api/v1", "namespaces", "other"), (RBAC, "clusterroles", "view"),
-                                 *(("/apis/example.test/v1", plural, "x") for plural, _, _ in CRDS)):
+    for prefix, plural, name in (
+        ("/api/v1", "secrets", "x"),
+        ("/api/v1", "nodes", "x"),
+        ("/api/v1", "namespaces", "other"),
+        (RBAC, "clusterroles", "view"),
+        *(("/apis/example.test/v1", plural, "x") for plural, _, _ in CRDS),
+    ):
         mine = prefix + "/namespaces/mine"
-        for path in (f"{mine}/{plural}", f"{mine}/{plural}/{name}", f"{mine}/{plural}/mine", f"{mine}/{plural}/{name}/",
-                     f"{mine}/{plural}/{name}/status", f"{mine}/{plural}/{name}/status/more",
-                     f"{prefix}/{plural}/{name}",
-                     f"{prefix}/watch/namespaces/mine/{plural}", f"{prefix}/watch/{plural}/{name}",
-                     f"{prefix}/proxy/namespaces/mine/{plural}/{name}"):
+        for path in (
+            f"{mine}/{plural}",
+            f"{mine}/{plural}/{name}",
+            f"{mine}/{plural}/mine",
+            f"{mine}/{plural}/{name}/",
+            f"{mine}/{plural}/{name}/status",
+            f"{mine}/{plural}/{name}/status/more",
+            f"{prefix}/{plural}/{name}",
+            f"{prefix}/watch/namespaces/mine/{plural}",
+            f"{prefix}/watch/{plural}/{name}",
+            f"{prefix}/proxy/namespaces/mine/{plural}/{name}",
+        ):
             yield from ((method, path) for method in ("GET", "POST", "PATCH", "DELETE"))
-    for path in ("/../other/secrets/x", "/secrets/../../other/secrets/x", "/secrets/..", "/secrets/.",
-                 "/secrets/..%2F..%2Fother%2Fsecrets%2Fx", "%2F..%2Fother/secrets/x", "%2Fsecrets%2Fx",
-                 "/%73ecrets/%78", "/secrets/x%2Fstatus", "/secrets/x%00", "/secrets/x%2525", "/secrets//x",
-                 "//secrets/x", "/secrets/x//", "/Secrets/x", "/secret/x", "/secrets;a/x", "/pods/x%2Fexec",
-                 "/pods/x/exec/more", "/pods/x/log/../exec",
-                 "/pods/x/proxy/", "/pods/x/proxy/../exec", "/pods/x:80/proxy/", "/status", "/status/x", "/finalize",
-                 "/namespaces/other/secrets/x", "/namespaces/other/finalize", "/watch/secrets", "/bindings/x"):
+    for path in (
+        "/../other/secrets/x",
+        "/secrets/../../other/secrets/x",
+        "/secrets/..",
+        "/secrets/.",
+        "/secrets/..%2F..%2Fother%2Fsecrets%2Fx",
+        "%2F..%2Fother/secrets/x",
+        "%2Fsecrets%2Fx",
+        "/%73ecrets/%78",
+        "/secrets/x%2Fstatus",
+        "/secrets/x%00",
+        "/secrets/x%2525",
+        "/secrets//x",
+        "//secrets/x",
+        "/secrets/x//",
+        "/Secrets/x",
+        "/secret/x",
+        "/secrets;a/x",
+        "/pods/x%2Fexec",
+        "/pods/x/exec/more",
+        "/pods/x/log/../exec",
+        "/pods/x/proxy/",
+        "/pods/x/proxy/../exec",
+        "/pods/x:80/proxy/",
+        "/status",
+        "/status/x",
+        "/finalize",
+        "/namespaces/other/secrets/x",
+        "/namespaces/other/finalize",
+        "/watch/secrets",
+        "/bindings/x",
+    ):
         yield from ((method, MINE + path) for method in ("GET", "POST", "PUT", "DELETE"))
-    for path in ("/api/v1/namespaces//secrets", "/api/v1/namespaces//secrets/x", "/api/v1/namespaces/../secrets",
-                 "/api/v1/namespaces/*/secrets", "/apis//v1/namespaces/mine/secrets/x", "/" + MINE + "/secrets/x",
-                 "/api/v2/namespaces/mine/secrets/x", "/apis/example.test/v1/namespaces/../widgets",
-                 "/api/v1/watch/namespaces/mine/pods/x/exec", "/api/v1/watch/namespaces/mine/secrets/x",
-                 "/apis/authorization.k8s.io/v1/subjectaccessreviews/x",
-                 "/apis/authentication.k8s.io/v1/tokenreviews/x",
-                 "/apis/authorization.k8s.io/v1/namespaces/mine/subjectaccessreviews",
-                 "/apis/authorization.k8s.io/v1/localsubjectaccessreviews"):
+    for path in (
+        "/api/v1/namespaces//secrets",
+        "/api/v1/namespaces//secrets/x",
+        "/api/v1/namespaces/../secrets",
+        "/api/v1/namespaces/*/secrets",
+        "/apis//v1/namespaces/mine/secrets/x",
+        "/" + MINE + "/secrets/x",
+        "/api/v2/namespaces/mine/secrets/x",
+        "/apis/example.test/v1/namespaces/../widgets",
+        "/api/v1/watch/namespaces/mine/pods/x/exec",
+        "/api/v1/watch/namespaces/mine/secrets/x",
+        "/apis/authorization.k8s.io/v1/subjectaccessreviews/x",
+        "/apis/authentication.k8s.io/v1/tokenreviews/x",
+        "/apis/authorization.k8s.io/v1/namespaces/mine/subjectaccessreviews",
+        "/apis/authorization.k8s.io/v1/localsubjectaccessreviews",
+    ):
         yield from ((method, path) for method in ("GET", "POST"))
 
 
@@ -241,24 +335,58 @@ def odd_requests():
         yield from ((method, path) for method in ("HEAD", "OPTIONS", "PUT", "PATCH", "LIST", "WATCH", "CREATE", "get"))
     name, node = "fieldSelector=metadata.name%3D", "fieldSelector=spec.nodeName%3D"
     for path in (MINE + "/secrets", "/api/v1/secrets", "/api/v1/pods", "/api/v1/nodes", "/api/v1/watch/pods"):
-        for query in (name + "x", f"{name}x&{name}y", f"{name}y&{name}x", f"{name}x,metadata.name%3Dy", name + "mine/x",
-                      "fieldSelector=metadata.name!%3Dx", f"fieldSelector=&{name}x", f"watch=1&{name}x",
-                      "watch=0&watch=1", "namespace=mine", node + "x", f"{node}y&{node}x"):
+        for query in (
+            name + "x",
+            f"{name}x&{name}y",
+            f"{name}y&{name}x",
+            f"{name}x,metadata.name%3Dy",
+            name + "mine/x",
+            "fieldSelector=metadata.name!%3Dx",
+            f"fieldSelector=&{name}x",
+            f"watch=1&{name}x",
+            "watch=0&watch=1",
+            "namespace=mine",
+            node + "x",
+            f"{node}y&{node}x",
+        ):
             yield "GET", f"{path}?{query}"
     yield "DELETE", f"{MINE}/secrets?{name}x"
     yield "GET", MINE + "/secrets/x?watch=1"
     yield from (("POST", f"{MINE}/pods/x/{subresource}?dryRun=All") for subresource in ("exec", "proxy/"))
-    for path in ("/", "/api", "/apis", "/api/v1", "/apis/apps/v1", "/version", "/healthz", "/livez", "/readyz",
-                 "/metrics", "/%6detrics", "/healthz/../metrics", "/openapi/v3", "/openid/v1/jwks",
-                 "/.well-known/openid-configuration", "/logs/", "/unknown"):
+    for path in (
+        "/",
+        "/api",
+        "/apis",
+        "/api/v1",
+        "/apis/apps/v1",
+        "/version",
+        "/healthz",
+        "/livez",
+        "/readyz",
+        "/metrics",
+        "/%6detrics",
+        "/healthz/../metrics",
+        "/openapi/v3",
+        "/openid/v1/jwks",
+        "/.well-known/openid-configuration",
+        "/logs/",
+        "/unknown",
+    ):
         yield "GET", path
 
 
 def requests_with_headers():
     for header_set in ("spdy", "websocket", "h2c"):
-        for path in ("/pods/x/exec?command=id&stdout=1", "/pods/x/attach?stdout=1", "/pods/x/portforward?ports=80",
-                     "/pods/x/portforward?ports=80,http", "/pods/x/exec?command=id&stdout=1&container=c&container=d",
-                     "/pods/x/exec?command=id&stdout=1&container=d&container=c", "/pods/x/log", "/pods/x/proxy/"):
+        for path in (
+            "/pods/x/exec?command=id&stdout=1",
+            "/pods/x/attach?stdout=1",
+            "/pods/x/portforward?ports=80",
+            "/pods/x/portforward?ports=80,http",
+            "/pods/x/exec?command=id&stdout=1&container=c&container=d",
+            "/pods/x/exec?command=id&stdout=1&container=d&container=c",
+            "/pods/x/log",
+            "/pods/x/proxy/",
+        ):
             yield from ((method, MINE + path, header_set) for method in ("GET", "POST"))
         yield "GET", MINE + "/secrets/x", header_set
         yield "GET", "/api/v1/nodes/x/proxy/", header_set

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Replays the authorization matrix against kube-apiserver's recorded outcomes (tools/dev conformance authorization)."""
+
 import sys
 
 from harness import SOURCE, equal, main

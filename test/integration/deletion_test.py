@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Nothing is deleted, or left behind, because it cannot be seen: aggregated APIs, corrupt and encrypted values."""
+
 import json
 import pathlib
 import time
@@ -46,8 +47,12 @@ def create(thing):
 
 
 def reference_to(thing):
-    return {"apiVersion": thing["apiVersion"], "kind": thing["kind"],
-            "name": thing["metadata"]["name"], "uid": thing["metadata"]["uid"]}
+    return {
+        "apiVersion": thing["apiVersion"],
+        "kind": thing["kind"],
+        "name": thing["metadata"]["name"],
+        "uid": thing["metadata"]["uid"],
+    }
 
 
 def config_map(name, *owners):
@@ -56,8 +61,13 @@ def config_map(name, *owners):
 
 
 def add_rule(namespace, name, *owners):
-    metadata = {"namespace": namespace, "name": name, "uid": "uid-" + name, "resourceVersion": "1",
-                "ownerReferences": [reference_to(owner) for owner in owners]}
+    metadata = {
+        "namespace": namespace,
+        "name": name,
+        "uid": "uid-" + name,
+        "resourceVersion": "1",
+        "ownerReferences": [reference_to(owner) for owner in owners],
+    }
     rules[namespace, name] = {"apiVersion": GROUP + "/v1", "kind": "Rule", "metadata": metadata}
     return rules[namespace, name]
 
@@ -67,10 +77,21 @@ def exists(*what):
 
 
 def register(group, service, port):
-    create({"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": {"name": "v1." + group},
-            "spec": {"group": group, "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 100,
-                     "insecureSkipTLSVerify": True,
-                     "service": {"namespace": "default", "name": service, "port": port}}})
+    create(
+        {
+            "apiVersion": "apiregistration.k8s.io/v1",
+            "kind": "APIService",
+            "metadata": {"name": "v1." + group},
+            "spec": {
+                "group": group,
+                "version": "v1",
+                "groupPriorityMinimum": 100,
+                "versionPriority": 100,
+                "insecureSkipTLSVerify": True,
+                "service": {"namespace": "default", "name": service, "port": port},
+            },
+        }
+    )
 
 
 def owner_references_cross_into_an_aggregated_api():
@@ -103,6 +124,7 @@ def a_namespace_waits_only_for_a_server_that_has_objects():
     def failures():
         conditions = c.kubectl_json("get", "namespace", "tenant")["status"]["conditions"]
         return [x["message"] for x in conditions if x["reason"] == "DiscoveryFailed"]
+
     message = eventually("a condition", failures)[0]
     equal((GROUP in message, "dead.example.com" in message), (True, False), message)
     state["down"] = False
@@ -117,10 +139,19 @@ def deeply_nested_objects_stop_neither_lists_nor_controllers():
         schema = {"type": "object", "properties": {"a": schema}}
     root = {"type": "object", "x-kubernetes-preserve-unknown-fields": True, "properties": {"a": schema}}
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": root}}
-    create({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+    create(
+        {
+            "apiVersion": "apiextensions.k8s.io/v1",
+            "kind": "CustomResourceDefinition",
             "metadata": {"name": "wells.deep.example.com"},
-            "spec": {"group": "deep.example.com", "scope": "Namespaced", "versions": [version],
-                     "names": {"plural": "wells", "kind": "Well"}}})
+            "spec": {
+                "group": "deep.example.com",
+                "scope": "Namespaced",
+                "versions": [version],
+                "names": {"plural": "wells", "kind": "Well"},
+            },
+        }
+    )
     path = "/apis/deep.example.com/v1/namespaces/default/wells"
     eventually("it is served", lambda: c.kubectl("get", "--raw", path))
     for name, spec in (("maps", '{"a":' * 510 + "1" + "}" * 510), ("lists", "[" * 511 + "]" * 511)):
@@ -140,12 +171,24 @@ def nothing_is_created_in_a_namespace_that_was_deleted_during_a_webhook():
             return {**review, "response": {"uid": review["request"]["uid"], "allowed": True}}
 
     port, ca = serve(Deleter, "deleter")
-    create({"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration",
+    create(
+        {
+            "apiVersion": "admissionregistration.k8s.io/v1",
+            "kind": "ValidatingWebhookConfiguration",
             "metadata": {"name": "deleter"},
-            "webhooks": [{"name": "deleter.example.com", "admissionReviewVersions": ["v1"], "sideEffects": "None",
-                          "clientConfig": {"url": f"https://localhost:{port}/", "caBundle": ca},
-                          "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"],
-                                     "resources": ["secrets"]}]}]})
+            "webhooks": [
+                {
+                    "name": "deleter.example.com",
+                    "admissionReviewVersions": ["v1"],
+                    "sideEffects": "None",
+                    "clientConfig": {"url": f"https://localhost:{port}/", "caBundle": ca},
+                    "rules": [
+                        {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["secrets"]}
+                    ],
+                }
+            ],
+        }
+    )
     c.kubectl("create", "namespace", "racing")
     contains(c.kubectl("create", "secret", "generic", "late", "-n", "racing", check=False)[1], "being terminated")
     c.kubectl("delete", "validatingwebhookconfiguration", "deleter")
@@ -157,8 +200,11 @@ def a_corrupt_value_is_an_error_until_it_is_removed():
     c.coxctl("put", key, "garbage")
     for request in (["secret", "owner"], ["secrets"], ["secrets", "-A"]):
         contains(c.kubectl("get", *request, check=False)[1], f"`coxctl del {key}`")
-    for request in (["delete", "secret", "owner"], ["create", "secret", "generic", "owner"],
-                    ["get", "--raw", "/api/v1/secrets?watch=1&timeoutSeconds=1"]):
+    for request in (
+        ["delete", "secret", "owner"],
+        ["create", "secret", "generic", "owner"],
+        ["get", "--raw", "/api/v1/secrets?watch=1&timeoutSeconds=1"],
+    ):
         contains(c.kubectl(*request, check=False)[1], f"`coxctl del {key}`")
     c.kubectl("get", "secrets", "-n", "kube-system")
     # The collector has caught up once it removes this one.
@@ -191,12 +237,14 @@ def the_api_server_does_not_start_on_encrypted_values():
     equal(c.kubectl("get", "--raw", "/readyz", check=False)[0], 1)
 
 
-main([
-    deeply_nested_objects_stop_neither_lists_nor_controllers,
-    nothing_is_created_in_a_namespace_that_was_deleted_during_a_webhook,
-    owner_references_cross_into_an_aggregated_api,
-    a_namespace_waits_only_for_a_server_that_has_objects,
-    a_corrupt_value_is_an_error_until_it_is_removed,
-    a_corrupt_value_stops_only_the_controllers_that_need_its_resource,
-    the_api_server_does_not_start_on_encrypted_values,
-])
+main(
+    [
+        deeply_nested_objects_stop_neither_lists_nor_controllers,
+        nothing_is_created_in_a_namespace_that_was_deleted_during_a_webhook,
+        owner_references_cross_into_an_aggregated_api,
+        a_namespace_waits_only_for_a_server_that_has_objects,
+        a_corrupt_value_is_an_error_until_it_is_removed,
+        a_corrupt_value_stops_only_the_controllers_that_need_its_resource,
+        the_api_server_does_not_start_on_encrypted_values,
+    ]
+)

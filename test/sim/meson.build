@@ -3,7 +3,7 @@ sources = files(
   'clients.cc', 'cluster.cc', 'faults.cc', 'host.cc', 'journal.cc', 'judge.cc', 'lease_clients.cc', 'main.cc', 'reference.cc', 'sim_disk.cc', 'sim_env.cc',
   'sim_fs.cc', 'sim_net.cc', 'storms.cc', 'watchers.cc', 'world.cc')
 sim_exe = executable('sim', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  cpp_pch: joined ? [] : 'pch/sim_pch.h',
+  cpp_pch: 'pch/sim_pch.h',
   override_options: hot, dependencies: [kv_node_dep, kv_replica_dep, raft_wire_dep, linearizable_dep])
 if get_option('b_sanitize') == 'none'
   test('sim-1', sim_exe, suite: 'sim', args: ['--seeds', '1000'], timeout: 600)
