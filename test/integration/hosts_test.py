@@ -116,7 +116,7 @@ def who_may_not_join_is_told_why():
     code, out = b.coxctl(*line, "--name", "b", "--address", "127.0.0.11", *FLAGS, check=False)
     contains(out, "is already in use on 127.0.0.11")
     code, out = b.coxctl(*line, "--name", "B b", "--address", b.address, *FLAGS, check=False)
-    contains(out, 'the name "B b" is none')
+    contains(out, 'invalid node name "B b"')
     contains(b.join(line, "--dry-run"), "add https://127.0.0.12:")
 
 
@@ -253,7 +253,7 @@ def a_host_gets_another_address():
     code, out = d.coxctl("start", "--address", "192.0.2.1", check=False)
     contains(out, "is not an address of this host")
     d.address = "127.0.0.24"
-    contains(d.coxctl("start", "--address", d.address, errors=True), "d is at 127.0.0.24 now")
+    contains(d.coxctl("start", "--address", d.address, errors=True), "d moved to 127.0.0.24")
     contains(json.dumps(a.members()["d"]), f"https://{d.address}:{peer}")
     balance(a)
     contains(d.coxctl("status"), d.address)
