@@ -202,7 +202,7 @@ TEST(Stages, NamesWhatAFileHasThatIsNotKnown) {
     };
     EXPECT_EQ(why("resourceRef: {kind: Pod}"), "0") << "without a selector it is never used";
     EXPECT_EQ(why("resourceRef: {kind: Pud}, selector: {}"),
-              "stage s.spec.resourceRef: no kind Pud in v1");
+              "stage s.spec.resourceRef: unknown kind Pud in v1");
     EXPECT_EQ(why("resourceRef: {kind: Pod}, selector: {}, delays: {}"),
               "stage s.spec: the field delays is not supported");
     EXPECT_EQ(why("resourceRef: {kind: Pod}, selector: {matchExpressions: [{key: .a, operator: "

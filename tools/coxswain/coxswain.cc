@@ -12,6 +12,7 @@
 #include <fstream>
 
 #include "base/log.h"
+#include "hosts/lifecycle/role_supervisor.h"
 #include "hosts/lifecycle/systemd_notify.h"
 #include "tools/coxswain/api_role.h"
 #include "tools/coxswain/config.h"
@@ -19,7 +20,6 @@
 #include "tools/coxswain/control_role.h"
 #include "tools/coxswain/envtest_programs.h"
 #include "tools/coxswain/host_role.h"
-#include "tools/coxswain/role_supervisor.h"
 #include "tools/coxswain/store_role.h"
 #include "tools/describe.h"
 #include "tools/version.h"
@@ -88,6 +88,20 @@ int run_apiserver(const Config& config, const sigset_t& signals) {
     return 0;
 }
 
+base::Result<std::unique_ptr<tools::RoleSupervisor>> supervise_roles(const tools::Config& config,
+                                                                     tools::ApiRole& api,
+                                                                     tools::StoreRole& store) {
+    TRY_VOID(tools::ControlRole::check(config));
+    return tools::RoleSupervisor::start(
+        {.member = config.name,
+         .lease_duration = std::chrono::seconds(config.election.lease_seconds),
+         .argv = g_command_line,
+         .api_ready = [&api] { return api.ready(); },
+         .role_access = [&api](const tools::ElectedRole& role) { return api.role_access(role); },
+         .api_client = [&api](const tools::ElectedRole& role) { return api.client(role); },
+         .store_client = [&store](base::Loop& loop) { return store.client(loop); }});
+}
+
 // With what a master needs once it is promoted kept up to date.
 int run_standby(const sigset_t& signals, tools::StoreRole& store, tools::HostRole* keys) {
     tools::notify_service_manager("READY=1");
@@ -123,7 +137,7 @@ int run_server(const Config& config, const sigset_t& signals) {
     base::Result<std::unique_ptr<tools::RoleSupervisor>> supervisor = nullptr;
     base::Result<std::unique_ptr<tools::ControlRole>> control = nullptr;
     if (config.isolates_roles())
-        supervisor = tools::RoleSupervisor::start(config, g_command_line, **api, **store);
+        supervisor = supervise_roles(config, **api, **store);
     else
         control = tools::ControlRole::start(config, {.controllers = true, .scheduler = true},
                                             {.api = api->get(), .store = store->get()});

@@ -1,4 +1,4 @@
-#include "tools/coxswain/role_supervisor.h"
+#include "hosts/lifecycle/role_supervisor.h"
 
 #include <fmt/format.h>
 
@@ -10,7 +10,6 @@
 #include "base/metrics.h"
 #include "hosts/lifecycle/child_process.h"
 #include "hosts/presence.h"
-#include "tools/coxswain/control_role.h"
 
 namespace tools {
 namespace {
@@ -46,18 +45,16 @@ base::Task<void> release_lease(std::shared_ptr<api::Client> client, std::string 
 }  // namespace
 
 struct RoleSupervisor::Impl {
-    Impl(const Config& config, std::vector<std::string> command_line, ApiRole& api_role)
-        : member(config.name),
+    explicit Impl(Options given)
+        : options(std::move(given)),
           // By then another member has taken over, and a merely slow role has had its chance.
-          hang_timeout(std::max<base::Millis>(kMinHangTimeout, 2s * config.election.lease_seconds)),
-          argv(std::move(command_line)),
-          api(api_role),
-          roles{{kControllersRole, api.client(kControllersRole)},
-                {kSchedulerRole, api.client(kSchedulerRole)}} {}
+          hang_timeout(std::max<base::Millis>(kMinHangTimeout, 2 * options.lease_duration)),
+          roles{{kControllersRole, options.api_client(kControllersRole)},
+                {kSchedulerRole, options.api_client(kSchedulerRole)}} {}
 
     base::Status spawn(Supervised* s) {
-        TRY(s->channel, RoleChannel::create(api.role_access(s->role)));
-        std::vector<std::string> words = argv;
+        TRY(s->channel, RoleChannel::create(options.role_access(s->role)));
+        std::vector<std::string> words = options.argv;
         words[1] = std::string("__") + s->role.name;
         TRY(s->process,
             ChildProcess::spawn(std::move(words), s->channel->fd(), RoleChannel::kInheritedFd));
@@ -90,7 +87,7 @@ struct RoleSupervisor::Impl {
 
     base::Awaitable<void> supervise(Supervised* s) {
         auto& restarts = restart_counter(s->role);
-        while (!is_present || !api.ready())
+        while (!is_present || !options.api_ready())
             if (const auto slept = co_await base::sleep_for(10ms); !slept) co_return;
         for (base::Millis backoff = kFirstBackoff; !tasks.stopping();
              backoff = std::min(2 * backoff, kMaxBackoff)) {
@@ -102,7 +99,7 @@ struct RoleSupervisor::Impl {
             LOG_ERROR("supervisor", "the {} process {}; restarting it in {} s", s->role.name,
                       *failure, backoff / 1s);
             // If this fails, the Lease expires instead.
-            (void)co_await release_lease(s->client, s->role.component, member);
+            (void)co_await release_lease(s->client, s->role.component, options.member);
             if (tasks.stopping()) co_return;
             if (const auto slept = co_await base::sleep_for(backoff); !slept) co_return;
         }
@@ -133,10 +130,8 @@ struct RoleSupervisor::Impl {
         presence.reset();
     }
 
-    const std::string member;
+    const Options options;
     const base::Millis hang_timeout;
-    const std::vector<std::string> argv;
-    ApiRole& api;
     base::Loop loop{"supervisor"};
     base::TaskGroup tasks{loop};
     Supervised roles[2];
@@ -150,18 +145,14 @@ RoleSupervisor::~RoleSupervisor() {
     stop();
 }
 
-base::Result<std::unique_ptr<RoleSupervisor>> RoleSupervisor::start(const Config& config,
-                                                                    std::vector<std::string> argv,
-                                                                    ApiRole& api,
-                                                                    StoreRole& store) {
-    CHECK(argv.size() >= 2, "the command line names the program and its command");
-    TRY_VOID(ControlRole::check(config));
-    auto impl = std::make_unique<Impl>(config, std::move(argv), api);
+std::unique_ptr<RoleSupervisor> RoleSupervisor::start(Options options) {
+    CHECK(options.argv.size() >= 2, "the command line names the program and its command");
+    auto impl = std::make_unique<Impl>(std::move(options));
     impl->loop.start();
-    impl->loop.run_and_wait([self = impl.get(), &store] {
-        self->presence =
-            std::make_unique<hosts::Presence>(self->loop, store.client(self->loop), self->member,
-                                              [self] { self->is_present = true; });
+    impl->loop.run_and_wait([self = impl.get()] {
+        self->presence = std::make_unique<hosts::Presence>(
+            self->loop, self->options.store_client(self->loop), self->options.member,
+            [self] { self->is_present = true; });
         self->presence->start();
         for (auto& s : self->roles)
             self->tasks.spawn(s.role.name, self->supervise(&s));
