@@ -115,18 +115,20 @@ std::vector<std::string> default_kubeconfigs() {
 
 base::Result<net::Headers> read_impersonation(const KubeconfigEntry& user) {
     using Strings = std::vector<std::string>;
-    using Extra = std::map<std::string, Strings>;
     net::Headers out;
     TRY(const auto name, user.get<std::string>("as"));
     TRY(const auto uid, user.get<std::string>("as-uid"));
     TRY(const auto groups, user.get<Strings>("as-groups"));
-    TRY(const auto extra, user.get<Extra>("as-user-extra"));
+    TRY(const auto extra, user.get<json::object>("as-user-extra"));
     if (!uid.empty()) out.add("impersonate-uid", uid);
     for (const auto& group : groups)
         out.add("impersonate-group", group);
-    for (const auto& [key, values] : extra)
-        for (const auto& value : values)
-            out.add("impersonate-extra-" + net::percent_encode(key), value);
+    for (const auto& entry : extra) {
+        const auto values = json::try_value_to<Strings>(entry.value());
+        if (!values) return user.error("as-user-extra", "has a value of the wrong type");
+        for (const auto& value : *values)
+            out.add("impersonate-extra-" + net::percent_encode(std::string(entry.key())), value);
+    }
     if (name.empty() && !out.empty())
         return user.error("as", "is required to impersonate a UID, groups or extras");
     if (!name.empty()) out.add("impersonate-user", name);
