@@ -89,8 +89,20 @@ base::Result<hosts::JoinAnswer> ask(const MasterHost& host, const std::string& a
     request.request = own.request;
     net::ClientTls tls;
     tls.ca = net::PemSource::from_text(authority);
-    TRY(const net::Response answer,
-        http_call(api + std::string(hosts::kJoinPath), tls, kCallTimeout, hosts::encode(request)));
+    const auto send = [&] {
+        return http_call(api + std::string(hosts::kJoinPath), tls, kCallTimeout,
+                         hosts::encode(request));
+    };
+    // Just after a CA rotation, the listener presents its previous certificate until it reloads.
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(5);
+    auto sent = send();
+    while (!sent && !net::maybe_processed(sent.error()) &&
+           std::chrono::steady_clock::now() < deadline) {
+        std::this_thread::sleep_for(base::Millis(250));
+        sent = send();
+    }
+    if (!sent) return sent.error();
+    const net::Response& answer = *sent;
     if (answer.status != 200)
         return base::Error(base::Code::kPermissionDenied, std::string(answer.text()));
     return hosts::decode_join_answer(answer.text());
