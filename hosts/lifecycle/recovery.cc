@@ -160,7 +160,9 @@ base::Status recover(const RecoveryOptions& flags) {
     const bool asks = !ran || host.is_standby();
     if (kept && !flags.force && asks && others_have_majority(host, kept->members))
         kept = base::Error(base::Code::kFailedPrecondition, kHasMajority);
-    if (kept && host.is_standby() && !keyring_in(kept->file))
+    std::error_code ignored;
+    if (host.is_standby() && (kept ? !keyring_in(kept->file)
+                                   : !std::filesystem::exists(host.data_dir() + "/db", ignored)))
         kept = base::Error(base::Code::kFailedPrecondition,
                            "this standby has not received the cluster's data; restore a snapshot "
                            "with coxctl restore");
