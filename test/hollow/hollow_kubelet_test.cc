@@ -98,9 +98,9 @@ TEST(Spdy, ReadsStreamsAndTheirBytes) {
     deflateInit(&out, Z_DEFAULT_COMPRESSION);
     std::string bytes = open_stream(&out, 1, "streamtype", "error");
     bytes += open_stream(&out, 3, "streamtype", "data");
-    bytes += SpdyCodec::data(3, "hello", true) + SpdyCodec::pong(7);
+    bytes += net::SpdyCodec::data(3, "hello", true) + net::SpdyCodec::pong(7);
     deflateEnd(&out);
-    SpdyCodec codec;
+    net::SpdyCodec codec;
     std::string seen;
     for (const char c : bytes) {
         codec.add({&c, 1});
