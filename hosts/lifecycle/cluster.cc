@@ -19,6 +19,7 @@
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/haproxy.h"
 #include "hosts/lifecycle/http_call.h"
+#include "hosts/lifecycle/settings.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/store_call.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -80,6 +81,7 @@ base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
                                       " is not empty and does not contain a cluster");
     Cluster cluster(options);
     cluster.options_.directory = full_path(options.directory);
+    TRY_VOID(check_storable_path("--dir", cluster.options_.directory));
     TRY_VOID(base::make_directories(cluster.options_.directory, 0700));
     std::vector<std::uint16_t> ports;
     const auto count = static_cast<std::size_t>(options.members) * 3 + 1;
@@ -235,24 +237,30 @@ base::Result<Cluster> Cluster::open(const std::string& directory) {
                                " does not contain a cluster (no cluster.yaml)");
     const auto root = api::parse_yaml(*text);
     if (!root) return root.error().with_context(directory + "/cluster.yaml");
+    const char* last_key = "";
+    const auto field = [&](const boost::json::value& object,
+                           const char* key) -> const boost::json::value& {
+        last_key = key;
+        return object.at(key);
+    };
     try {
-        options.insecure = boost::json::value_to<bool>(root->at("insecure"));
-        options.haproxy = boost::json::value_to<bool>(root->at("haproxy"));
-        options.hollow_nodes = boost::json::value_to<int>(root->at("hollow-nodes"));
+        options.insecure = boost::json::value_to<bool>(field(*root, "insecure"));
+        options.haproxy = boost::json::value_to<bool>(field(*root, "haproxy"));
+        options.hollow_nodes = boost::json::value_to<int>(field(*root, "hollow-nodes"));
         Cluster cluster(options);
-        cluster.haproxy_port_ = boost::json::value_to<std::uint16_t>(root->at("haproxy-port"));
-        for (const auto& m : root->at("members").as_array())
-            cluster.members_.push_back({boost::json::value_to<std::string>(m.at("name")),
-                                        boost::json::value_to<std::uint16_t>(m.at("client")),
-                                        boost::json::value_to<std::uint16_t>(m.at("peer")),
-                                        boost::json::value_to<std::uint16_t>(m.at("api"))});
+        cluster.haproxy_port_ = boost::json::value_to<std::uint16_t>(field(*root, "haproxy-port"));
+        for (const auto& m : field(*root, "members").as_array())
+            cluster.members_.push_back({boost::json::value_to<std::string>(field(m, "name")),
+                                        boost::json::value_to<std::uint16_t>(field(m, "client")),
+                                        boost::json::value_to<std::uint16_t>(field(m, "peer")),
+                                        boost::json::value_to<std::uint16_t>(field(m, "api"))});
         cluster.options_.members = static_cast<int>(cluster.members_.size());
         if (cluster.members_.empty())
             return base::data_loss(directory + "/cluster.yaml lists no members");
         return cluster;
-    } catch (const std::exception& e) {
-        return base::data_loss(directory +
-                               "/cluster.yaml has a missing or invalid field: " + e.what());
+    } catch (const std::exception&) {
+        return base::data_loss(
+            fmt::format("{}/cluster.yaml: {} is missing or invalid", directory, last_key));
     }
 }
 

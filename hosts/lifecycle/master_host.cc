@@ -58,9 +58,7 @@ std::string server_program() {
 
 // The same from every working directory. A control character could not be put into a unit file.
 base::Result<std::string> absolute_path(const std::string& path, const char* flag) {
-    if (path.empty() || std::ranges::any_of(path, [](unsigned char c) { return c < 0x20; }))
-        return base::invalid_argument(
-            fmt::format("{} is empty or contains a control character", flag));
+    TRY_VOID(check_storable_path(flag, path));
     return fs::absolute(path).string();
 }
 

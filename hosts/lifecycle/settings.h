@@ -26,12 +26,15 @@ struct Settings {
     std::vector<std::string> list(std::string_view key) const;
     // The first of list(key), or `fallback`.
     std::string text(std::string_view key, std::string_view fallback = "") const;
-    // Whether text(key) is one of YAML's spellings of true.
+    // Whether text(key) is a spelling of true that the server accepts.
     bool is_true(std::string_view key) const;
 };
 
 // Accepts UTF-8, and UTF-16 with a byte order mark. Empty documents are ignored. Returns
 // InvalidArgument, as "`source`:LINE: problem", for anything but a single mapping.
 base::Result<Settings> parse_settings(std::string_view text, std::string_view source);
+
+// InvalidArgument, naming `flag`, unless `path` can be stored in config.yaml and a systemd unit.
+base::Status check_storable_path(std::string_view flag, std::string_view path);
 
 }  // namespace tools

@@ -40,6 +40,32 @@ TEST(Settings, KeepsRepeatedKeysWithTheirLines) {
     EXPECT_EQ(settings->text("a"), "1");
 }
 
+TEST(Settings, ToleratesWhatEarlierReleasesAccepted) {
+    const auto settings = parse_settings(
+        "\xEF\xBB\xBF# f\xFCr\nkeep: 7 # f\xFCr\nquoted: 'it''s # not' # \xFC\nlist:\n-\ta\n- \tb\n"
+        "flow: [c,\n\t]\n",
+        "f");
+    ASSERT_TRUE(settings) << settings.error().message;
+    EXPECT_EQ(settings->text("keep"), "7");
+    EXPECT_EQ(settings->text("quoted"), "it's # not");
+    EXPECT_EQ(settings->list("list"), Texts({"a", "b"}));
+    EXPECT_EQ(settings->list("flow"), Texts({"c"}));
+}
+
+TEST(Settings, AHashInsideAMultiLineScalarIsNotAComment) {
+    const auto settings = parse_settings("a: >-\n  #abc\nb: \"x\n  #y\"\nc: >\n  z", "f");
+    ASSERT_TRUE(settings) << settings.error().message;
+    EXPECT_EQ(settings->text("a"), "#abc");
+    EXPECT_EQ(settings->text("b"), "x #y");
+    EXPECT_EQ(settings->text("c"), "z");
+}
+
+TEST(Settings, OnlyPathsThatReadBackAreStorable) {
+    EXPECT_TRUE(check_storable_path("--dir", "/srv/caf\xC3\xA9 \"a\" #1"));
+    for (const char* path : {"", "/caf\xE9", "/a\nb", "/a\x7F", "/a\xC2\x85z"})
+        EXPECT_FALSE(check_storable_path("--dir", path)) << path;
+}
+
 TEST(Settings, ReadsUtf16) {
     const auto settings = parse_settings(std::string("\xFF\xFEx\0:\0 \0y\0", 10), "f");
     ASSERT_TRUE(settings);
