@@ -167,6 +167,16 @@ def a_restart_keeps_the_number_of_keys():
     eventually("it knows them", lambda: Page(members[2]).value("etcd_debugging_mvcc_keys_total") == keys)
 
 
+def a_restart_keeps_the_time_of_the_last_snapshot():
+    alone = Store("scheduled", "--snapshot-dir", root / "scheduled-snapshots")
+    alone.start("--snapshot-schedule", "1s").ready()
+    taken = eventually("it has saved one", lambda: Page(alone).samples["coxswain_snapshot_timestamp_seconds", ()])
+    alone.stop()
+    alone.start("--snapshot-schedule", "12h").ready()
+    equal(abs(Page(alone).value("coxswain_snapshot_timestamp_seconds") - taken) < 30, True)
+    alone.stop()
+
+
 def etcd_calls_them_the_same():
     if shutil.which("etcd") is None:
         raise Skip("no etcd")
@@ -242,4 +252,4 @@ def who_is_to_stop_serves_on_and_says_so():
 
 
 main([everything_is_healthy, corruption_is_not_ready_but_alive, metrics_tell_what_was_done, watches_are_counted_while_they_are_open,
-      a_restart_keeps_the_number_of_keys, etcd_calls_them_the_same, who_is_to_stop_serves_on_and_says_so, without_a_majority_it_is_alive_and_not_ready])
+      a_restart_keeps_the_number_of_keys, a_restart_keeps_the_time_of_the_last_snapshot, etcd_calls_them_the_same, who_is_to_stop_serves_on_and_says_so, without_a_majority_it_is_alive_and_not_ready])

@@ -1,6 +1,7 @@
 #include "tools/coxswain/store_role.h"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 #include <algorithm>
 #include <stop_token>
 #include <utility>
@@ -240,10 +241,28 @@ struct StoreRole::Impl {
         return begin_snapshots();
     }
 
+    kvstore::SnapshotSeries snapshot_series() const {
+        const std::string beside = config.store.data_dir + "/../snapshots";
+        return kvstore::SnapshotSeries(
+            {config.store.snapshot_dir.empty() ? beside : config.store.snapshot_dir, config.name,
+             static_cast<std::size_t>(config.store.snapshot_keep)});
+    }
+
+    static base::Gauge& last_snapshot_time() {
+        static auto& last =
+            base::metrics().gauge("coxswain_snapshot_timestamp_seconds",
+                                  "Unix time in seconds of this member's last scheduled snapshot.");
+        return last;
+    }
+
     base::Status begin_snapshots() {
         if (config.store.snapshot_schedule.empty()) return {};
         TRY(times, snapshot_times(config.store));
         next_snapshot = times(Clock::now());
+        struct stat newest {};
+        const auto files = snapshot_series().files();
+        if (!files.empty() && ::stat(files.back().c_str(), &newest) == 0)
+            last_snapshot_time().set(newest.st_mtime);
         snapshots.emplace(loop);
         // The clock may be set meanwhile.
         snapshots->every(kSnapshotCheck, [this] {
@@ -254,15 +273,11 @@ struct StoreRole::Impl {
 
     void save_snapshot() {
         next_snapshot.reset();
-        const std::string beside = config.store.data_dir + "/../snapshots";
-        kvstore::SnapshotSeries series(
-            {config.store.snapshot_dir.empty() ? beside : config.store.snapshot_dir, config.name,
-             static_cast<std::size_t>(config.store.snapshot_keep)});
         auto source = std::make_shared<kvstore::SnapshotExport>(machine->shared_database());
         auto saved = std::make_shared<std::optional<base::Result<std::string>>>();
         machine->in_background(
             kvstore::Lane::kLong,
-            [series, source, saved, stop = stopping.get_token()] {
+            [series = snapshot_series(), source, saved, stop = stopping.get_token()] {
                 *saved = series.add(*source, Clock::now(), stop);
             },
             [this, saved] {
@@ -272,9 +287,7 @@ struct StoreRole::Impl {
     }
 
     static void note_snapshot(const base::Result<std::string>& saved) {
-        static auto& last =
-            base::metrics().gauge("coxswain_snapshot_timestamp_seconds",
-                                  "Unix time in seconds of this member's last scheduled snapshot.");
+        auto& last = last_snapshot_time();
         if (!saved)
             return LOG_ERROR("store", "cannot save the scheduled snapshot: {}",
                              saved.error().message);
