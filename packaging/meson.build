@@ -14,7 +14,15 @@ endif
 
 pkg = import('pkgconfig')
 version = meson.project_version()
-archives = [static_library('coxswain-raft', install: true, build_by_default: false,
+gcc = find_program('g++', required: false)
+for_gcc = []
+if cpp.get_id() == 'clang' and gcc.found() and not meson.is_cross_build()
+  strong = custom_target(input: 'asio_for_gcc.cc', output: 'asio_for_gcc.tmp',
+    command: [gcc, '-std=c++20', '-O2', '-fPIC', asio_args, '-c', '@INPUT@', '-o', '@OUTPUT@'])
+  # Weak, because the library has the rest of its symbols already.
+  for_gcc = custom_target(input: strong, output: 'asio_for_gcc.o', command: ['objcopy', '--weaken', '@INPUT@', '@OUTPUT@'])
+endif
+archives = [static_library('coxswain-raft', for_gcc, install: true, build_by_default: false,
   link_whole: [base_lib, net_lib, raft_core_lib, raft_wal_lib, raft_wire_lib, raft_transport_lib, kv_replica_lib, kv_host_lib])]
 # There are no shared libraries of these, so that whoever links them needs what they need: none of it is private.
 pkg.generate(filebase: 'coxswain-raft', name: 'Coxswain Raft', description: 'A Raft replicated state machine', version: version,
