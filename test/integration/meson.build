@@ -2,22 +2,23 @@
 integration_env = environment()
 integration_env.set('COXSWAIN_BUILD', meson.project_build_root())
 integration_env.set('COXSWAIN_SOURCE', meson.project_source_root())
+in_own_network = find_program('in_own_network')
 # These start first, so that the run does not end with one of them alone.
 long_ones = ['hosts', 'differential', 'etcd_auth', 'package']
 foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth', 'kubectl', 'apply', 'failover', 'command_line', 'breakage',
     'damage', 'snapshot', 'import', 'health_metrics', 'etcdctl', 'etcd3', 'grpc_client', 'tls', 'history', 'contract', 'differential', 'others_faults',
     'service_account', 'serving', 'custom_resources', 'upstream_answers', 'controllers', 'stored_format', 'rights', 'security', 'authorization', 'answers', 'webhooks', 'audit', 'pod_certificates', 'conversion', 'envtest', 'hosts', 'package', 'workloads', 'housekeeping', 'kubelet', 'node_joining', 'aggregation', 'deletion', 'autoscaling', 'stages', 'scheduler', 'chaos',
     'role_isolation', 'host_safety', 'responses', 'docs']
-  test(name, python, args: files(name + '_test.py'), suite: 'integration', protocol: 'tap', timeout: 600,
+  test(name, in_own_network, args: [python.full_path(), files(name + '_test.py')], suite: 'integration', protocol: 'tap', timeout: 600,
     env: integration_env, priority: name in long_ones ? 1 : 0)
 endforeach
 # What upstream's conformance tests check of a master, by their names.
-test('behaviours', python, args: files('../behaviours/run.py'), suite: 'integration', protocol: 'tap', timeout: 600,
+test('behaviours', in_own_network, args: [python.full_path(), files('../behaviours/run.py')], suite: 'integration', protocol: 'tap', timeout: 600,
   env: integration_env, priority: 1)
 # The same on an API server whose store is elsewhere, with controllers that come by HTTP.
 foreach store : ['store', 'etcd']
   foreach name : ['kubectl', 'custom_resources']
-    test(name + '_' + store, python, args: [files(name + '_test.py'), store], suite: 'integration', protocol: 'tap', timeout: 300,
+    test(name + '_' + store, in_own_network, args: [python.full_path(), files(name + '_test.py'), store], suite: 'integration', protocol: 'tap', timeout: 300,
       env: integration_env)
   endforeach
 endforeach
