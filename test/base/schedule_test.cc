@@ -85,15 +85,15 @@ TEST(Schedule, KnowsWhereCronJobsDiffer) {
 TEST(Schedule, SaysWhichFieldIsWrong) {
     const std::pair<const char*, const char*> cases[] = {{"", "five fields"},
                                                          {"* * * *", "five fields"},
-                                                         {"60 * * * *", "no minute"},
-                                                         {"* 24 * * *", "no hour"},
+                                                         {"60 * * * *", "valid minute"},
+                                                         {"* 24 * * *", "valid hour"},
                                                          {"* * 0 * *", "day of the month"},
-                                                         {"* * * 13 *", "no month"},
+                                                         {"* * * 13 *", "valid month"},
                                                          {"* * * * 8", "of the week"},
-                                                         {"5-1 * * * *", "no minute"},
-                                                         {"*/0 * * * *", "no minute"},
-                                                         {"1, * * * *", "no minute"},
-                                                         {"a * * * *", "no minute"},
+                                                         {"5-1 * * * *", "valid minute"},
+                                                         {"*/0 * * * *", "valid minute"},
+                                                         {"1, * * * *", "valid minute"},
+                                                         {"a * * * *", "valid minute"},
                                                          {"@often", "five fields"}};
     for (const auto& [text, wanted] : cases) {
         const auto parsed = Schedule::parse(text);

@@ -92,7 +92,8 @@ std::vector<std::string> seeds() {
     auto* range = txn.mutable_txn()->add_failure()->mutable_request_range();
     range->set_key("a");
     range->set_range_end("z");
-    *txn.mutable_txn()->add_failure()->mutable_request_txn() = txn.txn();
+    const auto nested = txn.txn();
+    *txn.mutable_txn()->add_failure()->mutable_request_txn() = nested;
     Command alarm;
     alarm.mutable_alarm()->set_action(etcdserverpb::AlarmRequest::ACTIVATE);
     alarm.mutable_alarm()->set_alarm(etcdserverpb::NOSPACE);

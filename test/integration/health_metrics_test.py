@@ -168,7 +168,7 @@ def a_restart_keeps_the_number_of_keys():
 
 
 def a_restart_keeps_the_time_of_the_last_snapshot():
-    alone = Store("scheduled", "--snapshot-dir", root / "scheduled-snapshots")
+    alone = Store("scheduled", "--snapshot-dir", root + "/scheduled-snapshots")
     alone.start("--snapshot-schedule", "1s").ready()
     taken = eventually("it has saved one", lambda: Page(alone).samples["coxswain_snapshot_timestamp_seconds", ()])
     alone.stop()

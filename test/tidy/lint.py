@@ -5,6 +5,7 @@ lint.py BUILD-DIR [FILE...]   BUILD-DIR has a Clang compile_commands.json and th
 lint.py --format              formats the files instead
 """
 
+import collections
 import concurrent.futures
 import json
 import os
@@ -55,8 +56,11 @@ def units_of(files):
     sources = [join_sources.read(file) for file in files if file.suffix == ".cc"]
     included = {ROOT / header.name for source in sources for header in source.headers}
     headers = [file for file in files if file.suffix == ".h" and file not in included]
-    tests = [source for source in sources if source.name.parts[0] == "test"]
-    for group in ([source for source in sources if source not in tests], tests):
+    # Each test program has helpers of its own, under names that other programs use too.
+    groups = collections.defaultdict(list)
+    for source in sources:
+        groups[source.name.parent if source.name.parts[0] == "test" else None].append(source)
+    for group in groups.values():
         for unit in join_sources.units_of(group, UNIT_LINES):
             yield "\n".join(join_sources.lines_of(unit)) + "\n"
     if headers:
