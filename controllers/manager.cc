@@ -105,7 +105,7 @@ class Term {
             const bool in_grace = now < grace_end;
             start_ready(in_grace);
             if (pending_.empty()) {
-                LOG_INFO("controllers", "started all {} controllers", controllers_.size());
+                LOG_INFO("controllers", "all {} controllers started", controllers_.size());
                 co_return;
             }
             if (now >= next_warning) {
