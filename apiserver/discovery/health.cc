@@ -12,6 +12,12 @@
 namespace apiserver {
 namespace {
 
+#ifdef __clang__
+constexpr const char* kCompiler = "clang";
+#else
+constexpr const char* kCompiler = "gcc";
+#endif
+
 // What keeps the store from answering; "". A change of leader is waited out, as clients do: it is
 // no reason to send them elsewhere. Without one for longer, they would wait for nothing. `cluster`:
 // the only one that will do, in hexadecimal, or "": after a restore a load balancer may still know
@@ -126,7 +132,7 @@ base::Awaitable<bool> serve_health(ApiServer& server, std::shared_ptr<RequestCon
             {"gitTreeState", "clean"},
             {"buildDate", "1970-01-01T00:00:00Z"},
             {"goVersion", "none"},
-            {"compiler", "gcc"},
+            {"compiler", kCompiler},
             {"platform", "linux/amd64"}};
         respond_json(context, 200, boost::json::serialize(out));
         co_return true;

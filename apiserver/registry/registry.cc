@@ -270,7 +270,7 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
         warn(kinds::rules_of(resource).warnings(*shared, nullptr), context);
         right = co_await admission_->confirm(resource, told, context);
     }
-    // Only what is really written must have none, and "0" is none.
+    // As upstream, this is checked last: a dry run may carry a version, and "0" counts as unset.
     if (right && api::version_of(*shared) != 0 && !context.dry_run)
         right = api::bad_request("resourceVersion should not be set on objects to be created");
     if (!right) {
