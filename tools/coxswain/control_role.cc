@@ -12,6 +12,7 @@
 #include "hollow/hollow_nodes.h"
 #include "hollow/hollow_volumes.h"
 #include "hollow/stages/player.h"
+#include "hollow/wire/wire_nodes.h"
 #include "hosts/presence.h"
 #include "scheduler/scheduler.h"
 #include "tools/coxswain/certificate_signer.h"
@@ -166,6 +167,13 @@ struct ControlRole::Impl {
     }
 
     base::Status open_hollow_nodes() {
+        if (const HollowConfig& c = config.hollow; c.wire) {
+            TRY(wire_nodes,
+                WireNodes::start(loop, remote_options("hollow-nodes"),
+                                 {c.count, c.node_prefix, base::Millis(c.start_delay_ms),
+                                  c.wire_concurrency, base::Millis(c.wire_report_ms)}));
+            return {};
+        }
         stages::StagePlayerOptions play;
         for (const auto& file : config.hollow.stages) {
             TRY(const std::string text, base::read_file(file));
@@ -284,12 +292,14 @@ struct ControlRole::Impl {
                 one->give_up();
             if (presence) presence->give_up();
         });
+        if (wire_nodes) co_await wire_nodes->stop();
         if (player) co_await player->stop();
         if (volumes) co_await volumes->stop();
         if (nodes) co_await nodes->stop();
         if (scheduler) co_await scheduler->stop();
         if (manager) co_await manager->stop();
         if (presence) co_await presence->stop();
+        wire_nodes.reset();
         player.reset();
         volumes.reset();
         nodes.reset();
@@ -308,6 +318,7 @@ struct ControlRole::Impl {
     std::unique_ptr<controllers::Manager> manager;
     std::unique_ptr<scheduler::Scheduler> scheduler;
     std::unique_ptr<HollowNodes> nodes;
+    std::unique_ptr<WireNodes> wire_nodes;
     std::unique_ptr<HollowVolumes> volumes;
     std::unique_ptr<stages::StagePlayer> player;
     bool started = false;

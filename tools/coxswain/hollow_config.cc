@@ -28,9 +28,23 @@ void add_flags(CLI::App& app, HollowConfig& c) {
     flag(app, "stages", c.stages,
          "Files with KWOK Stage objects, which define the lifecycle of pods and nodes.")
         ->delimiter(',');
+    toggle(app, "wire", c.wire,
+           "Give each node the identities, connections and requests of a kubelet and a kube-proxy. "
+           "--cert-file and --key-file then name the CA that signs their client certificates.");
+    flag(app, "wire-concurrency", c.wire_concurrency,
+         "With --wire, the number of nodes that join, or list again after SIGUSR1, at a time.")
+        ->check(CLI::Range(1, 100000));
+    flag(app, "wire-report-ms", c.wire_report_ms,
+         "With --wire, the interval between lines of measurements on stdout, in milliseconds.")
+        ->check(CLI::Range(10, 3600000));
 }
 
 base::Status check(const HollowConfig& c) {
+    if (c.wire && !(c.stages.empty() && c.kubelet_address.empty() && c.logs_file.empty() &&
+                    c.exec_file.empty() && c.port_forward_to.empty()))
+        return base::invalid_argument(
+            "--wire cannot be used with --stages, --kubelet-address, --logs-file, --exec-file or "
+            "--port-forward-to");
     if (!c.kubelet_address.empty() && !may_be_own(c.kubelet_address))
         return base::invalid_argument("--kubelet-address: " + c.kubelet_address +
                                       " is not an address of this host");
