@@ -46,7 +46,10 @@ def loads(count):
 
 
 def peak_mb(*pids):
-    return sum(int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[1]) for pid in pids) / 1024
+    """The sum of the processes' peaks, those of their role processes included."""
+    own = sum(int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[1]) for pid in pids) / 1024
+    children = [child for pid in pids for file in pathlib.Path(f"/proc/{pid}/task").glob("*/children") for child in file.read_text().split()]
+    return own + sum(map(peak_mb, children))
 
 
 def one_round(number, count):

@@ -1,0 +1,250 @@
+"""The control planes of the cluster benchmark, on loopback, and what their processes use."""
+
+import collections
+import dataclasses
+import http.client
+import json
+import os
+import pathlib
+import socket
+import ssl
+import subprocess
+import threading
+import time
+import urllib.parse
+from collections.abc import Callable, Iterator
+from typing import Any
+
+PROTOBUF = "application/vnd.kubernetes.protobuf"
+LIFTED_LIMITS = ["--kube-api-qps=2000", "--kube-api-burst=4000"]
+
+
+class Failure(Exception):
+    """The run cannot go on."""
+
+
+def run(*command: object) -> str:
+    done = subprocess.run([str(word) for word in command], capture_output=True, text=True)
+    if done.returncode != 0:
+        raise Failure(f"{' '.join(map(str, command))}: {done.stderr.strip()}")
+    return done.stdout
+
+
+def wait_until(what: str, condition: Callable[[], object], seconds: float) -> None:
+    deadline = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() > deadline:
+            raise Failure(f"timed out after {seconds:.0f} s waiting until {what}")
+        time.sleep(0.02)
+
+
+@dataclasses.dataclass
+class Access:
+    """How to reach an API server. Each pair is the path of a .crt and a .key file, without the suffix."""
+
+    url: str
+    server_ca: str
+    client_ca_pair: str
+    admin_pair: str
+
+
+class Api:
+    """The administrator's client, with a connection for each thread."""
+
+    def __init__(self, access: Access) -> None:
+        self.context = ssl.create_default_context(cafile=access.server_ca)
+        self.context.load_cert_chain(access.admin_pair + ".crt", access.admin_pair + ".key")
+        self.address = urllib.parse.urlsplit(access.url).netloc
+        self.local = threading.local()
+
+    def send(self, method: str, path: str, body: object = None, accept: str = PROTOBUF) -> tuple[int, bytes]:
+        """The status is 0 if there was no response."""
+        if getattr(self.local, "connection", None) is None:
+            self.local.connection = http.client.HTTPSConnection(self.address, context=self.context, timeout=60)
+        headers = {"content-type": "application/json", "accept": accept}
+        try:
+            self.local.connection.request(method, path, json.dumps(body).encode() if body else None, headers)
+            response = self.local.connection.getresponse()
+            return response.status, response.read()
+        except (OSError, http.client.HTTPException) as error:
+            self.local.connection.close()
+            return 0, str(error).encode()
+
+    def call(self, method: str, path: str, body: object = None, accept: str = PROTOBUF) -> bytes:
+        """Retries while the server is unavailable. A write that turns out to be done already has succeeded."""
+        deadline = time.monotonic() + 60
+        while True:
+            status, response = self.send(method, path, body, accept)
+            if status // 100 == 2 or (method, status) in (("POST", 409), ("DELETE", 404)):
+                return response
+            if status not in (0, 429, 500, 503, 504) or time.monotonic() > deadline:
+                raise Failure(f"{method} {path}: status {status}: {response[:300]!r}")
+            time.sleep(0.1)
+
+    def get(self, path: str) -> Any:
+        return json.loads(self.call("GET", path, accept="application/json"))
+
+    def is_ready(self) -> bool:
+        return self.send("GET", "/readyz", accept="*/*")[0] == 200
+
+
+class Coxswain:
+    """A cluster of `coxctl cluster up`. Several members get HAProxy in front of them."""
+
+    def __init__(self, programs: pathlib.Path, directory: pathlib.Path, members: int, settings: list[str]) -> None:
+        self.coxctl, self.directory = programs / "coxctl", directory / "cluster"
+        self.flags = [f"--members={members}", *(f"--set={setting}" for setting in settings)]
+        self.flags += ["--haproxy"] if members > 1 else []
+        self.pids: list[int] = []
+
+    def command(self, verb: str, *words: str) -> str:
+        return run(self.coxctl, "cluster", verb, "--dir", self.directory, *words)
+
+    def start(self) -> Access:
+        self.command("up", *self.flags)
+        status = json.loads(self.command("status", "-o", "json"))
+        self.pids = [process["pid"] for process in (*status["members"], status["haproxy"]) if process]
+        pki = self.directory / "pki"
+        url = (status["haproxy"] or status["members"][0])["api"]
+        return Access(url, status["ca"], str(pki / "users-ca"), str(pki / "kubernetes-admin"))
+
+    def start_member(self) -> None:
+        self.command("start-member", "m1")
+        self.pids = [member["pid"] for member in json.loads(self.command("status", "-o", "json"))["members"]]
+
+    def close(self) -> None:
+        subprocess.run([self.coxctl, "cluster", "down", "--dir", self.directory], capture_output=True)
+
+
+class Upstream:
+    """etcd, kube-apiserver, kube-controller-manager and kube-scheduler, with their client rate limits lifted."""
+
+    def __init__(self, kubernetes: pathlib.Path, etcd: pathlib.Path, directory: pathlib.Path) -> None:
+        self.kubernetes, self.etcd, self.directory = kubernetes, etcd, directory
+        self.processes: list[subprocess.Popen[bytes]] = []
+        self.pids: list[int] = []
+
+    def key_pair(self, name: str, subject: str, *flags: str) -> str:
+        pair = str(self.directory / name)
+        key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", pair + ".key"]
+        run("openssl", "req", "-x509", *key, "-subj", subject, "-out", pair + ".crt", *flags)
+        return pair
+
+    def spawn(self, program: pathlib.Path, *flags: str) -> None:
+        with open(self.directory / f"{program.name}.log", "w") as log:
+            self.processes.append(subprocess.Popen([program, *flags], cwd=self.directory, stdout=log, stderr=log))
+        self.pids.append(self.processes[-1].pid)
+
+    def write_kubeconfig(self, url: str) -> None:
+        config = {
+            "apiVersion": "v1",
+            "kind": "Config",
+            "clusters": [{"name": "c", "cluster": {"server": url, "certificate-authority": "ca.crt"}}],
+            "users": [{"name": "u", "user": {"client-certificate": "admin.crt", "client-key": "admin.key"}}],
+            "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
+            "current-context": "c",
+        }
+        (self.directory / "kubeconfig").write_text(json.dumps(config))
+
+    def start(self) -> Access:
+        ca = self.key_pair("ca", "/CN=kubernetes")
+        signed = ("-CA", ca + ".crt", "-CAkey", ca + ".key", "-addext", "basicConstraints=CA:FALSE")
+        self.key_pair("server", "/CN=kube-apiserver", *signed, "-addext", "subjectAltName=IP:127.0.0.1")
+        admin = self.key_pair("admin", "/O=system:masters/CN=admin", *signed)
+        self.key_pair("accounts", "/CN=accounts")
+        listeners = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
+        client_port, peer_port, api_port = (listener.getsockname()[1] for listener in listeners)
+        for listener in listeners:
+            listener.close()
+        client, peer = f"http://127.0.0.1:{client_port}", f"http://127.0.0.1:{peer_port}"
+        self.spawn(
+            self.etcd,
+            "--data-dir=etcd",
+            "--quota-backend-bytes=8000000000",
+            f"--listen-client-urls={client}",
+            f"--advertise-client-urls={client}",
+            f"--listen-peer-urls={peer}",
+            f"--initial-advertise-peer-urls={peer}",
+            f"--initial-cluster=default={peer}",
+            "--log-level=error",
+        )
+        self.spawn(
+            self.kubernetes / "kube-apiserver",
+            f"--etcd-servers={client}",
+            "--bind-address=127.0.0.1",
+            "--advertise-address=127.0.0.1",
+            "--endpoint-reconciler-type=none",
+            f"--secure-port={api_port}",
+            "--tls-cert-file=server.crt",
+            "--tls-private-key-file=server.key",
+            "--client-ca-file=ca.crt",
+            "--authorization-mode=Node,RBAC",
+            "--enable-admission-plugins=NodeRestriction",
+            "--service-cluster-ip-range=10.96.0.0/12",
+            "--service-account-key-file=accounts.crt",
+            "--service-account-signing-key-file=accounts.key",
+            "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
+        )
+        access = Access(f"https://127.0.0.1:{api_port}", ca + ".crt", ca, admin)
+        api = Api(access)
+        wait_until("kube-apiserver is ready", api.is_ready, 120)
+        self.write_kubeconfig(access.url)
+        common = ["--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false", *LIFTED_LIMITS]
+        self.spawn(self.kubernetes / "kube-scheduler", *common)
+        self.spawn(
+            self.kubernetes / "kube-controller-manager",
+            *common,
+            "--service-account-private-key-file=accounts.key",
+            "--root-ca-file=ca.crt",
+            "--concurrent-replicaset-syncs=20",
+            "--concurrent-deployment-syncs=20",
+        )
+        return access
+
+    def close(self) -> None:
+        for process in self.processes:
+            process.kill()
+            process.wait()
+
+
+@dataclasses.dataclass
+class Usage:
+    rss_mb: float
+    # CPU seconds so far, by thread name. All threads of a child process count as "NAME (child)".
+    cpu: dict[str, float]
+
+
+class Meter:
+    """Sums up processes and their descendants. Threads that have ended keep the CPU time last seen."""
+
+    def __init__(self, pids: Callable[[], list[int]]) -> None:
+        self.pids = pids
+        self.threads: dict[str, tuple[str, int]] = {}
+        self.lock = threading.Lock()
+
+    def visit(self, pid: int, is_child: bool) -> Iterator[int]:
+        """Yields the resident pages of each process."""
+        process = pathlib.Path(f"/proc/{pid}")
+        try:
+            yield int((process / "statm").read_text().split()[1])
+            child_name = (process / "comm").read_text().strip() + " (child)"
+            tasks = list((process / "task").iterdir())
+        except OSError:
+            return
+        for task in tasks:
+            try:
+                name = child_name if is_child else (task / "comm").read_text().strip()
+                self.threads[str(task)] = name, int((task / "schedstat").read_text().split()[0])
+                children = (task / "children").read_text().split()
+            except OSError:
+                continue
+            for child in children:
+                yield from self.visit(int(child), True)
+
+    def read(self) -> Usage:
+        with self.lock:
+            pages = sum(pages for pid in self.pids() for pages in self.visit(pid, False))
+            cpu: dict[str, float] = collections.defaultdict(float)
+            for name, nanoseconds in self.threads.values():
+                cpu[name] += nanoseconds / 1e9
+        return Usage(pages * os.sysconf("SC_PAGE_SIZE") / 1e6, cpu)
