@@ -118,30 +118,32 @@ base::Task<void> EventRecorder::write(std::shared_ptr<core::Event> event) {
     const std::string key = identity(*event);
     const auto known = remembered_.find(key);
     if (known != remembered_.end()) {
-        auto next = copy(*known->second.event);
-        next->set_count(next->count() + 1);
-        *next->mutable_lasttimestamp() = event->lasttimestamp();
-        next->mutable_metadata()->clear_resourceversion();
+        auto next = copy(*event);
+        next->mutable_metadata()->set_name(known->second.name);
+        next->mutable_firsttimestamp()->set_seconds(known->second.first_seconds);
+        next->set_count(known->second.count + 1);
         auto counted = co_await client_->update<core::Event>(std::move(next));
         if (counted) {
-            remember(key, *counted);
+            remember(key, **counted);
             co_return base::Status();
         }
         // Events expire; this one then begins again.
         if (!is_not_found(counted.error())) co_return counted.error();
     }
     CO_TRY(auto made, co_await client_->create<core::Event>(std::move(event)));
-    remember(key, std::move(made));
+    remember(key, *made);
     co_return base::Status();
 }
 
-void EventRecorder::remember(const std::string& key, Ptr<core::Event> event) {
+void EventRecorder::remember(const std::string& key, const core::Event& event) {
     auto [it, fresh] = remembered_.try_emplace(key);
     if (!fresh) by_use_.erase(it->second.used);
-    it->second.event = std::move(event);
-    it->second.used = by_use_.insert(by_use_.end(), key);
+    it->second.name = event.metadata().name();
+    it->second.first_seconds = event.firsttimestamp().seconds();
+    it->second.count = event.count();
+    it->second.used = by_use_.insert(by_use_.end(), &it->first);
     if (remembered_.size() > options_.max_remembered) {
-        remembered_.erase(by_use_.front());
+        remembered_.erase(remembered_.find(*by_use_.front()));
         by_use_.pop_front();
     }
 }

@@ -42,8 +42,10 @@ class EventRecorder {
 
   private:
     struct Remembered {
-        Ptr<core::Event> event;
-        std::list<std::string>::iterator used;
+        std::string name;
+        std::int64_t first_seconds = 0;
+        std::int32_t count = 0;
+        std::list<const std::string*>::iterator used;
     };
     void record(const Message& about, const ResourceInfo* resource, std::string_view type,
                 std::string_view reason, std::string message);
@@ -51,7 +53,7 @@ class EventRecorder {
     // Whether one more may be told of this object.
     bool admits(const std::string& uid);
     base::Task<void> write(std::shared_ptr<core::Event> event);
-    void remember(const std::string& key, Ptr<core::Event> event);
+    void remember(const std::string& key, const core::Event& event);
 
     base::Loop& loop_;
     std::shared_ptr<Client> client_;
@@ -59,7 +61,7 @@ class EventRecorder {
     base::TaskGroup tasks_;
     std::deque<std::shared_ptr<core::Event>> queue_;
     std::map<std::string, Remembered> remembered_;
-    std::list<std::string> by_use_;  // the least recently used first
+    std::list<const std::string*> by_use_;  // keys of remembered_, the least recently used first
     struct Budget {
         double left = 0;
         base::SteadyTime at{};

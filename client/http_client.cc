@@ -10,6 +10,7 @@
 #include "api/status.h"
 #include "base/activity.h"
 #include "client/query.h"
+#include "client/transform.h"
 
 namespace api {
 
@@ -100,18 +101,20 @@ base::Result<std::unique_ptr<Message>> read_object(std::string_view body,
     return out;
 }
 
-List read_list(const Message& list) {
+// Moves the items out of `list`.
+List read_list(Message* list) {
     // Every list is ListMeta and items.
-    const auto* d = list.GetDescriptor();
-    const auto* reflection = list.GetReflection();
+    const auto* d = list->GetDescriptor();
+    const auto* reflection = list->GetReflection();
     const auto& meta =
-        static_cast<const meta::ListMeta&>(reflection->GetMessage(list, d->FindFieldByNumber(1)));
+        static_cast<const meta::ListMeta&>(reflection->GetMessage(*list, d->FindFieldByNumber(1)));
     List out;
     out.resource_version = meta.resourceversion();
     out.continue_token = meta.continue_();
     const auto* items = d->FindFieldByNumber(2);
-    for (int i = 0; i < reflection->FieldSize(list, items); ++i)
-        out.items.push_back(clone(reflection->GetRepeatedMessage(list, items, i)));
+    out.items.resize(static_cast<std::size_t>(reflection->FieldSize(*list, items)));
+    for (auto it = out.items.rbegin(); it != out.items.rend(); ++it)
+        *it = share_unaliased(std::unique_ptr<Message>(reflection->ReleaseLast(list, items)));
     return out;
 }
 
@@ -178,7 +181,7 @@ class HttpWatch final : public WatchStream {
             out.type = EventType::kBookmark;
             out.initial_events_end = annotation(*object, "k8s.io/initial-events-end") == "true";
         }
-        out.object = std::move(object);
+        out.object = share_unaliased(std::move(object));
         return out;
     }
 
@@ -254,11 +257,11 @@ class HttpClient final : public Client {
         if (!r.has_own_message()) {
             coxswain::api::CustomObjectList list;
             CO_TRY_VOID(from_server_json(body, &list));
-            co_return read_list(list);
+            co_return read_list(&list);
         }
         CO_TRY(auto message,
                read_object(body, message_name_of(r.api_version(), std::string(r.kind) + "List")));
-        co_return read_list(*message);
+        co_return read_list(message.get());
     }
 
     base::Task<std::shared_ptr<WatchStream>> watch(const ResourceInfo& r, std::string ns,

@@ -1,14 +1,21 @@
 #include "client/informer.h"
 
 #include <algorithm>
-#include <set>
 
 #include "api/status.h"
 #include "base/activity.h"
 #include "base/log.h"
+#include "client/object_cache.h"
 
 namespace api {
 namespace {
+
+// An object is serialized after one to two such periods without use.
+constexpr base::Millis kPackPeriod{2000};
+
+std::string informer_key(const ResourceInfo& resource) {
+    return resource.api_version() + "/" + std::string(resource.plural);
+}
 
 // Whether a watch that failed so can continue from its last resourceVersion. As in client-go's
 // reflector, that holds for a lost connection and for 429; any other error needs a new list.
@@ -27,16 +34,14 @@ Informer::Informer(base::Loop& loop, std::shared_ptr<Client> client, const Resou
       client_(std::move(client)),
       resource_(resource),
       options_(std::move(options)),
-      tasks_(loop) {}
+      tasks_(loop),
+      cache_(std::make_unique<ObjectCache>(options_.max_decoded)),
+      pack_timer_(loop) {}
 
 Informer::~Informer() = default;
 
 void Informer::add_index(std::string_view name, IndexFunction function) {
-    if (indexes_.find(name) != indexes_.end()) return;
-    Index& index = indexes_[std::string(name)];
-    index.function = std::move(function);
-    for (const auto& [key, object] : objects_)
-        index_change(&index, key, &object, nullptr, object.get());
+    cache_->add_index(name, std::move(function));
 }
 
 void Informer::index_by_controller() {
@@ -47,18 +52,19 @@ void Informer::index_by_controller() {
 }
 
 void Informer::on_change(Handler handler) {
-    for (const auto& [key, object] : objects_)
-        handler(nullptr, object);
+    for_each([&](const ObjectPtr& object) { handler(nullptr, object); });
     handlers_.push_back(std::move(handler));
 }
 
 void Informer::start() {
     if (started_) return;
     started_ = true;
+    if (options_.max_decoded > 0) pack_timer_.every(kPackPeriod, [this] { cache_->pack_idle(); });
     tasks_.spawn("informer of " + resource_.qualified(), run());
 }
 
 base::Awaitable<void> Informer::stop() {
+    pack_timer_.cancel();
     if (stream_ != nullptr) stream_->cancel();
     co_await tasks_.stop();
 }
@@ -85,12 +91,30 @@ base::Task<void> Informer::list_all() {
     ListOptions options;
     options.label_selector = options_.label_selector;
     options.field_selector = options_.field_selector;
-    std::string ns = options_.namespace_name;
-    CO_TRY(List found, co_await client_->list(resource_, std::move(ns), std::move(options)));
+    options.limit = options_.page_size;
+    std::string version;
+    for (;;) {
+        if (options.continue_token.empty()) cache_->begin_replace();
+        auto page = co_await client_->list(resource_, options_.namespace_name, options);
+        if (tasks_.stopping()) co_return base::cancelled("the informer was stopped");
+        if (!page) {
+            if (options.continue_token.empty() || !is_expired(page.error())) co_return page.error();
+            // Larger pages make sure that a list ends, however soon its tokens expire.
+            options.continue_token.clear();
+            options.limit = options.limit < (1 << 30) ? options.limit * 2 : 0;
+            continue;
+        }
+        for (auto& item : page->items)
+            put(transformed(std::move(item)));
+        version = std::move(page->resource_version);
+        options.continue_token = std::move(page->continue_token);
+        if (options.continue_token.empty()) break;
+    }
     ++lists_;
-    replace(std::move(found.items));
+    for (const auto& key : cache_->keys_not_put())
+        erase(key, cache_->get(key));
     // An aggregated API server may have no versions; "" would repeat the list without a pause.
-    version_ = found.resource_version.empty() ? "0" : found.resource_version;
+    version_ = version.empty() ? "0" : version;
     synced_ = true;
     co_return base::Status();
 }
@@ -112,16 +136,17 @@ base::Task<void> Informer::watch_on() {
             co_return next.error();
         }
         if (!next->has_value()) break;
-        const WatchEvent& event = **next;
+        WatchEvent& event = **next;
         version_ = meta_of(*event.object).resourceversion();
         backoff_ = base::Millis(0);
         empty = false;
         switch (event.type) {
             case EventType::kAdded:
             case EventType::kModified:
-                put(event.object);
+                put(transformed(std::move(event.object)));
                 break;
             case EventType::kDeleted:
+                event.object = transformed(std::move(event.object));
                 erase(key_of(*event.object), event.object);
                 break;
             case EventType::kBookmark:
@@ -136,29 +161,19 @@ base::Task<void> Informer::watch_on() {
     co_return base::Status();
 }
 
-void Informer::replace(std::vector<ObjectPtr> items) {
-    std::set<std::string, std::less<>> present;
-    for (auto& item : items) {
-        present.insert(key_of(*item));
-        put(std::move(item));
-    }
-    std::vector<std::pair<std::string, ObjectPtr>> gone;
-    for (const auto& [key, object] : objects_)
-        if (present.find(key) == present.end()) gone.emplace_back(key, object);
-    for (const auto& [key, object] : gone)
-        erase(key, object);
+ObjectPtr Informer::transformed(ObjectPtr object) const {
+    return options_.transform ? options_.transform(std::move(object)) : object;
 }
 
 void Informer::put(ObjectPtr object) {
-    auto [it, fresh] = objects_.try_emplace(key_of(*object));
-    ObjectPtr before = it->second;
-    if (!fresh && !meta_of(*object).resourceversion().empty() &&
+    ObjectPtr before = cache_->put(key_of(*object), object);
+    if (before != nullptr && !meta_of(*object).resourceversion().empty() &&
         meta_of(*before).resourceversion() == meta_of(*object).resourceversion() &&
-        meta_of(*before).uid() == meta_of(*object).uid())
+        meta_of(*before).uid() == meta_of(*object).uid()) {
+        // Handlers may hold the first copy; do not keep a second one.
+        cache_->put(key_of(*object), std::move(before));
         return;
-    it->second = object;
-    for (auto& [name, index] : indexes_)
-        index_change(&index, it->first, &it->second, before.get(), object.get());
+    }
     // The same name, another object: handlers see the end of the old one.
     if (before != nullptr && meta_of(*before).uid() != meta_of(*object).uid()) {
         notify(before, nullptr);
@@ -168,28 +183,7 @@ void Informer::put(ObjectPtr object) {
 }
 
 void Informer::erase(const std::string& key, const ObjectPtr& last) {
-    const auto it = objects_.find(key);
-    if (it == objects_.end()) return;
-    for (auto& [name, index] : indexes_)
-        index_change(&index, it->first, &it->second, it->second.get(), nullptr);
-    objects_.erase(it);
-    notify(last, nullptr);
-}
-
-void Informer::index_change(Index* index, std::string_view key, const ObjectPtr* object,
-                            const Message* before, const Message* now) {
-    auto old_values = before == nullptr ? std::vector<std::string>() : index->function(*before);
-    auto new_values = now == nullptr ? std::vector<std::string>() : index->function(*now);
-    // Most changes are of the status.
-    if (old_values == new_values) return;
-    for (const auto& value : old_values) {
-        const auto it = index->objects.find(value);
-        if (it == index->objects.end()) continue;
-        it->second.erase(key);
-        if (it->second.empty()) index->objects.erase(it);
-    }
-    for (auto& value : new_values)
-        index->objects[std::move(value)].emplace(key, object);
+    if (cache_->erase(key)) notify(last, nullptr);
 }
 
 void Informer::notify(const ObjectPtr& before, const ObjectPtr& now) {
@@ -201,58 +195,48 @@ void Informer::notify(const ObjectPtr& before, const ObjectPtr& now) {
 }
 
 ObjectPtr Informer::get(const std::string& key) const {
-    const auto it = objects_.find(key);
-    return it == objects_.end() ? nullptr : it->second;
+    return cache_->get(key);
 }
 
 std::vector<ObjectPtr> Informer::list() const {
     std::vector<ObjectPtr> out;
-    out.reserve(objects_.size());
-    for (const auto& [key, object] : objects_)
-        out.push_back(object);
+    out.reserve(size());
+    for_each([&](const ObjectPtr& object) { out.push_back(object); });
     return out;
 }
 
 std::vector<ObjectPtr> Informer::in_namespace(std::string_view namespace_name) const {
-    const std::string prefix = std::string(namespace_name) + "/";
     std::vector<ObjectPtr> out;
-    for (auto it = objects_.lower_bound(prefix);
-         it != objects_.end() && it->first.compare(0, prefix.size(), prefix) == 0; ++it)
-        out.push_back(it->second);
+    cache_->for_each(std::string(namespace_name) + "/",
+                     [&](const ObjectPtr& object) { out.push_back(object); });
     return out;
-}
-
-const Informer::Index& Informer::index(std::string_view name) const {
-    const auto it = indexes_.find(name);
-    CHECK(it != indexes_.end(), "no index {}", name);
-    return it->second;
 }
 
 std::vector<ObjectPtr> Informer::by_index(std::string_view name, const std::string& value) const {
-    const auto& objects = index(name).objects;
-    std::vector<ObjectPtr> out;
-    const auto found = objects.find(value);
-    if (found == objects.end()) return out;
-    out.reserve(found->second.size());
-    for (const auto& [key, object] : found->second)
-        out.push_back(*object);
-    return out;
+    return cache_->by_index(name, value);
 }
 
 std::size_t Informer::count_by_index(std::string_view name, const std::string& value) const {
-    const auto& objects = index(name).objects;
-    const auto found = objects.find(value);
-    return found == objects.end() ? 0 : found->second.size();
+    return cache_->count_by_index(name, value);
+}
+
+std::size_t Informer::size() const {
+    return cache_->size();
 }
 
 void Informer::for_each(const std::function<void(const ObjectPtr&)>& visit) const {
-    for (const auto& [key, object] : objects_)
-        visit(object);
+    cache_->for_each("", visit);
 }
 
-Informers::Informers(base::Loop& loop, std::shared_ptr<Client> client)
-    : loop_(loop), client_(std::move(client)) {}
+Informers::Informers(base::Loop& loop, std::shared_ptr<Client> client, OptionsOf options_of)
+    : loop_(loop), client_(std::move(client)), options_of_(std::move(options_of)) {}
 Informers::~Informers() = default;
+
+void Informers::set_transform(const ResourceInfo& resource, Transform transform) {
+    const std::string key = informer_key(resource);
+    CHECK(!informers_.contains(key), "the informer of {} exists already", key);
+    transforms_[key] = std::move(transform);
+}
 
 Informer& Informers::of(const ResourceInfo& resource) {
     return request(resource, &requested_.required);
@@ -264,9 +248,13 @@ Informer& Informers::optional(const ResourceInfo& resource) {
 
 Informer& Informers::request(const ResourceInfo& resource,
                              std::vector<const Informer*>* requested) {
-    auto& informer = informers_[resource.api_version() + "/" + std::string(resource.plural)];
+    const std::string key = informer_key(resource);
+    auto& informer = informers_[key];
     if (informer == nullptr) {
-        informer = std::make_unique<Informer>(loop_, client_, resource);
+        InformerOptions options = options_of_ ? options_of_(resource) : InformerOptions();
+        if (const auto it = transforms_.find(key); it != transforms_.end())
+            options.transform = it->second;
+        informer = std::make_unique<Informer>(loop_, client_, resource, std::move(options));
         if (started_) informer->start();
     }
     if (std::ranges::find(*requested, informer.get()) == requested->end())

@@ -13,8 +13,11 @@
 #include <vector>
 
 #include "client/client.h"
+#include "client/transform.h"
 
 namespace api {
+
+class ObjectCache;
 
 struct InformerOptions {
     std::string namespace_name;  // "" is all
@@ -22,10 +25,16 @@ struct InformerOptions {
     std::string field_selector;
     base::Millis first_backoff{200};
     base::Millis max_backoff{10 * 1000};
+    Transform transform;           // may be empty
+    std::int64_t page_size = 500;  // of lists; each page is applied as it arrives
+    // If not 0, at most this many objects stay decoded, and only while they are in use: see
+    // client/object_cache.h for what that requires of readers.
+    std::size_t max_decoded = 0;
 };
 
 class Informer {
   public:
+    using Transform = api::Transform;
     // Values under which an object is found.
     using IndexFunction = std::function<std::vector<std::string>(const Message&)>;
     // `before` is null for a new object, `now` for one that is gone. Called on the loop, after the
@@ -64,8 +73,10 @@ class Informer {
     std::vector<ObjectPtr> in_namespace(std::string_view namespace_name) const;
     std::vector<ObjectPtr> by_index(std::string_view index, const std::string& value) const;
     std::size_t count_by_index(std::string_view index, const std::string& value) const;
-    std::size_t size() const { return objects_.size(); }
+    std::size_t size() const;
     void for_each(const std::function<void(const ObjectPtr&)>& visit) const;
+    // For queries that avoid decoding objects.
+    const ObjectCache& cache() const { return *cache_; }
 
     template <class T>
     Ptr<T> get_as(const std::string& key) const {
@@ -81,22 +92,12 @@ class Informer {
     }
 
   private:
-    struct Index {
-        IndexFunction function;
-        // Views of what objects_ holds, whose places stay where they are, in the order of keys.
-        std::unordered_map<std::string, std::map<std::string_view, const ObjectPtr*>> objects;
-    };
-
     base::Awaitable<void> run();
     base::Task<void> list_all();
     base::Task<void> watch_on();
-    void replace(std::vector<ObjectPtr> items);
+    ObjectPtr transformed(ObjectPtr object) const;
     void put(ObjectPtr object);
     void erase(const std::string& key, const ObjectPtr& last);
-    const Index& index(std::string_view name) const;
-    // `object` is a place in objects_; null values are none.
-    static void index_change(Index* index, std::string_view key, const ObjectPtr* object,
-                             const Message* before, const Message* now);
     void notify(const ObjectPtr& before, const ObjectPtr& now);
 
     base::Loop& loop_;
@@ -104,8 +105,8 @@ class Informer {
     const ResourceInfo& resource_;
     InformerOptions options_;
     base::TaskGroup tasks_;
-    std::map<std::string, ObjectPtr, std::less<>> objects_;
-    std::map<std::string, Index, std::less<>> indexes_;
+    std::unique_ptr<ObjectCache> cache_;
+    base::Timer pack_timer_;
     std::vector<Handler> handlers_;
     std::shared_ptr<WatchStream> stream_;
     std::string version_;  // where the next watch begins; "" means that a list is due
@@ -117,8 +118,14 @@ class Informer {
 
 class Informers {
   public:
-    Informers(base::Loop& loop, std::shared_ptr<Client> client);
+    using OptionsOf = std::function<InformerOptions(const ResourceInfo&)>;
+
+    // Without `options_of`, every informer has the default options.
+    Informers(base::Loop& loop, std::shared_ptr<Client> client, OptionsOf options_of = nullptr);
     ~Informers();
+
+    // Replaces the transform in the options. Call it before the informer is first requested.
+    void set_transform(const ResourceInfo& resource, Transform transform);
 
     // For further informers of the same identity.
     const std::shared_ptr<Client>& client() const { return client_; }
@@ -149,6 +156,8 @@ class Informers {
 
     base::Loop& loop_;
     std::shared_ptr<Client> client_;
+    OptionsOf options_of_;
+    std::map<std::string, Transform> transforms_;
     std::map<std::string, std::unique_ptr<Informer>> informers_;
     Requested requested_;
     bool started_ = false;

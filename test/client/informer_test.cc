@@ -3,6 +3,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "test/client/on_loop.h"
+#include "test/support/forwarding_client.h"
 #include "test/support/memory_api.h"
 
 namespace {
@@ -157,6 +158,74 @@ TEST_F(InformerTest, FindsByControllerAndByOwnIndexes) {
         EXPECT_EQ(informer->by_index("value", "y").size(), 1U);
         EXPECT_EQ(informer->by_index("value", "z").size(), 0U);
         co_await informer->stop();
+    });
+}
+
+// Serves lists in pages. The first request for the page at offset 4 finds its token expired.
+class PagingClient final : public test::ForwardingClient {
+  public:
+    using ForwardingClient::ForwardingClient;
+
+    base::Task<api::List> list(const api::ResourceInfo& resource, std::string ns,
+                               api::ListOptions options) override {
+        requests.push_back(fmt::format("{}+{}", options.continue_token, options.limit));
+        if (options.continue_token == "4" && on_expiry) {
+            std::exchange(on_expiry, nullptr)();
+            co_return base::Error(base::Code::kOutOfRange, "the continue token has expired");
+        }
+        api::ListOptions all;
+        CO_TRY(auto page, co_await ForwardingClient::list(resource, ns, all));
+        const auto from = options.continue_token.empty() ? 0 : std::stol(options.continue_token);
+        page.items.erase(page.items.begin(), page.items.begin() + from);
+        if (std::ssize(page.items) > options.limit) {
+            page.items.resize(static_cast<std::size_t>(options.limit));
+            page.continue_token = std::to_string(from + options.limit);
+        }
+        co_return page;
+    }
+
+    std::vector<std::string> requests;
+    std::function<void()> on_expiry;
+};
+
+TEST_F(InformerTest, ListsInPagesAndStartsOverWhenATokenExpires) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        for (const char* name : {"1", "2", "3", "4", "5", "6"})
+            client->put(config("a", name));
+        const auto paging = std::make_shared<PagingClient>(client);
+        paging->on_expiry = [this] { client->erase(api::resource_of<ConfigMap>(), "a/2"); };
+        api::InformerOptions options;
+        options.page_size = 2;
+        informer =
+            std::make_unique<api::Informer>(loop, paging, api::resource_of<ConfigMap>(), options);
+        informer->on_change([this](const auto& before, const auto& now) { seen(before, now); });
+        co_await synced();
+        EXPECT_EQ(paging->requests, (std::vector<std::string>{"+2", "2+2", "4+2", "+4", "4+4"}));
+        EXPECT_EQ(seen.lines, (std::vector<std::string>{"+a/1", "+a/2", "+a/3", "+a/4", "+a/5",
+                                                        "+a/6", "-a/2"}));
+        co_await informer->stop();
+    });
+}
+
+TEST_F(InformerTest, TransformsListedWatchedAndDeletedObjectsButNotTheSharedOriginals) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        client->put(config("a", "listed"));
+        api::Informers informers(loop, client);
+        informers.set_transform(api::resource_of<ConfigMap>(), api::editing([](api::Message* map) {
+                                    static_cast<ConfigMap*>(map)->clear_data();
+                                }));
+        informers.of<ConfigMap>().on_change([this](const auto& before, const auto& now) {
+            EXPECT_TRUE(api::as<ConfigMap>(now ? now : before)->data().empty());
+            seen(before, now);
+        });
+        informers.start();
+        co_await saw("+a/listed");
+        client->put(config("a", "watched"));
+        client->erase(api::resource_of<ConfigMap>(), "a/watched");
+        co_await saw("-a/watched");
+        const auto stored = co_await client->api::Client::get<ConfigMap>("a", "listed");
+        EXPECT_EQ(stored.value()->data().size(), 1U);
+        co_await informers.stop();
     });
 }
 

@@ -1,0 +1,91 @@
+#pragma once
+// ObjectCache: an informer's objects by key, and their indexes. With a limit on decoded objects,
+// those that are not in use are kept serialized, which takes about a fifth of the memory, and are
+// decoded again when they are read. Readers therefore hold an ObjectPtr, never just a reference,
+// and do not compare pointers. Owned by an Informer and used on its loop.
+
+#include <absl/container/btree_set.h>
+
+#include <boost/intrusive/list.hpp>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "api/object.h"
+
+namespace api {
+
+class ObjectCache {
+  public:
+    using IndexFunction = std::function<std::vector<std::string>(const Message&)>;
+    using Visitor = std::function<void(const ObjectPtr&)>;
+
+    // `max_decoded` 0: nothing is ever serialized.
+    explicit ObjectCache(std::size_t max_decoded) : max_decoded_(max_decoded) {}
+
+    // Returns the object that was under `key`, or null.
+    ObjectPtr put(std::string key, ObjectPtr object);
+    // False if there was none.
+    bool erase(std::string_view key);
+    // Indexes the present objects, too. An index that exists stays as it is.
+    void add_index(std::string_view name, IndexFunction function);
+
+    // keys_not_put() returns the objects that have not been put since begin_replace().
+    void begin_replace() { ++epoch_; }
+    std::vector<std::string> keys_not_put() const;
+
+    // Serializes the objects that have not been put or read since the previous call.
+    void pack_idle();
+    std::size_t decoded() const { return decoded_.size(); }
+
+    std::size_t size() const { return entries_.size(); }
+    // Null if there is none.
+    ObjectPtr get(std::string_view key) const;
+    // In key order. A scan does not count as use. `visit` may read the cache but not change it.
+    void for_each(std::string_view key_prefix, const Visitor& visit) const;
+
+    // The index must exist. Objects and keys are in key order; views last until the next change.
+    std::vector<ObjectPtr> by_index(std::string_view index, const std::string& value) const;
+    std::vector<std::string_view> keys_by_index(std::string_view index,
+                                                const std::string& value) const;
+    std::size_t count_by_index(std::string_view index, const std::string& value) const;
+
+  private:
+    // Invariant: `object` or `packed` is set. It is in decoded_ if `object` is and there is a
+    // limit.
+    struct Entry : boost::intrusive::list_base_hook<> {
+        std::string_view key;
+        ObjectPtr object;
+        std::string packed;
+        std::uint32_t epoch = 0;
+        bool used = false;
+    };
+    struct ByKey {
+        bool operator()(const Entry* a, const Entry* b) const { return a->key < b->key; }
+    };
+    using Bucket = absl::btree_set<Entry*, ByKey>;
+    struct Index {
+        IndexFunction function;
+        std::unordered_map<std::string, Bucket> buckets;
+    };
+
+    ObjectPtr peek(const Entry& entry) const;
+    ObjectPtr use(Entry* entry) const;
+    void pack_oldest() const;
+    const Index& index(std::string_view name) const;
+    const Bucket& bucket(std::string_view name, const std::string& value) const;
+    static void reindex(Index* index, Entry* entry, const Message* before, const Message* now);
+
+    const std::size_t max_decoded_;
+    std::unique_ptr<Message> prototype_;
+    mutable std::map<std::string, Entry, std::less<>> entries_;
+    mutable boost::intrusive::list<Entry> decoded_;  // the least recently used first
+    std::map<std::string, Index, std::less<>> indexes_;
+    std::uint32_t epoch_ = 0;
+};
+
+}  // namespace api

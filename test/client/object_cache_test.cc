@@ -1,0 +1,76 @@
+#include "client/object_cache.h"
+
+#include <gtest/gtest.h>
+
+#include "api/proto/core_v1_config.pb.h"
+#include "client/transform.h"
+
+namespace {
+
+using Strings = std::vector<std::string>;
+
+std::unique_ptr<api::core::Secret> secret_of_type(const std::string& name, const char* type) {
+    auto out = std::make_unique<api::core::Secret>();
+    out->mutable_metadata()->set_name(name);
+    out->set_type(type);
+    return out;
+}
+
+Strings secret_type(const api::Message& secret) {
+    return {api::as<api::core::Secret>(secret).type()};
+}
+
+Strings keys_of(const std::vector<api::ObjectPtr>& objects) {
+    Strings out;
+    for (const auto& object : objects)
+        out.push_back(api::key_of(*object));
+    return out;
+}
+
+TEST(ObjectCacheTest, SerializedObjectsAreFoundIndexedReplacedAndErasedLikeDecodedOnes) {
+    api::ObjectCache cache(1);
+    for (const char* name : {"c", "a", "b"})
+        cache.put(name, secret_of_type(name, "x"));
+    cache.add_index("type", secret_type);
+    EXPECT_EQ(keys_of(cache.by_index("type", "x")), (Strings{"a", "b", "c"}));
+    EXPECT_EQ(cache.decoded(), 1U);
+    EXPECT_EQ(secret_type(*cache.put("a", secret_of_type("a", "y"))), Strings{"x"});
+    EXPECT_TRUE(cache.erase("b"));
+    EXPECT_FALSE(cache.erase("b"));
+    EXPECT_EQ(keys_of(cache.by_index("type", "x")), Strings{"c"});
+    EXPECT_EQ(secret_type(*cache.get("a")), Strings{"y"});
+    EXPECT_EQ(cache.keys_by_index("type", "y"), std::vector<std::string_view>{"a"});
+}
+
+TEST(ObjectCacheTest, OnlyObjectsInUseStayDecoded) {
+    api::ObjectCache cache(10);
+    cache.put("busy", secret_of_type("busy", "x"));
+    cache.put("idle", secret_of_type("idle", "x"));
+    const std::weak_ptr<const api::Message> busy = cache.get("busy");
+    const std::weak_ptr<const api::Message> idle = cache.get("idle");
+    cache.pack_idle();
+    EXPECT_FALSE(idle.expired());
+    cache.get("busy");
+    cache.for_each("", [](const auto&) {});
+    cache.pack_idle();
+    EXPECT_FALSE(busy.expired());
+    EXPECT_TRUE(idle.expired());
+    EXPECT_EQ(api::key_of(*cache.get("idle")), "idle");
+}
+
+TEST(TransformTest, EditsInPlaceOnlyWhatNobodyElseCanSee) {
+    const auto retype = api::editing(
+        [](api::Message* secret) { static_cast<api::core::Secret*>(secret)->set_type("y"); });
+    auto unaliased = api::share_unaliased(secret_of_type("a", "x"));
+    const auto* address = unaliased.get();
+    EXPECT_EQ(secret_type(*retype(unaliased)), Strings{"y"});
+    EXPECT_EQ(secret_type(*unaliased), Strings{"x"});
+    EXPECT_EQ(retype(std::move(unaliased)).get(), address);
+    // The API server's cache shares its objects through weak pointers.
+    api::ObjectPtr cached = secret_of_type("a", "x");
+    const std::weak_ptr<const api::Message> weak = cached;
+    const auto edited = retype(std::move(cached));
+    EXPECT_TRUE(weak.expired());
+}
+
+}  // namespace
