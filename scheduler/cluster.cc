@@ -1,8 +1,8 @@
 #include "scheduler/cluster.h"
 
 #include <algorithm>
+#include <unordered_map>
 
-#include "api/pod.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/storage_v1.pb.h"
 #include "api/util.h"
@@ -12,6 +12,7 @@ namespace {
 
 // Labels that somebody asked for and nobody will again are forgotten with all others.
 constexpr std::size_t kMostLabels = 256;
+constexpr std::size_t kMaxMemos = 256;
 
 std::string zone_of(const NodeInfo& node) {
     std::string out;
@@ -36,41 +37,40 @@ bool is_older(const api::Message& a, const api::Message& b) {
 void Cluster::forget_layout() {
     in_order_.clear();
     domains_.clear();
+    memos_.clear();
 }
 
 NodeInfo& Cluster::info(const std::string& name) {
-    const auto it = nodes_.find(name);
-    if (it != nodes_.end()) return it->second;
-    std::size_t slot = next_slot_;
+    const auto [it, is_new] = nodes_.try_emplace(name);
+    NodeInfo& node = it->second;
+    if (!is_new) return node;
     if (free_slots_.empty()) {
-        ++next_slot_;
-    } else {
-        slot = free_slots_.back();
-        free_slots_.pop_back();
+        free_slots_.push_back(by_slot_.size());
+        by_slot_.push_back(nullptr);
     }
-    return nodes_.emplace(name, NodeInfo(slot)).first->second;
+    node.identify(free_slots_.back(), &it->first);
+    free_slots_.pop_back();
+    by_slot_[node.slot()] = &node;
+    node.set_nominated(nominated_to(name));
+    return node;
 }
 
-void Cluster::drop_if_unused(std::map<std::string, NodeInfo>::iterator it) {
-    if (it->second.has_node() || !it->second.pods().empty()) return;
-    free_slots_.push_back(it->second.slot());
-    nodes_.erase(it);
+void Cluster::drop_if_unused(const NodeInfo& node) {
+    if (node.has_node() || !node.pods().empty()) return;
+    free_slots_.push_back(node.slot());
+    by_slot_[node.slot()] = nullptr;
+    nodes_.erase(nodes_.find(node.name()));
 }
 
-void Cluster::count_images(const NodeInfo& node, int sign) {
-    for (const auto& [name, size] : node.images()) {
-        auto& count = images_[name];
-        count += static_cast<std::size_t>(sign);
-        if (count == 0) images_.erase(name);
-    }
-}
-
-void Cluster::set_node(NodePtr node) {
+void Cluster::set_node(NodePtr node, NodeImages images) {
     auto& old = info(node->metadata().name());
     if (!old.has_node() || !same_labels(old.labels(), node->metadata().labels())) forget_layout();
-    count_images(old, -1);
+    if (images == nullptr) {
+        Interner<std::string> names;
+        images = read_node_images(*node, &names);
+    }
+    images_.set(old.slot(), std::move(images));
     old.set_node(std::move(node));
-    count_images(old, 1);
 }
 
 // Pods may still stand on it: the entry goes with the last of them.
@@ -78,9 +78,9 @@ void Cluster::remove_node(const std::string& name) {
     const auto it = nodes_.find(name);
     if (it == nodes_.end()) return;
     forget_layout();
-    count_images(it->second, -1);
+    images_.set(it->second.slot(), nullptr);
     it->second.set_node(nullptr);
-    drop_if_unused(it);
+    drop_if_unused(it->second);
 }
 
 const Nodes& Cluster::nodes() const {
@@ -104,47 +104,52 @@ const NodeInfo* Cluster::node(const std::string& name) const {
     return it == nodes_.end() || !it->second.has_node() ? nullptr : &it->second;
 }
 
+void Cluster::count_pod(const PodInfo& pod, const NodeInfo& node, int sign) {
+    counts_.change(*pod.shape, node.slot(), sign);
+    terms_.change(*pod.shape, node.slot(), sign);
+}
+
 void Cluster::place(const PodInfoPtr& pod, const std::string& node) {
     const auto it = pods_.find(pod->key);
-    // Most changes are of the status.
-    if (it != pods_.end() && it->second.node == node && it->second.pod->deleting == pod->deleting &&
-        it->second.pod->pod->metadata().uid() == pod->pod->metadata().uid() &&
-        same_labels(it->second.pod->labels(), pod->labels())) {
+    NodeInfo* on = nullptr;
+    if (it != pods_.end() && it->second.node->name() == node &&
+        it->second.pod->shape->deleting == pod->shape->deleting &&
+        it->second.pod->uid() == pod->uid()) {
+        const Placed old = it->second;
+        on = old.node;
         assumed_.erase(pod->key);
-        auto& on = nodes_.at(node);
-        on.remove(*pod);
-        on.add(pod);
-        it->second.pod = pod;
-        return;
+        pods_.erase(it);
+        on->remove(*old.pod);
+        // Most changes are of the status, and leave the shape as it is.
+        if (old.pod->shape != pod->shape) {
+            count_pod(*old.pod, *on, -1);
+            count_pod(*pod, *on, 1);
+        }
+    } else {
+        remove_pod(pod->key);
+        on = &info(node);
+        count_pod(*pod, *on, 1);
     }
-    remove_pod(pod->key);
-    auto& on = info(node);
-    on.add(pod);
-    counts_.change(*pod, on.slot(), 1);
-    terms_.change(*pod, on.slot(), 1);
-    pods_[pod->key] = {node, pod};
+    on->add(pod);
+    pods_.emplace(std::string_view(pod->key), Placed{on, pod});
 }
 
 void Cluster::set_pod(const PodInfoPtr& pod) {
-    const auto& node = pod->pod->spec().nodename();
-    const bool ended = api::is_terminal(*pod->pod);
-    if (node.empty() && !ended && is_assumed(pod->key)) return;
-    if (node.empty() || ended) return remove_pod(pod->key);
-    place(pod, node);
+    if (pod->node.empty() && !pod->terminal && is_assumed(pod->key)) return;
+    if (pod->node.empty() || pod->terminal) return remove_pod(pod->key);
+    place(pod, pod->node);
 }
 
 void Cluster::remove_pod(const std::string& key) {
     assumed_.erase(key);
     const auto it = pods_.find(key);
     if (it == pods_.end()) return;
-    const auto& pod = *it->second.pod;
-    const auto node = nodes_.find(it->second.node);
-    counts_.change(pod, node->second.slot(), -1);
-    terms_.change(pod, node->second.slot(), -1);
-    node->second.remove(pod);
-    drop_if_unused(node);
-    preempted_.erase(key);
+    const Placed old = it->second;
     pods_.erase(it);
+    preempted_.erase(key);
+    count_pod(*old.pod, *old.node, -1);
+    old.node->remove(*old.pod);
+    drop_if_unused(*old.node);
 }
 
 PodInfoPtr Cluster::placed(const std::string& key) const {
@@ -154,7 +159,7 @@ PodInfoPtr Cluster::placed(const std::string& key) const {
 
 std::string Cluster::node_of(const std::string& key) const {
     const auto it = pods_.find(key);
-    return it == pods_.end() ? "" : it->second.node;
+    return it == pods_.end() ? "" : it->second.node->name();
 }
 
 void Cluster::assume(const PodInfoPtr& pod, const std::string& node) {
@@ -166,17 +171,24 @@ void Cluster::forget(const std::string& key) {
     if (is_assumed(key)) remove_pod(key);
 }
 
+void Cluster::link_nominated(const std::string& node) {
+    if (const auto it = nodes_.find(node); it != nodes_.end())
+        it->second.set_nominated(nominated_to(node));
+}
+
 void Cluster::nominate(const PodInfoPtr& pod, const std::string& node) {
     const auto it = nominations_.find(pod->key);
     if (it != nominations_.end()) {
         const auto old = nominated_to_.find(it->second);
         old->second.erase(pod->key);
         if (old->second.empty()) nominated_to_.erase(old);
+        link_nominated(it->second);
         nominations_.erase(it);
     }
     if (node.empty()) return;
     nominations_[pod->key] = node;
     nominated_to_[node][pod->key] = pod;
+    link_nominated(node);
 }
 
 std::string Cluster::nominated(const std::string& key) const {
@@ -184,7 +196,7 @@ std::string Cluster::nominated(const std::string& key) const {
     return it == nominations_.end() ? "" : it->second;
 }
 
-const std::map<std::string, PodInfoPtr>* Cluster::nominated_to(const std::string& node) const {
+const NominatedPods* Cluster::nominated_to(const std::string& node) const {
     const auto it = nominated_to_.find(node);
     return it == nominated_to_.end() ? nullptr : &it->second;
 }
@@ -244,11 +256,14 @@ std::shared_ptr<const Domains> Cluster::domains(const std::string& label) const 
     auto& out = domains_[label];
     if (out != nullptr) return out;
     auto made = std::make_shared<Domains>();
-    made->of.assign(slots(), -1);
+    made->of.assign(by_slot_.size(), -1);
     std::unordered_map<std::string_view, int> values;
     for (const auto* node : nodes()) {
         const auto it = node->labels().find(label);
-        if (it == node->labels().end()) continue;
+        if (it == node->labels().end()) {
+            made->covers_all_nodes = false;
+            continue;
+        }
         made->of[node->slot()] =
             values.emplace(it->second, static_cast<int>(values.size())).first->second;
     }
@@ -257,12 +272,14 @@ std::shared_ptr<const Domains> Cluster::domains(const std::string& label) const 
 }
 
 std::shared_ptr<const CountBySlot> Cluster::count(const PodQuery& query) const {
-    return counts_.of(query, nodes_, slots());
+    return counts_.of(query);
 }
 
-std::size_t Cluster::nodes_with_image(const std::string& name) const {
-    const auto it = images_.find(name);
-    return it == images_.end() ? 0 : it->second;
+std::shared_ptr<NodeMemo> Cluster::memo(const std::string& id) const {
+    if (memos_.size() > kMaxMemos) memos_.clear();
+    auto& out = memos_[id];
+    if (out == nullptr) out = std::make_shared<NodeMemo>();
+    return out;
 }
 
 }  // namespace scheduler

@@ -3,14 +3,17 @@
 // already, and of what else plugins read. What they ask often is kept in tables by the nodes'
 // slots. Pure; one thread.
 
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <limits>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
-#include <unordered_map>
+#include <string_view>
 #include <vector>
 
 #include "scheduler/devices/inventory.h"
+#include "scheduler/images.h"
 #include "scheduler/node_info.h"
 #include "scheduler/objects.h"
 #include "scheduler/pod_counts.h"
@@ -21,15 +24,43 @@ namespace scheduler {
 struct Domains {
     std::vector<int> of;  // by slot; -1: it has no such label
     std::size_t count = 0;
+    bool covers_all_nodes = true;
+
+    int at(std::size_t slot) const { return slot < of.size() ? of[slot] : -1; }
+};
+
+// The results of one function of a node's name and labels, each computed when it is first needed.
+class NodeMemo {
+  public:
+    template <class Compute>
+    std::int64_t get(const NodeInfo& node, const Compute& compute) {
+        if (node.slot() >= results_.size()) results_.resize(node.slot() + 1, kUnknown);
+        auto& result = results_[node.slot()];
+        if (result == kUnknown) result = compute(node.node());
+        return result;
+    }
+
+  private:
+    static constexpr std::int64_t kUnknown = std::numeric_limits<std::int64_t>::min();
+
+    std::vector<std::int64_t> results_;  // by slot
 };
 
 class Cluster {
   public:
-    void set_node(NodePtr node);
+    Cluster() = default;
+    // Its tables point into each other.
+    Cluster(const Cluster&) = delete;
+    Cluster& operator=(const Cluster&) = delete;
+
+    // Without `images`, they are read from the node's status.
+    void set_node(NodePtr node, NodeImages images = nullptr);
     void remove_node(const std::string& name);
     // Those that exist, one of each zone in turn. Valid until a node comes, goes or is labelled.
     const Nodes& nodes() const;
     const NodeInfo* node(const std::string& name) const;  // null when there is none
+    // `slot` is in use by a node, or by pods whose node is gone.
+    const NodeInfo& node_at(std::size_t slot) const { return *by_slot_[slot]; }
 
     // The pod as the server has it; without a node, or ended, it is taken out.
     void set_pod(const PodInfoPtr& pod);
@@ -45,7 +76,7 @@ class Cluster {
     void nominate(const PodInfoPtr& pod, const std::string& node);
     std::string nominated(const std::string& key) const;
     // Null when there are none.
-    const std::map<std::string, PodInfoPtr>* nominated_to(const std::string& node) const;
+    const NominatedPods* nominated_to(const std::string& node) const;
 
     // Pods whose deletion is under way for the sake of others, though nothing shows it yet.
     void set_preempted(const PodInfo& pod, bool preempted);
@@ -62,40 +93,44 @@ class Cluster {
     // The names of the node's VolumeAttachments.
     const std::set<std::string>& attachments_of(const std::string& node) const;
 
-    std::size_t slots() const { return next_slot_; }
     // These stay as they are until something changes.
     std::shared_ptr<const Domains> domains(const std::string& label) const;
     std::shared_ptr<const CountBySlot> count(const PodQuery& query) const;
     const PodTerms& terms() const { return terms_; }
-    std::size_t nodes_with_image(const std::string& name) const;
+    const ImageIndex& images() const { return images_; }
+    // `id` names the function. Use the memo only until a node comes, goes or is labelled.
+    std::shared_ptr<NodeMemo> memo(const std::string& id) const;
 
   private:
     struct Placed {
-        std::string node;
+        NodeInfo* node = nullptr;
         PodInfoPtr pod;
     };
     NodeInfo& info(const std::string& name);
-    void drop_if_unused(std::map<std::string, NodeInfo>::iterator it);
+    void drop_if_unused(const NodeInfo& node);
     void place(const PodInfoPtr& pod, const std::string& node);
-    void count_images(const NodeInfo& node, int sign);
+    void count_pod(const PodInfo& pod, const NodeInfo& node, int sign);
+    void link_nominated(const std::string& node);
     void forget_layout();
     void note_attachment(const api::Message& object, bool is_there);
 
     std::map<std::string, NodeInfo> nodes_;
     std::vector<std::size_t> free_slots_;
-    std::size_t next_slot_ = 0;
-    std::unordered_map<std::string, Placed> pods_;
+    Nodes by_slot_;  // null: the slot is free
+    // Each key is a view of its entry's PodInfo::key.
+    boost::unordered_flat_map<std::string_view, Placed, std::hash<std::string_view>> pods_;
     std::set<std::string> assumed_;
     std::set<std::string> preempted_;
     std::map<std::string, std::string> nominations_;  // pod's key to node
-    std::map<std::string, std::map<std::string, PodInfoPtr>> nominated_to_;
+    std::map<std::string, NominatedPods> nominated_to_;
     Objects objects_;
     Inventory devices_;
     std::map<std::string, std::set<std::string>> attachments_;  // by node
     PodTerms terms_;
-    std::unordered_map<std::string, std::size_t> images_;  // on how many nodes
-    mutable Nodes in_order_;                               // empty: to be made
+    ImageIndex images_;
+    mutable Nodes in_order_;  // empty: to be made
     mutable std::map<std::string, std::shared_ptr<const Domains>> domains_;
+    mutable std::map<std::string, std::shared_ptr<NodeMemo>> memos_;
     mutable PodCounts counts_;
 };
 

@@ -60,7 +60,7 @@ json::value victims_of(const Victims& victims, bool names_only) {
     json::array pods;
     for (const auto& pod : victims.pods) {
         if (names_only)
-            pods.push_back(json::object{{"UID", pod->pod->metadata().uid()}});
+            pods.push_back(json::object{{"UID", pod->uid()}});
         else
             pods.push_back(api::to_value(*pod->pod));
     }
@@ -69,7 +69,7 @@ json::value victims_of(const Victims& victims, bool names_only) {
 
 base::Result<PodInfoPtr> find_pod(const NodeInfo& node, const std::string& uid) {
     for (const auto& pod : node.pods())
-        if (pod->pod->metadata().uid() == uid) return pod;
+        if (pod->uid() == uid) return pod;
     return base::internal_error(fmt::format(
         "extender chose the victim pod with UID {}, which is not on node {}", uid, node.name()));
 }

@@ -68,28 +68,33 @@ void Filtering::change(const PodInfoPtr& pod, NodeInfo* node, int sign) {
         filter->change(*pod, *node, sign);
 }
 
+bool yields_to(const PodInfo& pod, const PodInfo& nominated) {
+    return nominated.priority >= pod.priority && nominated.key != pod.key;
+}
+
 Refusal Filtering::check(const NodeInfo& node) {
-    const auto* nominated = cluster_.nominated_to(node.name());
-    if (nominated == nullptr) return run(node);
-    std::vector<PodInfoPtr> coming;
-    for (const auto& [key, pod] : *nominated)
-        if (key != pod_.key && pod->priority >= pod_.priority) coming.push_back(pod);
-    if (coming.empty()) return run(node);
-    NodeInfo with = node;
-    for (const auto& pod : coming)
-        change(pod, &with, 1);
-    auto refusal = run(with);
-    for (const auto& pod : coming)
-        change(pod, &with, -1);
+    if (node.nominated() == nullptr) return run(node);
+    const auto change_nominated = [&](int sign) {
+        for (const auto& [key, pod] : *node.nominated())
+            if (yields_to(pod_, *pod)) change(pod, &with_nominated_, sign);
+    };
+    with_nominated_ = node;
+    change_nominated(1);
+    auto refusal = run(with_nominated_);
+    change_nominated(-1);
     // Pod affinity must not rest on pods that are not there yet.
     return refusal ? refusal : run(node);
 }
 
 std::string refusals_text(std::size_t nodes, const std::vector<RefusedNode>& refused) {
-    std::map<std::string, int> counts;
+    // Most nodes share their list of reasons with many others.
+    std::map<const std::vector<std::string>*, int> lists;
     for (const auto& [node, refusal] : refused)
-        for (const auto& reason : refusal.verdict.reasons)
-            ++counts[reason];
+        ++lists[refusal.verdict.reasons.get()];
+    std::map<std::string, int> counts;
+    for (const auto& [reasons, count] : lists)
+        for (const auto& reason : *reasons)
+            counts[reason] += count;
     std::vector<std::string> parts;
     for (const auto& [reason, count] : counts)
         parts.push_back(fmt::format("{} {}", count, reason));

@@ -52,7 +52,11 @@ class Filtering {
     Refusal refusal_;
     bool only_ = false;
     Nodes some_;
+    NodeInfo with_nominated_;  // a member, so that check() reuses its memory
 };
+
+// Whether `pod` must leave room for a pod that is nominated to a node.
+bool yields_to(const PodInfo& pod, const PodInfo& nominated);
 
 // A node that will not do, and who says so.
 struct RefusedNode {

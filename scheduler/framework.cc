@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 namespace scheduler {
 namespace {
@@ -28,10 +29,14 @@ std::string refusal_text(const Filtering& filtering, const std::vector<RefusedNo
     const std::size_t all = filtering.cluster().nodes().size();
     if (!filtering.refusal()) return refusals_text(all, refused);
     return fmt::format("0/{} nodes are available: {}.", all,
-                       fmt::join(filtering.refusal().verdict.reasons, ", "));
+                       fmt::join(*filtering.refusal().verdict.reasons, ", "));
 }
 
 }  // namespace
+
+Verdict Verdict::of(Code code, std::vector<std::string> reasons) {
+    return {code, std::make_shared<const std::vector<std::string>>(std::move(reasons))};
+}
 
 Verdict too_many(std::string_view what) {
     return Verdict::never(fmt::format("pod has more than {} {}", kMaxListSize, what));
@@ -68,8 +73,14 @@ Nodes Framework::find_feasible(Filtering* filtering, Search search,
     const std::size_t enough = enough_nodes(nodes.size(), profile_.percentage_of_nodes_to_score);
     Nodes feasible;
     std::size_t looked_at = 0;
+    if (nodes.empty()) return feasible;
+    feasible.reserve(enough);
+    constexpr std::size_t kPrefetchDistance = 6;
+    std::size_t at = next_start_ % nodes.size();
     for (; looked_at < nodes.size() && feasible.size() < enough; ++looked_at) {
-        const auto* node = nodes[(next_start_ + looked_at) % nodes.size()];
+        if (at + kPrefetchDistance < nodes.size()) nodes[at + kPrefetchDistance]->prefetch();
+        const auto* node = nodes[at];
+        if (++at == nodes.size()) at = 0;
         auto refusal = filtering->check(*node);
         if (refusal.verdict.aborts) {
             refused->clear();
@@ -82,7 +93,7 @@ Nodes Framework::find_feasible(Filtering* filtering, Search search,
         else
             feasible.push_back(node);
     }
-    if (!nodes.empty()) next_start_ = (next_start_ + looked_at) % nodes.size();
+    next_start_ = at;
     return feasible;
 }
 
@@ -93,8 +104,10 @@ void Framework::refuse(Sifted* sifted, base::Random* random, Outcome* out) const
         for (auto& node : not_chosen(*filtering))
             refused.push_back(std::move(node));
     out->refused_by.insert(filtering->choosers().begin(), filtering->choosers().end());
+    const Plugin* last = nullptr;
     for (const auto& [node, refusal] : refused)
-        out->refused_by.insert(refusal.plugin);
+        if (std::exchange(last, refusal.plugin) != refusal.plugin)
+            out->refused_by.insert(refusal.plugin);
     out->message = refusal_text(*filtering, refused);
     out->is_passing = filtering->refusal().verdict.is_passing;
     std::vector<std::string> more;
@@ -167,7 +180,7 @@ const NodeInfo* Framework::best_of(const PodInfo& pod, const Cluster& cluster,
                                    const Nodes& feasible, const ScoreByNode& more,
                                    base::Random* random) const {
     auto totals = score(pod, cluster, feasible).totals;
-    for (std::size_t i = 0; i < totals.size(); ++i)
+    for (std::size_t i = 0; !more.empty() && i < totals.size(); ++i)
         if (const auto it = more.find(feasible[i]->name()); it != more.end())
             totals[i] += it->second;
     const auto best = *std::max_element(totals.begin(), totals.end());
@@ -185,10 +198,9 @@ Framework::Scores Framework::score(const PodInfo& pod, const Cluster& cluster,
     for (const auto& [plugin, weight] : profile_.scorers) {
         const auto scorer = plugin->scorer(pod, cluster, feasible);
         if (scorer == nullptr) continue;
-        std::vector<std::int64_t> scores;
-        scores.reserve(feasible.size());
-        for (const auto* node : feasible)
-            scores.push_back(scorer->score(*node));
+        std::vector<std::int64_t> scores(feasible.size());
+        for (std::size_t i = 0; i < scores.size(); ++i)
+            scores[i] = scorer->score(*feasible[i]);
         scorer->normalize(&scores);
         for (std::size_t i = 0; i < scores.size(); ++i)
             out.totals[i] += scores[i] *= weight;
@@ -222,11 +234,8 @@ Explanation Framework::explain(const PodInfo& pod, const Cluster& cluster) const
         out.nodes.push_back(std::move(node));
     }
     for (auto& [node, refusal] : refused)
-        out.nodes.push_back({node->name(),
-                             std::string(refusal.plugin->name()),
-                             std::move(refusal.verdict.reasons),
-                             {},
-                             0});
+        out.nodes.push_back(
+            {node->name(), std::string(refusal.plugin->name()), *refusal.verdict.reasons, {}, 0});
     std::sort(out.nodes.begin(), out.nodes.end(),
               [](const auto& a, const auto& b) { return a.name < b.name; });
     return out;

@@ -71,12 +71,15 @@ struct Verdict {
         kUnresolvable,   // it would not do without them either
     };
     Code code = Code::kFits;
-    std::vector<std::string> reasons;
+    // Null if it fits. Shared, so a copy allocates nothing: a filter that may reject thousands of
+    // nodes in one cycle returns copies of a static verdict.
+    std::shared_ptr<const std::vector<std::string>> reasons = nullptr;
     bool is_passing = false;  // what is missing is being made: nobody needs to be told
     bool aborts = false;      // an error in the pod's own input: it applies to every node
 
-    static Verdict taken(std::string why) { return {Code::kUnschedulable, {std::move(why)}}; }
-    static Verdict never(std::string why) { return {Code::kUnresolvable, {std::move(why)}}; }
+    static Verdict of(Code code, std::vector<std::string> reasons);
+    static Verdict taken(std::string why) { return of(Code::kUnschedulable, {std::move(why)}); }
+    static Verdict never(std::string why) { return of(Code::kUnresolvable, {std::move(why)}); }
     bool fits() const { return code == Code::kFits; }
 };
 

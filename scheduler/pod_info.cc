@@ -1,8 +1,10 @@
 #include "scheduler/pod_info.h"
 
 #include <algorithm>
+#include <boost/container_hash/hash.hpp>
 #include <limits>
 
+#include "api/pod.h"
 #include "api/volume_binding.h"
 
 namespace scheduler {
@@ -44,41 +46,91 @@ void read(const Affinity& affinity, const std::string& own_namespace, int sign,
         preferred->push_back(read(term.podaffinityterm(), own_namespace, sign * term.weight()));
 }
 
+bool is_preemption_target(const api::core::Pod& pod) {
+    return std::ranges::any_of(pod.status().conditions(), [](const auto& condition) {
+        return condition.type() == std::string_view("DisruptionTarget") &&
+               condition.status() == "True" && condition.reason() == "PreemptionByScheduler";
+    });
+}
+
 }  // namespace
 
-bool AffinityTerm::matches(const api::core::Pod& pod, const api::Labels& namespace_labels) const {
-    return (namespaces.contains(pod.metadata().namespace_()) ||
+bool AffinityTerm::matches(const PodShape& pod, const api::Labels& namespace_labels) const {
+    return (namespaces.contains(pod.namespace_name) ||
             namespace_selector.matches(namespace_labels)) &&
-           selector.matches(pod.metadata().labels());
+           selector.matches(pod.labels);
 }
 
-PodInfo::PodInfo(PodPtr p)
-    : pod(std::move(p)),
-      key(api::key_of(*pod)),
-      deleting(api::is_deleting(*pod)),
-      priority(pod->spec().priority()),
-      requests(requests_of(*pod)),
-      scored(scored_requests_of(*pod)),
-      ports(*pod) {
-    for (const auto& volume : pod->spec().volumes())
-        if (auto name = api::claim_name_of(*pod, volume); !name.empty())
-            claims.insert(std::move(name));
-    if (!pod->spec().has_affinity()) return;
-    const auto& wishes = pod->spec().affinity();
-    read(wishes.podaffinity(), namespace_name(), 1, &affinity, &preferred);
-    read(wishes.podantiaffinity(), namespace_name(), -1, &anti_affinity, &preferred);
+std::string AffinityTerm::only_namespace() const {
+    return namespaces.size() == 1 && !chooses_namespaces ? *namespaces.begin() : "";
 }
+
+bool AffinityTerm::operator==(const AffinityTerm& other) const {
+    return id == other.id && topology_key == other.topology_key && weight == other.weight;
+}
+
+PodShape::PodShape(const api::core::Pod& pod)
+    : requests(requests_of(pod)),
+      scored(scored_requests_of(pod)),
+      namespace_name(pod.metadata().namespace_()),
+      labels(pod.metadata().labels()),
+      deleting(api::is_deleting(pod)),
+      ports(pod) {
+    for (const auto& volume : pod.spec().volumes())
+        if (auto name = api::claim_name_of(pod, volume); !name.empty())
+            claims.insert(std::move(name));
+    if (!pod.spec().has_affinity()) return;
+    const auto& wishes = pod.spec().affinity();
+    read(wishes.podaffinity(), namespace_name, 1, &affinity, &preferred);
+    read(wishes.podantiaffinity(), namespace_name, -1, &anti_affinity, &preferred);
+}
+
+bool PodShape::operator==(const PodShape& other) const {
+    return requests == other.requests && scored == other.scored &&
+           namespace_name == other.namespace_name && same_labels(labels, other.labels) &&
+           deleting == other.deleting && ports == other.ports && claims == other.claims &&
+           affinity == other.affinity && anti_affinity == other.anti_affinity &&
+           preferred == other.preferred;
+}
+
+// Covers every member that has many possible values: shapes with equal hashes are compared in turn.
+std::size_t PodShape::Hash::operator()(const PodShape& shape) const {
+    std::size_t out = 0;
+    for (const auto& [key, value] : shape.labels)  // in any order
+        out += boost::hash_value(std::tie(key, value));
+    boost::hash_combine(out, shape.namespace_name);
+    boost::hash_combine(out, shape.claims);
+    boost::hash_combine(out, shape.ports.hash());
+    for (const auto* resources : {&shape.requests, &shape.scored}) {
+        for (const auto amount :
+             {resources->milli_cpu, resources->memory, resources->ephemeral_storage})
+            boost::hash_combine(out, static_cast<std::int64_t>(amount));
+        for (const auto& [name, amount] : resources->others)
+            boost::hash_combine(out, std::pair(name, static_cast<std::int64_t>(amount)));
+    }
+    for (const auto* terms : {&shape.affinity, &shape.anti_affinity, &shape.preferred})
+        for (const auto& term : *terms)
+            boost::hash_combine(out, std::tie(term.id, term.topology_key, term.weight));
+    return out;
+}
+
+PodInfo::PodInfo(PodPtr p, PodShapes* shapes)
+    : shape(shapes == nullptr ? std::make_shared<const PodShape>(*p)
+                              : shapes->intern(PodShape(*p))),
+      started(p->status().has_starttime() ? p->status().starttime().seconds()
+                                          : std::numeric_limits<std::int64_t>::max()),
+      priority(p->spec().priority()),
+      terminal(api::is_terminal(*p)),
+      preempted(is_preemption_target(*p)),
+      pod(std::move(p)),
+      key(api::key_of(*pod)),
+      node(pod->spec().nodename()) {}
 
 bool same_labels(const api::Labels& a, const api::Labels& b) {
     return a.size() == b.size() && std::all_of(a.begin(), a.end(), [&](const auto& label) {
                const auto it = b.find(label.first);
                return it != b.end() && it->second == label.second;
            });
-}
-
-std::int64_t started(const PodInfo& pod) {
-    return pod.pod->status().has_starttime() ? pod.pod->status().starttime().seconds()
-                                             : std::numeric_limits<std::int64_t>::max();
 }
 
 }  // namespace scheduler

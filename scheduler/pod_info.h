@@ -9,11 +9,14 @@
 
 #include "api/object.h"
 #include "api/selector.h"
+#include "scheduler/interner.h"
 #include "scheduler/resources.h"
 
 namespace scheduler {
 
 using PodPtr = api::Ptr<api::core::Pod>;
+
+struct PodShape;
 
 // Which pods, and how near.
 struct AffinityTerm {
@@ -26,32 +29,54 @@ struct AffinityTerm {
     std::string id;  // equal for terms that match the same pods
 
     // `namespace_labels`: of the pod's namespace.
-    bool matches(const api::core::Pod& pod, const api::Labels& namespace_labels) const;
+    bool matches(const PodShape& pod, const api::Labels& namespace_labels) const;
+    // The only namespace in which it can match pods; "" if there may be several.
+    std::string only_namespace() const;
+    bool operator==(const AffinityTerm& other) const;
 };
 
-struct PodInfo {
-    explicit PodInfo(PodPtr pod);
+// The part of a pod that is usually equal for all replicas of a workload, which then share it.
+struct PodShape {
+    explicit PodShape(const api::core::Pod& pod);
+    bool operator==(const PodShape& other) const;
+    struct Hash {
+        std::size_t operator()(const PodShape& shape) const;
+    };
 
-    PodPtr pod;
-    std::string key;  // "namespace/name"
-    bool deleting = false;
-    int priority = 0;
     Resources requests;
     Resources scored;
+    std::string namespace_name;
+    api::Labels labels;
+    bool deleting = false;
     HostPorts ports;
     std::set<std::string> claims;             // names of its volumes' claims
     std::vector<AffinityTerm> affinity;       // required
     std::vector<AffinityTerm> anti_affinity;  // required
     std::vector<AffinityTerm> preferred;      // both
+};
+using PodShapes = Interner<PodShape, PodShape::Hash>;
 
-    const std::string& namespace_name() const { return pod->metadata().namespace_(); }
-    const api::Labels& labels() const { return pod->metadata().labels(); }
+struct PodInfo {
+    // Without `shapes`, the pod gets a shape of its own.
+    explicit PodInfo(PodPtr pod, PodShapes* shapes = nullptr);
+
+    std::shared_ptr<const PodShape> shape;
+    std::int64_t started = 0;  // seconds since 1970; a pod that has not started is the youngest
+    int priority = 0;
+    bool terminal = false;
+    bool preempted = false;  // its DisruptionTarget condition names the scheduler
+    // Complete only while the pod has no node. Of an assigned pod, read nothing but what
+    // scheduler/trim.h lists.
+    PodPtr pod;
+    std::string key;   // "namespace/name"
+    std::string node;  // spec.nodeName
+
+    const std::string& uid() const { return pod->metadata().uid(); }
+    const std::string& namespace_name() const { return shape->namespace_name; }
+    const api::Labels& labels() const { return shape->labels; }
 };
 using PodInfoPtr = std::shared_ptr<const PodInfo>;
 
 bool same_labels(const api::Labels& a, const api::Labels& b);
-
-// Seconds since 1970; one that has not been started is the youngest.
-std::int64_t started(const PodInfo& pod);
 
 }  // namespace scheduler

@@ -1,8 +1,10 @@
 #include "scheduler/pod_writer.h"
 
+#include <boost/json.hpp>
 #include <functional>
 #include <utility>
 
+#include "api/codec/json.h"
 #include "api/conditions.h"
 #include "api/status.h"
 #include "api/util.h"
@@ -43,6 +45,19 @@ bool set_pod_condition(Pod* pod, const char* type, const char* status, const std
     if (condition.observedgeneration() == pod->metadata().generation()) return changed;
     condition.set_observedgeneration(pod->metadata().generation());
     return true;
+}
+
+// A strategic merge patch of the status. The UID makes it fail on another pod of the same name.
+std::string disruption_target_patch(const Pod& pod, const std::string& why) {
+    Pod patch;
+    patch.mutable_metadata()->set_generation(pod.metadata().generation());
+    set_pod_condition(&patch, "DisruptionTarget", "True", "PreemptionByScheduler", why);
+    boost::json::array conditions;
+    conditions.push_back(api::to_value(patch.status().conditions(0)));
+    boost::json::object out;
+    out["metadata"].emplace_object()["uid"] = pod.metadata().uid();
+    out["status"].emplace_object()["conditions"] = std::move(conditions);
+    return api::json_text(out);
 }
 
 }  // namespace
@@ -94,10 +109,10 @@ base::Task<void> PodWriter::say_why_it_waits(PodPtr pod, Waits why) {
 }
 
 base::Task<void> PodWriter::preempt(PodPtr pod, std::string why) {
-    std::function<bool(Pod*)> change = [why](Pod* next) {
-        return set_pod_condition(next, "DisruptionTarget", "True", "PreemptionByScheduler", why);
-    };
-    CO_TRY_VOID(co_await write_changed(client_, pod, std::string("status"), std::move(change)));
+    std::string patch = disruption_target_patch(*pod, why);
+    CO_TRY_VOID(co_await client_->patch(api::resource_of<Pod>(), pod->metadata().namespace_(),
+                                        pod->metadata().name(), api::PatchType::kStrategic,
+                                        std::move(patch), std::string("status")));
     api::DeleteOptions options;
     options.uid = pod->metadata().uid();
     co_return co_await client_->remove<Pod>(pod->metadata().namespace_(), pod->metadata().name(),

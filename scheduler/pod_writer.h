@@ -27,7 +27,8 @@ class PodWriter {
     // Says in the status why the pod has no node; nothing when it has one by now.
     base::Task<void> say_why_it_waits(PodPtr pod, Waits why);
 
-    // Deletes the pod, after its status says why; it has the time to end that it asks for.
+    // Deletes the pod, after its status says why; it has the time to end that it asks for. `pod`
+    // may be trimmed.
     base::Task<void> preempt(PodPtr pod, std::string why);
 
   private:

@@ -13,7 +13,7 @@ auto cost(const Victims& victims) {
     std::int64_t earliest = std::numeric_limits<std::int64_t>::max();
     for (const auto& pod : victims.pods) {
         sum += std::int64_t{pod->priority} + (std::int64_t{1} << 31);
-        if (pod->priority == highest) earliest = std::min(earliest, started(*pod));
+        if (pod->priority == highest) earliest = std::min(earliest, pod->started);
     }
     return std::tuple(victims.broken_budgets, highest, sum, victims.pods.size(), -earliest);
 }
@@ -21,9 +21,15 @@ auto cost(const Victims& victims) {
 }  // namespace
 
 const Victims* least_of(const std::vector<Victims>& all) {
-    const auto it = std::min_element(
-        all.begin(), all.end(), [](const auto& a, const auto& b) { return cost(a) < cost(b); });
-    return it == all.end() ? nullptr : &*it;
+    if (all.empty()) return nullptr;
+    const Victims* best = &all.front();
+    auto least = cost(*best);
+    for (const auto& victims : all)
+        if (const auto its = cost(victims); its < least) {
+            least = its;
+            best = &victims;
+        }
+    return best;
 }
 
 }  // namespace scheduler

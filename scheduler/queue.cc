@@ -161,7 +161,7 @@ void Queue::refused(const std::string& key, const std::set<const Plugin*>& by, T
     entry.place = Place::kUnschedulable;
     unschedulable_.insert({now, key});
     for (const auto* plugin : entry.refused_by)
-        waiting_[plugin].insert(key);
+        waiting_[plugin].emplace(key, &entry);
 }
 
 void Queue::failed(const std::string& key, Time now) {
@@ -183,10 +183,10 @@ void Queue::retry(const std::string& key, Time now) {
 void Queue::wake(const Change& change, const Cluster& cluster, Time now) {
     last_change_[change.kind] = ++changes_;
     std::set<std::string> woken;
-    for (const auto& [plugin, keys] : waiting_) {
+    for (const auto& [plugin, entries] : waiting_) {
         if (plugin != nullptr && (plugin->wakes_on() & change.kind) == 0) continue;
-        for (const auto& key : keys)
-            if (plugin == nullptr || plugin->may_help(change, *pods_.at(key).pod, cluster))
+        for (const auto& [key, entry] : entries)
+            if (plugin == nullptr || plugin->may_help(change, *entry->pod, cluster))
                 woken.insert(key);
     }
     for (const auto& key : woken)

@@ -86,7 +86,7 @@ class Queue {
     ByTime errors_;         // backing off, too
     ByTime unschedulable_;  // by the time they failed
     // Who waits for changes that these plugins care for; null: for any.
-    std::map<const Plugin*, std::set<std::string>> waiting_;
+    std::map<const Plugin*, std::map<std::string, const Entry*>> waiting_;
     std::uint64_t next_order_ = 0;
     std::size_t under_way_ = 0;
     std::uint64_t changes_ = 0;                      // that there have been

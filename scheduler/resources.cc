@@ -1,6 +1,7 @@
 #include "scheduler/resources.h"
 
 #include <algorithm>
+#include <boost/container_hash/hash.hpp>
 
 #include "api/pod.h"
 #include "api/quantity.h"
@@ -44,19 +45,22 @@ Resources Resources::from(const Amounts& amounts) {
     return out;
 }
 
-Amount Resources::of(const std::string& name) const {
-    if (name == "cpu") return milli_cpu;
-    if (name == "memory") return memory;
-    if (name == "ephemeral-storage") return ephemeral_storage;
+ResourceName::ResourceName(std::string name) : text(std::move(name)) {
+    if (text == "cpu") kind = Kind::kCpu;
+    if (text == "memory") kind = Kind::kMemory;
+    if (text == "ephemeral-storage") kind = Kind::kEphemeralStorage;
+}
+
+Amount Resources::other(const std::string& name) const {
     const auto it = others.find(name);
     return it == others.end() ? 0 : it->second;
 }
 
-void Resources::add(const Resources& other, int sign) {
-    milli_cpu += sign * other.milli_cpu;
-    memory += sign * other.memory;
-    ephemeral_storage += sign * other.ephemeral_storage;
-    for (const auto& [name, amount] : other.others)
+void Resources::add(const Resources& more, int sign) {
+    milli_cpu += sign * more.milli_cpu;
+    memory += sign * more.memory;
+    ephemeral_storage += sign * more.ephemeral_storage;
+    for (const auto& [name, amount] : more.others)
         if ((others[name] += sign * amount) == 0) others.erase(name);
 }
 
@@ -75,9 +79,8 @@ Resources scored_requests_of(const Pod& pod) {
     return total(pod, defaults);
 }
 
-bool counts_in_score(const std::string& name, const Resources& requests) {
-    return name == "cpu" || name == "memory" || name == "ephemeral-storage" ||
-           requests.of(name) != 0;
+bool counts_in_score(const ResourceName& name, const Resources& requests) {
+    return name.kind != ResourceName::Kind::kOther || requests.of(name) != 0;
 }
 
 std::vector<HostPort> host_ports_of(const Pod& pod) {
@@ -103,6 +106,10 @@ bool conflict(const HostPort& a, const HostPort& b) {
 HostPorts::HostPorts(const Pod& pod) {
     for (auto& port : host_ports_of(pod))
         ips_[{port.port, std::move(port.protocol)}].insert(std::move(port.ip));
+}
+
+std::size_t HostPorts::hash() const {
+    return boost::hash_value(ips_);
 }
 
 bool HostPorts::conflicts_with(const HostPorts& other) const {

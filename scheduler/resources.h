@@ -17,6 +17,16 @@ using Amounts = google::protobuf::Map<std::string, api::resource::Quantity>;
 // Each quantity is clamped to 0 … 2^63-1, so no sum over containers or pods overflows.
 using Amount = __int128;
 
+// A resource's name, classified once so that Resources::of() compares no strings for the common
+// ones.
+struct ResourceName {
+    enum class Kind { kCpu, kMemory, kEphemeralStorage, kOther };
+    explicit ResourceName(std::string name);
+
+    std::string text;
+    Kind kind = Kind::kOther;
+};
+
 struct Resources {
     Amount milli_cpu = 0;
     Amount memory = 0;                     // bytes
@@ -25,8 +35,14 @@ struct Resources {
 
     static Resources from(const Amounts& amounts);
     // By the resource's name; of CPU in thousandths.
-    Amount of(const std::string& name) const;
-    void add(const Resources& other, int sign = 1);
+    Amount of(const ResourceName& name) const {
+        if (name.kind == ResourceName::Kind::kCpu) return milli_cpu;
+        if (name.kind == ResourceName::Kind::kMemory) return memory;
+        return name.kind == ResourceName::Kind::kOther ? other(name.text) : ephemeral_storage;
+    }
+    // Of a resource that has no member of its own.
+    Amount other(const std::string& name) const;
+    void add(const Resources& more, int sign = 1);
     bool operator==(const Resources&) const = default;
 };
 
@@ -38,7 +54,7 @@ Resources requests_of(const api::core::Pod& pod);
 Resources scored_requests_of(const api::core::Pod& pod);
 
 // Extended resources and huge pages count in a node's score only for pods that request them.
-bool counts_in_score(const std::string& name, const Resources& requests);
+bool counts_in_score(const ResourceName& name, const Resources& requests);
 
 struct HostPort {
     std::string ip;  // "0.0.0.0" is any
@@ -58,6 +74,8 @@ class HostPorts {
 
     bool empty() const { return ips_.empty(); }
     bool conflicts_with(const HostPorts& other) const;
+    bool operator==(const HostPorts&) const = default;
+    std::size_t hash() const;
 
   private:
     // By port and protocol.

@@ -26,6 +26,8 @@ Queue::Time steady_now() {
 api::EventRecorderOptions recorder_options(const std::string& name) {
     api::EventRecorderOptions out;
     out.component = name;
+    // Pods are bound in parallel and Events are written one by one, so bursts queue up.
+    out.max_queue = 10 * 1000;
     return out;
 }
 
@@ -34,6 +36,17 @@ QueueOptions queue_options(const SchedulerOptions& options) {
     out.first_backoff = options.configuration.first_backoff;
     out.max_backoff = options.configuration.max_backoff;
     out.flush = options.flush;
+    return out;
+}
+
+TrimOptions trim_options(const SchedulerOptions& options) {
+    TrimOptions out;
+    for (const auto& extender : options.configuration.extenders) {
+        // Even an extender that is sent only names may decide by any field of a node, so a change
+        // of any field must wake the pods that it rejected.
+        out.keep_nodes = true;
+        if (!extender.preempt.empty() && !extender.knows_nodes) out.keep_pods = true;
+    }
     return out;
 }
 
@@ -60,7 +73,7 @@ class Term {
           timer_(loop),
           extenders_(loop, options.configuration.extenders),
           queue_(queue_options(options)),
-          view_(&informers_, &queue_,
+          view_(&informers_, &queue_, trim_options(options),
                 {[this](const Pod& pod) { return profile_of(pod) != nullptr; }, [this] { wake(); },
                  [this](const std::string& key) { told_.erase(key); }}),
           writer_(client),
@@ -167,8 +180,10 @@ class Term {
     void conclude(const PodInfoPtr& pod, const Outcome& outcome) {
         auto& profile = *profile_of(*pod->pod);
         if (!outcome.node.empty()) {
-            view_.cluster().nominate(pod, "");
             view_.cluster().assume(pod, outcome.node);
+            // If room was reserved for it on another node, other pods may use that room.
+            if (view_.cluster().nominated(pod->key) != outcome.node) view_.give_up_nomination(pod);
+            view_.cluster().nominate(pod, "");
             for (const auto& [claim, allocation] : outcome.devices)
                 if (allocation) view_.cluster().devices().assume(api::key_of(*claim), *allocation);
             Binding binding{pod, outcome.node, outcome.devices};
@@ -228,8 +243,7 @@ class Term {
     base::Status check_still_wanted(const PodInfo& pod) {
         if (stopping_) return base::cancelled("the scheduler is stopping");
         const auto placed = view_.cluster().placed(pod.key);
-        if (placed == nullptr || !queue_.is_under_way(pod.key) ||
-            placed->pod->metadata().uid() != pod.pod->metadata().uid())
+        if (placed == nullptr || !queue_.is_under_way(pod.key) || placed->uid() != pod.uid())
             return base::unavailable("pod does not exist any more");
         if (view_.cluster().is_preempted(pod))
             return base::unavailable("preempted by DefaultPreemption");
@@ -254,7 +268,7 @@ class Term {
                                std::vector<VolumeWriter::Write> writes) {
         base::Status bound;
         if (!volumes.items.empty()) {
-            const std::string uid = binding.pod->pod->metadata().uid();
+            const std::string uid = binding.pod->uid();
             binding_volumes_.insert(uid);
             bound = co_await bind_volumes(binding.pod, binding.node, std::move(volumes),
                                           std::move(writes));
@@ -275,8 +289,7 @@ class Term {
                           fmt::format("Successfully assigned {} to {}", pod->key, node));
         // Gone, or another pod of that name by now: the watch told of it.
         const auto placed = view_.cluster().placed(pod->key);
-        if (placed == nullptr || placed->pod->metadata().uid() != pod->pod->metadata().uid())
-            co_return;
+        if (placed == nullptr || placed->uid() != pod->uid()) co_return;
         if (bound) {
             queue_.remove(pod->key);
             co_return;
@@ -312,12 +325,13 @@ class Term {
             cluster.nominate(other, "");
             queue_.retry(other->key, steady_now());
         }
+        if (cluster.nominated(pod->key) != preemption.node) view_.give_up_nomination(pod);
         cluster.nominate(pod, preemption.node);
         for (const auto& victim : preemption.victims) {
             cluster.set_preempted(*victim, true);
             // A victim that waits for its volumes is not deleted: it gives up the node.
-            if (binding_volumes_.contains(victim->pod->metadata().uid())) continue;
-            if (!victim->deleting) write("preempt", remove(victim, pod, preemption.node));
+            if (binding_volumes_.contains(victim->uid())) continue;
+            if (!victim->shape->deleting) write("preempt", remove(victim, pod, preemption.node));
         }
     }
 
@@ -330,9 +344,8 @@ class Term {
         const auto removed = co_await writer_.preempt(victim->pod, std::move(why));
         write_done();
         if (removed) {
-            events.normal(
-                *victim->pod, "Preempted",
-                fmt::format("Preempted by pod {} on node {}", pod->pod->metadata().uid(), node));
+            events.normal(*victim->pod, "Preempted",
+                          fmt::format("Preempted by pod {} on node {}", pod->uid(), node));
             co_return;
         }
         if (api::is_not_found(removed.error())) co_return;

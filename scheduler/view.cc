@@ -1,6 +1,5 @@
 #include "scheduler/view.h"
 
-#include "api/pod.h"
 #include "api/proto/apps_v1.pb.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
@@ -35,7 +34,9 @@ bool is_more_than_heartbeat(const Node& before, const Node& now) {
 }
 
 bool is_more_than_status(const PodInfo& before, const PodInfo& now) {
-    return before.deleting != now.deleting || !(before.requests == now.requests) ||
+    if (before.shape == now.shape) return false;
+    return before.shape->deleting != now.shape->deleting ||
+           !(before.shape->requests == now.shape->requests) ||
            !same_labels(before.labels(), now.labels());
 }
 
@@ -81,25 +82,28 @@ std::optional<Change::Kind> kind_of_change(const api::Message& object) {
 }
 
 bool same_pod(const PodInfo& a, const PodInfo& b) {
-    return a.pod->metadata().uid() == b.pod->metadata().uid();
+    return a.uid() == b.uid();
 }
 
 }  // namespace
 
-View::View(api::Informers* informers, Queue* queue, Hooks hooks)
-    : queue_(queue), hooks_(std::move(hooks)) {
+View::View(api::Informers* informers, Queue* queue, TrimOptions trim, Hooks hooks)
+    : trimmer_(trim), queue_(queue), hooks_(std::move(hooks)) {
+    const auto follow = [&](const api::ResourceInfo& resource, auto handle) {
+        informers->set_transform(
+            resource, [this](api::ObjectPtr object) { return trimmer_.trim(std::move(object)); });
+        informers->of(resource).on_change(
+            [this, handle](const auto& before, const auto& now) { (this->*handle)(before, now); });
+    };
     for (const auto* resource : read_beside_pods())
-        informers->of(*resource).on_change(
-            [this](const auto& before, const auto& now) { on_object(before, now); });
-    informers->of<Node>().on_change(
-        [this](const auto& before, const auto& now) { on_node(before, now); });
-    informers->of<Pod>().on_change(
-        [this](const auto& before, const auto& now) { on_pod(before, now); });
+        follow(*resource, &View::on_object);
+    follow(api::resource_of<Node>(), &View::on_node);
+    follow(api::resource_of<Pod>(), &View::on_pod);
 }
 
-bool View::waits(const Pod& pod) const {
-    return pod.spec().nodename().empty() && !api::is_deleting(pod) &&
-           pod.spec().schedulinggates().empty() && !api::is_terminal(pod) && hooks_.is_mine(pod);
+bool View::waits(const PodInfo& pod) const {
+    return pod.node.empty() && !pod.shape->deleting && !pod.terminal &&
+           pod.pod->spec().schedulinggates().empty() && hooks_.is_mine(*pod.pod);
 }
 
 void View::wake(const Change& change) {
@@ -129,7 +133,7 @@ void View::on_node(const api::ObjectPtr& before, const api::ObjectPtr& now) {
         change.kind = Change::kNodeRemoved;
         return wake(change);
     }
-    cluster_.set_node(api::as<Node>(now));
+    cluster_.set_node(api::as<Node>(now), Trimmer::images_of(now));
     if (!queue_->listens()) return;
     if (before != nullptr && !is_more_than_heartbeat(*change.old_node, api::as<Node>(*now))) return;
     change.kind = before == nullptr ? Change::kNodeAdded : Change::kNodeChanged;
@@ -169,7 +173,7 @@ void View::give_up_nomination(const PodInfoPtr& pod) {
 }
 
 void View::on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) {
-    const auto pod = std::make_shared<const PodInfo>(api::as<Pod>(now != nullptr ? now : before));
+    const auto pod = Trimmer::info_of(now != nullptr ? now : before);
     const auto placed = cluster_.placed(pod->key);
     const auto node = cluster_.node_of(pod->key);
     if (now == nullptr || (placed != nullptr && !same_pod(*placed, *pod))) {
@@ -177,7 +181,7 @@ void View::on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) {
         cluster_.remove_pod(pod->key);
         if (placed != nullptr) on_removed(placed, node);
     }
-    if (now != nullptr && waits(*pod->pod)) return on_waiting_pod(pod, before == nullptr);
+    if (now != nullptr && waits(*pod)) return on_waiting_pod(pod, before == nullptr);
     queue_->remove(pod->key);
     hooks_.on_settled(pod->key);
     if (now != nullptr) on_placed_pod(pod);
@@ -225,16 +229,18 @@ base::Task<void> load_cluster(std::shared_ptr<api::Client> client, Cluster* out)
     auto resources = read_beside_pods();
     resources.insert(resources.begin(), &api::resource_of<Node>());
     resources.push_back(&api::resource_of<Pod>());
+    Trimmer trimmer;
     for (const auto* resource : resources) {
         api::ListOptions options;
         options.limit = 500;
         do {
             CO_TRY(const api::List list, co_await client->list(*resource, std::string(), options));
-            for (const auto& object : list.items) {
+            for (const auto& item : list.items) {
+                const auto object = trimmer.trim(item);
                 if (resource->plural == "nodes")
-                    out->set_node(api::as<Node>(object));
+                    out->set_node(api::as<Node>(object), Trimmer::images_of(object));
                 else if (resource->plural == "pods")
-                    out->set_pod(std::make_shared<const PodInfo>(api::as<Pod>(object)));
+                    out->set_pod(Trimmer::info_of(object));
                 else
                     out->set_object(object);
             }

@@ -8,6 +8,7 @@
 #include "client/informer.h"
 #include "scheduler/cluster.h"
 #include "scheduler/queue.h"
+#include "scheduler/trim.h"
 
 namespace scheduler {
 
@@ -21,11 +22,12 @@ class View {
         // The pod, by its key, does not wait any more.
         std::function<void(const std::string&)> on_settled;
     };
-    View(api::Informers* informers, Queue* queue, Hooks hooks);
+    // No informer may have been requested from `informers` yet.
+    View(api::Informers* informers, Queue* queue, TrimOptions trim, Hooks hooks);
 
     Cluster& cluster() { return cluster_; }
     // Whether it is one of ours that needs a node.
-    bool waits(const api::core::Pod& pod) const;
+    bool waits(const PodInfo& pod) const;
     // The binding failed: what it took is free again.
     void forget(const PodInfo& pod);
     // The devices that the claim was to get are free again.
@@ -42,6 +44,7 @@ class View {
     void on_removed(const PodInfoPtr& pod, const std::string& node);
     void wake(const Change& change);
 
+    Trimmer trimmer_;
     Cluster cluster_;
     Queue* queue_;
     Hooks hooks_;

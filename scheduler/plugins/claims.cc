@@ -56,12 +56,12 @@ std::string check_claims(const PodInfo& pod, const Objects& objects) {
 
 bool uses_claim(const PodInfo& pod, const Claim& claim) {
     return claim.metadata().namespace_() == pod.namespace_name() &&
-           pod.claims.contains(claim.metadata().name());
+           pod.shape->claims.contains(claim.metadata().name());
 }
 
 std::vector<api::Ptr<Claim>> claims_of(const PodInfo& pod, const Objects& objects) {
     std::vector<api::Ptr<Claim>> out;
-    for (const auto& name : pod.claims)
+    for (const auto& name : pod.shape->claims)
         if (auto claim = claim_named(pod, name, objects)) out.push_back(std::move(claim));
     return out;
 }

@@ -42,7 +42,7 @@ void add_claim(const Claim& claim, const Objects& objects, bool counts_migrated,
 }  // namespace
 
 bool has_attachable(const PodInfo& pod) {
-    return !pod.claims.empty() ||
+    return !pod.shape->claims.empty() ||
            std::ranges::any_of(pod.pod->spec().volumes(), [](const auto& volume) {
                return !api::migrated_plugin_of(volume.volumesource()).empty();
            });

@@ -12,34 +12,36 @@ namespace scheduler {
 namespace {
 
 using Budget = api::policy::PodDisruptionBudget;
-using Pods = std::vector<PodInfoPtr>;
+// Elements of a node's list of pods.
+using PodRefs = std::vector<const PodInfoPtr*>;
 
-bool more_important(const PodInfoPtr& a, const PodInfoPtr& b) {
-    return std::tuple(-std::int64_t{a->priority}, started(*a), a->key) <
-           std::tuple(-std::int64_t{b->priority}, started(*b), b->key);
+bool more_important(const PodInfoPtr* a, const PodInfoPtr* b) {
+    return std::tie((*b)->priority, (*a)->started, (*a)->key) <
+           std::tie((*a)->priority, (*b)->started, (*b)->key);
 }
 
 // What the disruption budgets allow, as one pod after the other goes.
 class Budgets {
   public:
-    Budgets(const Pods& pods, const Objects& objects) {
-        std::set<std::string> namespaces;
-        for (const auto& pod : pods)
-            if (namespaces.insert(pod->namespace_name()).second)
-                objects.each_in<Budget>(pod->namespace_name(),
-                                        [this](const Budget& budget) { add(budget); });
-    }
+    explicit Budgets(const Objects& objects) : objects_(objects) {}
+
     // False when one of them is broken.
     bool take(const PodInfo& pod) {
         bool allowed = true;
-        for (auto& one : budgets_) {
-            if (one.budget->metadata().namespace_() != pod.namespace_name() ||
-                pod.labels().empty() || !one.selector.matches(pod.labels()) ||
+        for (auto& one : of(pod.namespace_name())) {
+            if (pod.labels().empty() || !one.selector.matches(pod.labels()) ||
                 one.budget->status().disruptedpods().contains(pod.pod->metadata().name()))
                 continue;
+            taken_.push_back(&one);
             if (--one.left < 0) allowed = false;
         }
         return allowed;
+    }
+    // Undoes every take().
+    void reset() {
+        for (auto* one : taken_)
+            ++one->left;
+        taken_.clear();
     }
 
   private:
@@ -48,83 +50,86 @@ class Budgets {
         api::LabelSelector selector;
         int left;
     };
-    void add(const Budget& budget) {
-        if (!budget.spec().has_selector()) return;
-        auto selector = api::LabelSelector::from(budget.spec().selector());
-        if (selector && !selector->empty())
-            budgets_.push_back(
-                {&budget, std::move(*selector), budget.status().disruptionsallowed()});
-    }
-    std::vector<One> budgets_;
-};
-
-// Tries a node without its less important pods, then gives back those that can stay. All changes
-// are taken back in the end.
-class Trial {
-  public:
-    Trial(Filtering* filtering, const NodeInfo& node) : filtering_(filtering), node_(node) {}
-    ~Trial() {
-        for (const auto& pod : gone_)
-            filtering_->change(pod, &node_, 1);
-    }
-    Trial(const Trial&) = delete;
-    Trial& operator=(const Trial&) = delete;
-
-    // Why not, or nothing and what it would cost.
-    Refusal run(const Plugin* plugin, Victims* out) {
-        Pods lower;
-        for (const auto& pod : node_.pods())
-            if (pod->priority < filtering_->pod().priority) lower.push_back(pod);
-        if (lower.empty())
-            return {plugin, Verdict::never("No preemption victims found for incoming pod")};
-        std::sort(lower.begin(), lower.end(), more_important);
-        for (const auto& pod : lower)
-            remove(pod);
-        if (auto refusal = filtering_->check(node_)) return refusal;
-        Budgets budgets(lower, filtering_->cluster().objects());
-        Pods guarded;
-        Pods others;
-        for (const auto& pod : lower)
-            (budgets.take(*pod) ? others : guarded).push_back(pod);
-        // Those whose budgets would be broken are the first that may stay.
-        out->pods = give_back(guarded);
-        out->broken_budgets = static_cast<int>(out->pods.size());
-        const Pods more = give_back(others);
-        out->pods.insert(out->pods.end(), more.begin(), more.end());
-        std::sort(out->pods.begin(), out->pods.end(), more_important);
-        return {};
-    }
-
-  private:
-    void remove(const PodInfoPtr& pod) {
-        filtering_->change(pod, &node_, -1);
-        gone_.push_back(pod);
-    }
-    // Those that cannot stay.
-    Pods give_back(const Pods& pods) {
-        Pods out;
-        for (const auto& pod : pods) {
-            filtering_->change(pod, &node_, 1);
-            std::erase(gone_, pod);
-            if (!filtering_->check(node_)) continue;
-            remove(pod);
-            out.push_back(pod);
-        }
+    std::vector<One>& of(const std::string& namespace_name) {
+        const auto [it, is_new] = by_namespace_.try_emplace(namespace_name);
+        auto& out = it->second;
+        if (!is_new) return out;
+        objects_.each_in<Budget>(namespace_name, [&out](const Budget& budget) {
+            if (!budget.spec().has_selector()) return;
+            auto selector = api::LabelSelector::from(budget.spec().selector());
+            if (selector && !selector->empty())
+                out.push_back(
+                    {&budget, std::move(*selector), budget.status().disruptionsallowed()});
+        });
         return out;
     }
 
-    Filtering* filtering_;
-    NodeInfo node_;
-    Pods gone_;
+    const Objects& objects_;
+    std::map<std::string, std::vector<One>> by_namespace_;
+    std::vector<One*> taken_;
 };
 
-bool ends_by_preemption(const PodInfo& pod) {
-    const auto& conditions = pod.pod->status().conditions();
-    return pod.deleting && std::any_of(conditions.begin(), conditions.end(), [](const auto& c) {
-               return c.type() == "DisruptionTarget" && c.status() == "True" &&
-                      c.reason() == "PreemptionByScheduler";
-           });
-}
+// Tries a node without its less important pods, then gives back those that can stay. All changes
+// are taken back in the end. One object serves all nodes of a cycle, to reuse its memory.
+class Trial {
+  public:
+    Trial(Filtering* filtering, const Plugin* plugin)
+        : filtering_(filtering), plugin_(plugin), budgets_(filtering->cluster().objects()) {}
+
+    // Why not, or nothing and what it would cost.
+    Refusal run(const NodeInfo& node, Victims* out) {
+        static const Verdict kNoVictims =
+            Verdict::never("No preemption victims found for incoming pod");
+        gone_.clear();
+        for (const auto& pod : node.pods())
+            if (pod->priority < filtering_->pod().priority) gone_.push_back(&pod);
+        if (gone_.empty()) return {plugin_, kNoVictims};
+        node_ = node;
+        for (const auto* pod : gone_)
+            filtering_->change(*pod, &node_, -1);
+        auto refusal = filtering_->check(node_);
+        if (!refusal) choose_victims(out);
+        for (const auto* pod : gone_)
+            filtering_->change(*pod, &node_, 1);
+        return refusal;
+    }
+
+  private:
+    void choose_victims(Victims* out) {
+        std::sort(gone_.begin(), gone_.end(), more_important);
+        guarded_.clear();
+        others_.clear();
+        for (const auto* pod : gone_)
+            (budgets_.take(**pod) ? others_ : guarded_).push_back(pod);
+        budgets_.reset();
+        gone_.clear();
+        // Those whose budgets would be broken are the first that may stay.
+        give_back(guarded_);
+        out->broken_budgets = static_cast<int>(gone_.size());
+        give_back(others_);
+        if (!guarded_.empty()) std::sort(gone_.begin(), gone_.end(), more_important);
+        out->pods.reserve(gone_.size());
+        for (const auto* pod : gone_)
+            out->pods.push_back(*pod);
+    }
+    // Adds those that cannot stay to gone_.
+    void give_back(const PodRefs& pods) {
+        for (const auto* pod : pods) {
+            filtering_->change(*pod, &node_, 1);
+            if (!filtering_->check(node_)) continue;
+            filtering_->change(*pod, &node_, -1);
+            gone_.push_back(pod);
+        }
+    }
+
+    Filtering* filtering_;
+    const Plugin* plugin_;
+    Budgets budgets_;
+    NodeInfo node_;
+    PodRefs gone_;  // from node_
+    PodRefs guarded_;
+    PodRefs others_;
+};
 
 class DefaultPreemption final : public PostFilterPlugin {
   public:
@@ -142,14 +147,15 @@ class DefaultPreemption final : public PostFilterPlugin {
             out.keeps_nomination = true;
             return out;
         }
+        static const Verdict kNotHelpful =
+            Verdict::never("Preemption is not helpful for scheduling");
         Nodes nodes;
         std::vector<RefusedNode> without;
         for (const auto& [node, refusal] : refused) {
             if (refusal.verdict.code == Verdict::Code::kUnschedulable)
                 nodes.push_back(node);
             else
-                without.push_back(
-                    {node, {this, Verdict::never("Preemption is not helpful for scheduling")}});
+                without.push_back({node, {this, kNotHelpful}});
         }
         out.candidates = find(filtering, nodes, &without, random);
         const auto* best = least_of(out.candidates);
@@ -177,7 +183,7 @@ class DefaultPreemption final : public PostFilterPlugin {
         if (hopeless) return "";
         for (const auto& other : node->pods())
             if (other->priority < pod.priority &&
-                (ends_by_preemption(*other) || cluster.is_preempted(*other)))
+                ((other->shape->deleting && other->preempted) || cluster.is_preempted(*other)))
                 return "a terminating pod on the nominated node.";
         return "";
     }
@@ -189,10 +195,11 @@ class DefaultPreemption final : public PostFilterPlugin {
         const std::size_t start = random->below(nodes.size());
         std::vector<Victims> out;
         bool keeps_budgets = false;
+        Trial trial(filtering, this);
         for (std::size_t i = 0; i < nodes.size(); ++i) {
             const auto* node = nodes[(start + i) % nodes.size()];
             Victims candidate{node->name(), {}, 0};
-            auto refusal = Trial(filtering, *node).run(this, &candidate);
+            auto refusal = trial.run(*node, &candidate);
             if (refusal) {
                 without->push_back({node, std::move(refusal)});
                 continue;

@@ -118,7 +118,7 @@ class DynamicResources final : public FilterPlugin, public PostFilterPlugin, pub
             found.claims.begin(), found.claims.end(),
             [&](const auto& claim) { return claim->metadata().uid() == now->metadata().uid(); });
         if (!is_own || before == nullptr) return is_own;
-        const auto& uid = pod.pod->metadata().uid();
+        const auto& uid = pod.uid();
         return !api::same(*before, now->status()) ||
                api::is_controlled_by(*change.old_object, uid) != api::is_controlled_by(*now, uid);
     }

@@ -39,22 +39,22 @@ class ImageLocality final : public ScorePlugin {
     std::unique_ptr<NodeScorer> scorer(const PodInfo& pod, const Cluster& cluster,
                                        const Nodes&) const override {
         struct Image {
-            std::string name;
+            const ImageIndex::Sizes* sizes = nullptr;
             double spread = 0;  // the part of all nodes that have it
         };
         std::vector<Image> there;
         const auto images = images_of(pod.pod->spec());
         for (const auto& name : images)
-            if (const auto count = cluster.nodes_with_image(name); count > 0)
-                there.push_back({name, static_cast<double>(count) /
-                                           static_cast<double>(cluster.nodes().size())});
+            if (const auto* sizes = cluster.images().find(name))
+                there.push_back({sizes, static_cast<double>(sizes->size()) /
+                                            static_cast<double>(cluster.nodes().size())});
         if (there.empty()) return nullptr;
         const auto most = static_cast<std::int64_t>(images.size()) * kMostOfEach;
         return score_by([there = std::move(there), most](const NodeInfo& node) {
             std::int64_t sum = 0;
             for (const auto& image : there) {
-                const auto it = node.images().find(image.name);
-                if (it == node.images().end()) continue;
+                const auto it = image.sizes->find(node.slot());
+                if (it == image.sizes->end()) continue;
                 const double bytes = static_cast<double>(it->second) * image.spread;
                 sum += static_cast<std::int64_t>(std::clamp(bytes, 0.0, static_cast<double>(most)));
                 sum = std::min(sum, most);

@@ -7,6 +7,7 @@
 #include <boost/lexical_cast/try_lexical_convert.hpp>
 
 #include "api/node_affinity.h"
+#include "api/util.h"
 #include "scheduler/configuration.pb.h"
 #include "scheduler/plugins/plugins.h"
 
@@ -105,52 +106,81 @@ base::Status validate_added_affinity(const api::core::NodeAffinity& affinity) {
 
 class NodeAffinity final : public FilterPlugin, public ScorePlugin {
   public:
-    explicit NodeAffinity(api::core::NodeAffinity added) : added_(std::move(added)) {}
+    explicit NodeAffinity(api::core::NodeAffinity added)
+        : added_(std::move(added)), added_id_(api::stable_bytes(added_)) {}
 
     std::string_view name() const override { return "NodeAffinity"; }
     int default_weight() const override { return 2; }
     unsigned wakes_on() const override { return Change::kNodeAdded | Change::kNodeChanged; }
     bool may_help(const Change& change, const PodInfo& pod, const Cluster&) const override {
-        return check(pod, change.node->node()).fits();
+        const auto& node = change.node->node();
+        return matches_added(node) && api::wants_node(pod.pod->spec(), node);
     }
 
-    FilterSetup set_up(const PodInfo& pod, const Cluster&) const override {
+    FilterSetup set_up(const PodInfo& pod, const Cluster& cluster) const override {
         const auto& spec = pod.pod->spec();
-        if (spec.nodeselector().empty() && !spec.affinity().has_nodeaffinity() &&
-            !added_.has_requiredduringschedulingignoredduringexecution())
-            return {};
-        FilterSetup out(
-            filter_by([this, &pod](const NodeInfo& node) { return check(pod, node.node()); }));
+        const RequiredNodeAffinity own(pod, cluster);
+        const auto added = added_.has_requiredduringschedulingignoredduringexecution()
+                               ? cluster.memo("added " + added_id_)
+                               : nullptr;
+        if (own.matches_all_nodes() && added == nullptr) return {};
+        FilterSetup out(filter_by([this, own, added](const NodeInfo& node) {
+            static const Verdict kNotAdded =
+                Verdict::never("node(s) didn't match scheduler-enforced node affinity");
+            static const Verdict kNotOwn =
+                Verdict::never("node(s) didn't match Pod's node affinity/selector");
+            const auto compute = [this](const auto& one) { return matches_added(one) ? 1 : 0; };
+            if (added != nullptr && added->get(node, compute) == 0) return kNotAdded;
+            return own.matches(node) ? Verdict() : kNotOwn;
+        }));
         out.only = named_by(spec);
         if (out.only && out.only->empty()) return Verdict::never("pod affinity terms conflict");
         return out;
     }
 
-    std::unique_ptr<NodeScorer> scorer(const PodInfo& pod, const Cluster&,
+    std::unique_ptr<NodeScorer> scorer(const PodInfo& pod, const Cluster& cluster,
                                        const Nodes&) const override {
         const auto& own = pod.pod->spec().affinity().nodeaffinity();
         if (own.preferredduringschedulingignoredduringexecution().empty() &&
             added_.preferredduringschedulingignoredduringexecution().empty())
             return nullptr;
-        const auto sum = [this, &own](const NodeInfo& node) {
-            return sum_of_matches(own, node.node()) + sum_of_matches(added_, node.node());
+        const auto memo = cluster.memo(
+            fmt::format("preferred {} {}{}", added_id_.size(), added_id_, api::stable_bytes(own)));
+        const auto sum = [this, &own, memo](const NodeInfo& node) {
+            return memo->get(node, [&](const api::core::Node& one) {
+                return sum_of_matches(own, one) + sum_of_matches(added_, one);
+            });
         };
         return score_by(sum, Scale::kGreatestIsBest);
     }
 
   private:
-    Verdict check(const PodInfo& pod, const api::core::Node& node) const {
-        if (added_.has_requiredduringschedulingignoredduringexecution() &&
-            !api::matches_node(added_.requiredduringschedulingignoredduringexecution(), node))
-            return Verdict::never("node(s) didn't match scheduler-enforced node affinity");
-        if (api::wants_node(pod.pod->spec(), node)) return {};
-        return Verdict::never("node(s) didn't match Pod's node affinity/selector");
+    bool matches_added(const api::core::Node& node) const {
+        return !added_.has_requiredduringschedulingignoredduringexecution() ||
+               api::matches_node(added_.requiredduringschedulingignoredduringexecution(), node);
     }
 
     api::core::NodeAffinity added_;
+    std::string added_id_;
 };
 
 }  // namespace
+
+RequiredNodeAffinity::RequiredNodeAffinity(const PodInfo& pod, const Cluster& cluster)
+    : pod_(pod.pod->spec()) {
+    const auto& affinity = pod_.affinity().nodeaffinity();
+    const bool has_terms = affinity.has_requiredduringschedulingignoredduringexecution();
+    if (pod_.nodeselector().empty() && !has_terms) return;
+    api::core::PodSpec required;
+    *required.mutable_nodeselector() = pod_.nodeselector();
+    if (has_terms) *required.mutable_affinity()->mutable_nodeaffinity() = affinity;
+    memo_ = cluster.memo("required " + api::stable_bytes(required));
+}
+
+bool RequiredNodeAffinity::matches(const NodeInfo& node) const {
+    const auto compute = [this](const auto& one) { return api::wants_node(pod_, one) ? 1 : 0; };
+    return memo_ == nullptr || memo_->get(node, compute) != 0;
+}
 
 base::Result<std::shared_ptr<const Plugin>> make_node_affinity(std::string_view arguments) {
     TRY(auto args, read_arguments<file::NodeAffinityArgs>(arguments, "NodeAffinityArgs"));

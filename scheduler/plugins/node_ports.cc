@@ -12,18 +12,19 @@ class NodePorts final : public FilterPlugin {
     std::string_view name() const override { return "NodePorts"; }
     unsigned wakes_on() const override { return Change::kNodeAdded | Change::kPodRemoved; }
     bool may_help(const Change& change, const PodInfo& pod, const Cluster&) const override {
-        return change.kind == Change::kNodeAdded || pod.ports.conflicts_with(change.pod->ports);
+        return change.kind == Change::kNodeAdded ||
+               pod.shape->ports.conflicts_with(change.pod->shape->ports);
     }
 
     FilterSetup set_up(const PodInfo& pod, const Cluster&) const override {
-        if (pod.ports.empty()) return {};
+        if (pod.shape->ports.empty()) return {};
         return filter_by([&pod](const NodeInfo& node) {
             const bool free = std::ranges::none_of(node.pods(), [&](const PodInfoPtr& other) {
-                return pod.ports.conflicts_with(other->ports);
+                return pod.shape->ports.conflicts_with(other->shape->ports);
             });
-            return free ? Verdict()
-                        : Verdict::taken(
-                              "node(s) didn't have free ports for the requested pod ports");
+            static const Verdict kTaken =
+                Verdict::taken("node(s) didn't have free ports for the requested pod ports");
+            return free ? Verdict() : kTaken;
         });
     }
 };

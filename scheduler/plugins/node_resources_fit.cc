@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 
 #include "scheduler/configuration.pb.h"
@@ -20,7 +21,7 @@ constexpr std::size_t kMaxReasons = 16;
 
 struct Options {
     struct Resource {
-        std::string name;
+        ResourceName name;
         std::int64_t weight = 1;
     };
     enum class Strategy { kLeastAllocated, kMostAllocated, kRatio };
@@ -38,54 +39,88 @@ struct Options {
     }
 };
 
+// The verdict for a set of shortages, of which each is a bit in the order of kReasons.
+const Verdict& verdict_of_shortages(unsigned shortages, bool is_unresolvable) {
+    static constexpr std::array kReasons{"Too many pods", "Insufficient cpu", "Insufficient memory",
+                                         "Insufficient ephemeral-storage"};
+    static const auto kVerdicts = [] {
+        std::array<std::array<Verdict, 2>, 1U << kReasons.size()> out;
+        for (std::size_t bits = 1; bits < out.size(); ++bits) {
+            std::vector<std::string> reasons;
+            for (std::size_t i = 0; i < kReasons.size(); ++i)
+                if ((bits >> i & 1) != 0) reasons.emplace_back(kReasons[i]);
+            out[bits] = {Verdict::of(Code::kUnschedulable, reasons),
+                         Verdict::of(Code::kUnresolvable, reasons)};
+        }
+        return out;
+    }();
+    return kVerdicts[shortages][is_unresolvable ? 1 : 0];
+}
+
 Verdict check_room(const Options& options, const Resources& wanted, const NodeInfo& node) {
-    Verdict out;
-    const auto refuse = [&out](std::string reason, Code code) {
-        if (out.reasons.size() < kMaxReasons) out.reasons.push_back(std::move(reason));
-        out.code = std::max(out.code, code);
-    };
-    const auto compare = [&](Amount asked, Amount all, Amount taken, std::string_view what) {
-        if (asked > 0 && asked > all - taken)
-            refuse("Insufficient " + std::string(what),
-                   asked > all ? Code::kUnresolvable : Code::kUnschedulable);
+    bool is_unresolvable = false;
+    const auto lacks = [&](Amount asked, Amount all, Amount taken) {
+        if (asked <= 0 || asked <= all - taken) return false;
+        is_unresolvable = is_unresolvable || asked > all;
+        return true;
     };
     const auto& has = node.allocatable();
     const auto& used = node.requested();
-    if (static_cast<std::int64_t>(node.pods().size()) + 1 > node.max_pods())
-        refuse("Too many pods", Code::kUnschedulable);
-    compare(wanted.milli_cpu, has.milli_cpu, used.milli_cpu, "cpu");
-    compare(wanted.memory, has.memory, used.memory, "memory");
-    compare(wanted.ephemeral_storage, has.ephemeral_storage, used.ephemeral_storage,
-            "ephemeral-storage");
+    unsigned shortages = static_cast<std::int64_t>(node.pods().size()) >= node.max_pods() ? 1 : 0;
+    if (lacks(wanted.milli_cpu, has.milli_cpu, used.milli_cpu)) shortages |= 2;
+    if (lacks(wanted.memory, has.memory, used.memory)) shortages |= 4;
+    if (lacks(wanted.ephemeral_storage, has.ephemeral_storage, used.ephemeral_storage))
+        shortages |= 8;
+    if (wanted.others.empty())
+        return shortages == 0 ? Verdict() : verdict_of_shortages(shortages, is_unresolvable);
+
+    std::vector<std::string> reasons;
+    if (shortages != 0) reasons = *verdict_of_shortages(shortages, is_unresolvable).reasons;
     for (const auto& [what, asked] : wanted.others) {
-        if (out.code == Code::kUnresolvable && out.reasons.size() == kMaxReasons) break;
-        if (!options.ignores(what)) compare(asked, has.of(what), used.of(what), what);
+        if (is_unresolvable && reasons.size() == kMaxReasons) break;
+        if (!options.ignores(what) && lacks(asked, has.other(what), used.other(what)) &&
+            reasons.size() < kMaxReasons)
+            reasons.push_back("Insufficient " + what);
     }
-    return out;
+    if (reasons.empty()) return {};
+    return Verdict::of(is_unresolvable ? Code::kUnresolvable : Code::kUnschedulable,
+                       std::move(reasons));
+}
+
+// 0 <= part <= all. Dividing 128 bits is a library call, and real amounts do not need it.
+std::int64_t percent_of(Amount part, Amount all) {
+    if (all >= Amount{1} << 56) return static_cast<std::int64_t>(part * 100 / all);
+    return static_cast<std::int64_t>(part) * 100 / static_cast<std::int64_t>(all);
 }
 
 std::int64_t score_one(const Options& options, Amount used, Amount all) {
     used = std::min(used, all);
-    const auto percent = [all](Amount part) { return static_cast<std::int64_t>(part * 100 / all); };
     switch (options.strategy) {
         case Options::Strategy::kLeastAllocated:
-            return percent(all - used);
+            return percent_of(all - used, all);
         case Options::Strategy::kMostAllocated:
-            return percent(used);
+            return percent_of(used, all);
         case Options::Strategy::kRatio:
             break;
     }
-    return options.shape.score(percent(used));
+    return options.shape.score(percent_of(used, all));
 }
 
-std::int64_t score_all(const Options& options, const PodInfo& pod, const NodeInfo& node) {
+// A resource that counts in a pod's scores.
+struct Demand {
+    const Options::Resource* resource = nullptr;
+    Amount asked = 0;
+};
+
+std::int64_t score_all(const Options& options, const std::vector<Demand>& demands,
+                       const NodeInfo& node) {
     const bool ratio = options.strategy == Options::Strategy::kRatio;
     std::int64_t sum = 0;
     std::int64_t weights = 0;
-    for (const auto& [name, weight] : options.resources) {
+    for (const auto& [resource, asked] : demands) {
+        const auto& [name, weight] = *resource;
         const auto all = node.allocatable().of(name);
-        const auto asked = pod.scored.of(name);
-        if (all == 0 || !counts_in_score(name, pod.scored)) continue;
+        if (all == 0) continue;
         const auto score = score_one(options, node.scored().of(name) + asked, all);
         if (ratio && score == 0) continue;
         sum += score * weight;
@@ -106,18 +141,32 @@ class NodeResourcesFit final : public FilterPlugin, public ScorePlugin {
                Change::kPodChanged;
     }
     bool may_help(const Change& change, const PodInfo& pod, const Cluster&) const override {
-        return change.node != nullptr && check_room(options_, pod.requests, *change.node).fits();
+        if (change.node == nullptr) return false;
+        const auto& wanted = pod.shape->requests;
+        if (!check_room(options_, wanted, *change.node).fits()) return false;
+        if (change.node->nominated() == nullptr) return true;
+        // Room that preemption makes for one pod must not wake all others. When a nomination ends
+        // unused, View reports that as a removed pod.
+        NodeInfo reserved = *change.node;
+        for (const auto& [key, other] : *change.node->nominated())
+            if (yields_to(pod, *other)) reserved.add(other);
+        return check_room(options_, wanted, reserved).fits();
     }
 
     FilterSetup set_up(const PodInfo& pod, const Cluster&) const override {
         return filter_by([this, &pod](const NodeInfo& node) {
-            return check_room(options_, pod.requests, node);
+            return check_room(options_, pod.shape->requests, node);
         });
     }
     std::unique_ptr<NodeScorer> scorer(const PodInfo& pod, const Cluster&,
                                        const Nodes&) const override {
-        return score_by(
-            [this, &pod](const NodeInfo& node) { return score_all(options_, pod, node); });
+        std::vector<Demand> demands;
+        for (const auto& resource : options_.resources)
+            if (counts_in_score(resource.name, pod.shape->scored))
+                demands.push_back({&resource, pod.shape->scored.of(resource.name)});
+        return score_by([this, demands = std::move(demands)](const NodeInfo& node) {
+            return score_all(options_, demands, node);
+        });
     }
 
   private:
@@ -140,7 +189,8 @@ base::Status read_strategy(const file::ScoringStrategy& from, Options* out) {
         if (resource.name().empty()) return base::invalid_argument(field + ".name: must be set");
         if (resource.weight() < 0 || resource.weight() > 100)
             return base::invalid_argument(field + ".weight: must be between 1 and 100");
-        out->resources.push_back({resource.name(), std::max<std::int64_t>(1, resource.weight())});
+        out->resources.push_back(
+            {ResourceName(resource.name()), std::max<std::int64_t>(1, resource.weight())});
     }
     return {};
 }
@@ -155,7 +205,8 @@ base::Result<std::shared_ptr<const Plugin>> make_node_resources_fit(std::string_
     options.ignored_groups.insert(args.ignoredresourcegroups().begin(),
                                   args.ignoredresourcegroups().end());
     TRY_VOID(read_strategy(args.scoringstrategy(), &options));
-    if (options.resources.empty()) options.resources = {{"cpu", 1}, {"memory", 1}};
+    if (options.resources.empty())
+        options.resources = {{ResourceName("cpu"), 1}, {ResourceName("memory"), 1}};
     return std::make_shared<NodeResourcesFit>(std::move(options));
 }
 

@@ -18,14 +18,14 @@ class NodeUnschedulable final : public FilterPlugin {
     std::string_view name() const override { return "NodeUnschedulable"; }
     unsigned wakes_on() const override { return Change::kNodeAdded | Change::kNodeChanged; }
     bool may_help(const Change& change, const PodInfo&, const Cluster&) const override {
-        return !change.node->node().spec().unschedulable();
+        return !change.node->is_unschedulable();
     }
 
     FilterSetup set_up(const PodInfo& pod, const Cluster&) const override {
         if (tolerates_cordon(*pod.pod)) return {};
         return filter_by([](const NodeInfo& node) {
-            return node.node().spec().unschedulable() ? Verdict::never("node(s) were unschedulable")
-                                                      : Verdict();
+            static const Verdict kCordoned = Verdict::never("node(s) were unschedulable");
+            return node.is_unschedulable() ? kCordoned : Verdict();
         });
     }
 };

@@ -54,7 +54,21 @@ base::Result<Arguments> read_arguments(std::string_view json, std::string_view k
 }
 
 // Whether no taint keeps the pod from the node.
-bool tolerates_all(const api::core::Pod& pod, const api::core::Node& node);
+bool tolerates_all(const api::core::Pod& pod, const NodeInfo& node);
+
+// Whether nodes match a pod's nodeSelector and required node affinity. Pods with equal requirements
+// share the results through the cluster. Valid for one cycle; the pod outlives it.
+class RequiredNodeAffinity {
+  public:
+    RequiredNodeAffinity(const PodInfo& pod, const Cluster& cluster);
+
+    bool matches_all_nodes() const { return memo_ == nullptr; }
+    bool matches(const NodeInfo& node) const;
+
+  private:
+    const api::core::PodSpec& pod_;
+    std::shared_ptr<NodeMemo> memo_;
+};
 
 // Selects the pods that belong together with this one: by the services that select it, and by what
 // controls it. Empty when there is nothing of that kind.

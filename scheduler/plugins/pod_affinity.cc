@@ -11,14 +11,16 @@ namespace {
 
 using Terms = std::vector<AffinityTerm>;
 
-bool term_matches(const AffinityTerm& term, const PodInfo& pod, const Cluster& cluster) {
-    return term.matches(*pod.pod, cluster.namespace_labels(pod.namespace_name()));
+bool term_matches(const AffinityTerm& term, const PodShape& pod, const Cluster& cluster) {
+    static const api::Labels kUnused;
+    return term.matches(
+        pod, term.chooses_namespaces ? cluster.namespace_labels(pod.namespace_name) : kUnused);
 }
-bool matches_all(const Terms& terms, const PodInfo& pod, const Cluster& cluster) {
+bool matches_all(const Terms& terms, const PodShape& pod, const Cluster& cluster) {
     return std::all_of(terms.begin(), terms.end(),
                        [&](const auto& term) { return term_matches(term, pod, cluster); });
 }
-bool matches_any(const Terms& terms, const PodInfo& pod, const Cluster& cluster) {
+bool matches_any(const Terms& terms, const PodShape& pod, const Cluster& cluster) {
     return std::any_of(terms.begin(), terms.end(),
                        [&](const auto& term) { return term_matches(term, pod, cluster); });
 }
@@ -29,13 +31,16 @@ std::shared_ptr<const CountBySlot> count_matching(const Terms& terms, const Clus
     query.id = "near";
     for (const auto& term : terms)
         query.id += " & " + term.id;
-    const auto& first = terms.front();
-    if (first.namespaces.size() == 1 && !first.chooses_namespaces)
-        query.namespace_name = *first.namespaces.begin();
-    query.matches = [terms, &cluster](const PodInfo& pod) {
+    query.namespace_name = terms.front().only_namespace();
+    query.matches = [terms, &cluster](const PodShape& pod) {
         return matches_all(terms, pod, cluster);
     };
     return cluster.count(query);
+}
+
+// The terms of pods on nodes that match this pod.
+auto groups_matching(const TermGroups& groups, const PodShape& pod, const Cluster& cluster) {
+    return groups.matching(pod, cluster.namespace_labels(pod.namespace_name));
 }
 
 // A sum for each value of a node label.
@@ -45,14 +50,18 @@ class Sums {
         : domains_(cluster.domains(label)), sums_(domains_->count) {}
 
     void add(std::size_t slot, std::int64_t amount) {
-        const int domain = slot < domains_->of.size() ? domains_->of[slot] : -1;
-        if (domain >= 0) sums_[static_cast<std::size_t>(domain)] += amount;
+        const int domain = domains_->at(slot);
+        if (domain < 0) return;
+        auto& sum = sums_[static_cast<std::size_t>(domain)];
+        if (sum != 0) --nonzero_;
+        sum += amount;
+        if (sum != 0) ++nonzero_;
     }
     void add(const CountBySlot& counts, std::int64_t weight) {
-        for (std::size_t slot = 0; slot < counts.size(); ++slot)
-            if (counts[slot] != 0) add(slot, counts[slot] * weight);
+        for (const auto slot : counts.occupied())
+            add(slot, counts.at(slot) * weight);
     }
-    void add(const PodTerms::Group& group, std::int64_t weight) {
+    void add(const TermGroups::Group& group, std::int64_t weight) {
         for (const auto& [slot, pods] : group.pods)
             add(slot, pods * weight);
     }
@@ -62,13 +71,12 @@ class Sums {
         const int domain = domains_->of[node.slot()];
         return domain < 0 ? 0 : sums_[static_cast<std::size_t>(domain)];
     }
-    bool empty() const {
-        return std::all_of(sums_.begin(), sums_.end(), [](auto sum) { return sum == 0; });
-    }
+    bool empty() const { return nonzero_ == 0; }
 
   private:
     std::shared_ptr<const Domains> domains_;
     std::vector<std::int64_t> sums_;
+    std::size_t nonzero_ = 0;  // of sums_
 };
 
 class SumsByLabel {
@@ -92,32 +100,34 @@ class SumsByLabel {
 
 class AffinityFilter final : public NodeFilter {
   public:
-    AffinityFilter(const PodInfo& pod, const Cluster& cluster)
+    AffinityFilter(const PodShape& pod, const Cluster& cluster)
         : pod_(pod), cluster_(cluster), repelling_(cluster) {
         const auto counts = pod.affinity.empty() ? nullptr : count_matching(pod.affinity, cluster);
         for (const auto& term : pod.affinity)
             near_.emplace_back(term.topology_key, cluster).add(*counts, 1);
         for (const auto& term : pod.anti_affinity)
             away_.emplace_back(term.topology_key, cluster).add(*count_matching({term}, cluster), 1);
-        for (const auto& [key, group] : cluster.terms().anti_affinity())
-            if (term_matches(group.term, pod, cluster))
-                repelling_.of(group.term.topology_key).add(group, 1);
+        for (const auto* group : groups_matching(cluster.terms().anti_affinity, pod, cluster))
+            repelling_.of(group->term.topology_key).add(*group, 1);
         first_ = matches_all(pod.affinity, pod, cluster);
     }
 
     bool empty() const { return near_.empty() && away_.empty() && repelling_.empty(); }
 
     Verdict check(const NodeInfo& node) const override {
-        if (!is_near(node)) return Verdict::never("node(s) didn't match pod affinity rules");
+        static const Verdict kNotNear = Verdict::never("node(s) didn't match pod affinity rules");
+        static const Verdict kNotAway =
+            Verdict::taken("node(s) didn't match pod anti-affinity rules");
+        static const Verdict kRepelled =
+            Verdict::taken("node(s) didn't satisfy existing pods anti-affinity rules");
+        if (!is_near(node)) return kNotNear;
         for (const auto& sums : away_)
-            if (sums.at(node) > 0)
-                return Verdict::taken("node(s) didn't match pod anti-affinity rules");
-        if (repelling_.at(node) > 0)
-            return Verdict::taken("node(s) didn't satisfy existing pods anti-affinity rules");
-        return {};
+            if (sums.at(node) > 0) return kNotAway;
+        return repelling_.at(node) > 0 ? kRepelled : Verdict();
     }
 
-    void change(const PodInfo& pod, const NodeInfo& node, int sign) override {
+    void change(const PodInfo& other, const NodeInfo& node, int sign) override {
+        const PodShape& pod = *other.shape;
         if (!near_.empty() && matches_all(pod_.affinity, pod, cluster_))
             for (auto& sums : near_)
                 sums.add(node.slot(), sign);
@@ -137,7 +147,7 @@ class AffinityFilter final : public NodeFilter {
         return first_ && all([](const Sums& sums) { return sums.empty(); });
     }
 
-    const PodInfo& pod_;
+    const PodShape& pod_;
     const Cluster& cluster_;
     std::vector<Sums> near_;  // by the pod's terms
     std::vector<Sums> away_;
@@ -177,25 +187,27 @@ class PodAffinity final : public FilterPlugin, public ScorePlugin {
     bool may_help(const Change& change, const PodInfo& pod, const Cluster& cluster) const override {
         if (change.pod == nullptr) {
             if (change.node == nullptr) return false;
-            return std::all_of(pod.affinity.begin(), pod.affinity.end(), [&](const auto& term) {
-                return change.node->labels().contains(term.topology_key);
-            });
+            return std::all_of(pod.shape->affinity.begin(), pod.shape->affinity.end(),
+                               [&](const auto& term) {
+                                   return change.node->labels().contains(term.topology_key);
+                               });
         }
-        if (change.kind != Change::kPodRemoved && !pod.affinity.empty() &&
-            matches_all(pod.affinity, *change.pod, cluster))
+        if (change.kind != Change::kPodRemoved && !pod.shape->affinity.empty() &&
+            matches_all(pod.shape->affinity, *change.pod->shape, cluster))
             return true;
         // What kept it away is gone, or is another now.
         const auto& gone = change.kind == Change::kPodChanged ? change.old_pod : change.pod;
         return change.kind != Change::kPodPlaced &&
-               (matches_any(pod.anti_affinity, *gone, cluster) ||
-                matches_any(gone->anti_affinity, pod, cluster));
+               (matches_any(pod.shape->anti_affinity, *gone->shape, cluster) ||
+                matches_any(gone->shape->anti_affinity, *pod.shape, cluster));
     }
 
     FilterSetup set_up(const PodInfo& pod, const Cluster& cluster) const override {
-        if (pod.affinity.size() + pod.anti_affinity.size() + pod.preferred.size() >
+        if (pod.shape->affinity.size() + pod.shape->anti_affinity.size() +
+                pod.shape->preferred.size() >
             std::size_t{kMaxListSize})
             return too_many("pod affinity terms");
-        auto filter = std::make_unique<AffinityFilter>(pod, cluster);
+        auto filter = std::make_unique<AffinityFilter>(*pod.shape, cluster);
         if (filter->empty()) return {};
         return std::unique_ptr<NodeFilter>(std::move(filter));
     }
@@ -203,19 +215,18 @@ class PodAffinity final : public FilterPlugin, public ScorePlugin {
     std::unique_ptr<NodeScorer> scorer(const PodInfo& pod, const Cluster& cluster,
                                        const Nodes&) const override {
         // It counts for pods only that have wishes themselves.
-        if (ignores_others_ && pod.preferred.empty()) return nullptr;
+        if (ignores_others_ && pod.shape->preferred.empty()) return nullptr;
         SumsByLabel sums(cluster);
-        for (const auto& term : pod.preferred)
+        for (const auto& term : pod.shape->preferred)
             sums.of(term.topology_key).add(*count_matching({term}, cluster), term.weight);
         // Others' wishes to be near this pod, or away from it.
-        const auto add = [&](const PodTerms::Groups& groups, int weight) {
-            for (const auto& [key, group] : groups)
-                if (term_matches(group.term, pod, cluster))
-                    sums.of(group.term.topology_key)
-                        .add(group, weight == 0 ? group.term.weight : weight);
+        const auto add = [&](const TermGroups& groups, int weight) {
+            for (const auto* group : groups_matching(groups, *pod.shape, cluster))
+                sums.of(group->term.topology_key)
+                    .add(*group, weight == 0 ? group->term.weight : weight);
         };
-        if (hard_weight_ > 0) add(cluster.terms().affinity(), hard_weight_);
-        add(cluster.terms().preferred(), 0);
+        if (hard_weight_ > 0) add(cluster.terms().affinity, hard_weight_);
+        add(cluster.terms().preferred, 0);
         if (sums.empty()) return nullptr;
         return std::make_unique<AffinityScorer>(std::move(sums));
     }

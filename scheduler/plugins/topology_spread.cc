@@ -8,7 +8,6 @@
 #include <cmath>
 #include <limits>
 
-#include "api/node_affinity.h"
 #include "scheduler/configuration.pb.h"
 #include "scheduler/plugins/plugins.h"
 
@@ -22,30 +21,9 @@ constexpr const char* kSoft = "ScheduleAnyway";
 using Message = api::core::TopologySpreadConstraint;
 using Selectors = std::vector<api::LabelSelector>;  // all must match
 
-// What a pod's node affinity and tolerations say of one node. Each is evaluated at most once,
-// however many constraints ask.
-class Suitability {
-  public:
-    Suitability(const PodInfo& pod, const NodeInfo& node) : pod_(*pod.pod), node_(node.node()) {}
-
-    bool matches_affinity() {
-        if (!matches_) matches_ = api::wants_node(pod_.spec(), node_);
-        return *matches_;
-    }
-    bool tolerates_taints() {
-        if (!tolerates_) tolerates_ = tolerates_all(pod_, node_);
-        return *tolerates_;
-    }
-
-  private:
-    const api::core::Pod& pod_;
-    const api::core::Node& node_;
-    std::optional<bool> matches_;
-    std::optional<bool> tolerates_;
-};
-
 struct Constraint {
     std::string key;
+    bool is_hostname = false;
     int max_skew = 1;
     std::size_t min_domains = 1;
     bool honors_affinity = true;
@@ -54,36 +32,32 @@ struct Constraint {
 
     Constraint(const Message& from, Selectors s)
         : key(from.topologykey()),
+          is_hostname(key == kHostname),
           max_skew(from.maxskew()),
           min_domains(static_cast<std::size_t>(from.has_mindomains() ? from.mindomains() : 1)),
           honors_affinity(from.nodeaffinitypolicy() != "Ignore"),
           honors_taints(from.nodetaintspolicy() == "Honor"),
           selectors(std::move(s)) {}
 
-    bool matches(const PodInfo& pod) const {
+    bool matches(const PodShape& pod) const {
         return std::all_of(selectors.begin(), selectors.end(),
-                           [&](const auto& selector) { return selector.matches(pod.labels()); });
+                           [&](const auto& selector) { return selector.matches(pod.labels); });
     }
     // Such a selector counts no pods.
     bool empty() const {
         return std::all_of(selectors.begin(), selectors.end(),
                            [](const auto& selector) { return selector.empty(); });
     }
-    // Whether the node's pods count.
-    bool counts(Suitability* node) const {
-        return (!honors_affinity || node->matches_affinity()) &&
-               (!honors_taints || node->tolerates_taints());
-    }
     // On each node.
     std::shared_ptr<const CountBySlot> count_pods(const PodInfo& pod,
                                                   const Cluster& cluster) const {
-        if (empty()) return std::make_shared<CountBySlot>(cluster.slots());
+        if (empty()) return std::make_shared<CountBySlot>();
         PodQuery query;
         query.namespace_name = pod.namespace_name();
         query.id = "spread";
         for (const auto& selector : selectors)
             query.id += " & " + selector.to_string();
-        query.matches = [constraint = *this](const PodInfo& other) {
+        query.matches = [constraint = *this](const PodShape& other) {
             return !other.deleting && constraint.matches(other);
         };
         return cluster.count(query);
@@ -106,98 +80,147 @@ Selectors selectors_of(const Message& constraint, const PodInfo& pod) {
 
 // A constraint's pods by domain.
 struct Table {
-    Table(const Constraint& c, const PodInfo& pod, const Cluster& cluster)
-        : constraint(c),
-          domains(cluster.domains(c.key)),
-          on_node(c.count_pods(pod, cluster)),
-          pods(domains->count, -1) {}
+    Table(Constraint c, const PodInfo& pod, const Cluster& cluster)
+        : constraint(std::move(c)),
+          domains(cluster.domains(constraint.key)),
+          on_node(constraint.count_pods(pod, cluster)) {}
 
     int domain_of(const NodeInfo& node) const { return domains->of[node.slot()]; }
-    void count(const NodeInfo& node) {
-        int& sum = pods[static_cast<std::size_t>(domain_of(node))];
-        sum = std::max(sum, 0) + (*on_node)[node.slot()];
-    }
 
-    const Constraint& constraint;
+    Constraint constraint;
     std::shared_ptr<const Domains> domains;
     std::shared_ptr<const CountBySlot> on_node;
-    std::vector<int> pods;  // -1: no node of the domain counts
+    std::vector<int> pods;  // set by Tables::count()
 };
 
-bool has_labels(const NodeInfo& node, const std::vector<Table>& tables) {
-    return std::all_of(tables.begin(), tables.end(),
-                       [&](const Table& table) { return table.domain_of(node) >= 0; });
-}
+// The tables of a pod's constraints, and which nodes count in them.
+class Tables {
+  public:
+    // `needs_labels`: nodes that lack one of the constraints' labels do not count.
+    Tables(Constraints constraints, bool needs_labels, const PodInfo& pod, const Cluster& cluster)
+        : pod_(pod), cluster_(cluster), affinity_(pod, cluster) {
+        for (auto& constraint : constraints) {
+            const auto& table = all.emplace_back(std::move(constraint), pod, cluster);
+            if (needs_labels && !table.domains->covers_all_nodes) checks_labels_ = true;
+        }
+    }
+
+    bool ignores(const NodeInfo& node) const {
+        return checks_labels_ && std::ranges::any_of(all, [&](const Table& table) {
+                   return table.domain_of(node) < 0;
+               });
+    }
+    // Whether the node's pods count.
+    bool counts(const Table& table, const NodeInfo& node) const {
+        const auto& constraint = table.constraint;
+        return table.domain_of(node) >= 0 && !ignores(node) &&
+               (!constraint.honors_affinity || affinity_.matches(node)) &&
+               (!constraint.honors_taints || tolerates_all(*pod_.pod, node));
+    }
+    // Whether that holds for every node that has the table's label, without looking at them.
+    bool counts_all(const Table& table) const {
+        return (!checks_labels_ || all.size() == 1) && !table.constraint.honors_taints &&
+               (!table.constraint.honors_affinity || affinity_.matches_all_nodes());
+    }
+    // Visits only the nodes that have matching pods.
+    void count(Table* table) const {
+        table->pods.assign(table->domains->count, 0);
+        const bool all_count = counts_all(*table);
+        for (const auto slot : table->on_node->occupied()) {
+            const int domain = table->domains->at(slot);
+            if (domain >= 0 && (all_count || counts(*table, cluster_.node_at(slot))))
+                table->pods[static_cast<std::size_t>(domain)] += table->on_node->at(slot);
+        }
+    }
+
+    std::vector<Table> all;
+
+  private:
+    const PodInfo& pod_;
+    const Cluster& cluster_;
+    RequiredNodeAffinity affinity_;
+    bool checks_labels_ = false;  // they are needed, and a node lacks one
+};
 
 class SpreadFilter final : public NodeFilter {
   public:
     SpreadFilter(Constraints constraints, const PodInfo& pod, const Cluster& cluster)
-        : constraints_(std::move(constraints)), pod_(pod) {
-        for (const auto& constraint : constraints_)
-            tables_.emplace_back(constraint, pod, cluster);
-        for (const auto* node : cluster.nodes()) {
-            if (!has_labels(*node, tables_)) continue;
-            Suitability suitability(pod, *node);
-            for (auto& table : tables_)
-                if (table.constraint.counts(&suitability)) table.count(*node);
-        }
-        for (const auto& table : tables_) {
-            auto& sizes = sizes_.emplace_back();
-            for (const int pods : table.pods)
-                if (pods >= 0) ++sizes[pods];
+        : pod_(pod), tables_(std::move(constraints), true, pod, cluster) {
+        for (auto& table : tables_.all) {
+            tables_.count(&table);
+            Skew& skew = skews_.emplace_back();
+            skew.self = table.constraint.matches(*pod.shape) ? 1 : 0;
+            const auto eligible = eligible_domains(table, cluster);
+            for (std::size_t domain = 0; domain < eligible.size(); ++domain)
+                if (eligible[domain]) ++skew.sizes[table.pods[domain]];
+            skew.find_least(table.constraint);
         }
     }
 
     Verdict check(const NodeInfo& node) const override {
-        for (std::size_t i = 0; i < tables_.size(); ++i) {
-            const auto& table = tables_[i];
-            const auto& constraint = table.constraint;
+        static const Verdict kNoLabel = Verdict::never(
+            "node(s) didn't match pod topology spread constraints (missing required label)");
+        static const Verdict kSkewed =
+            Verdict::taken("node(s) didn't match pod topology spread constraints");
+        for (std::size_t i = 0; i < skews_.size(); ++i) {
+            const auto& table = tables_.all[i];
             const int domain = table.domain_of(node);
-            if (domain < 0)
-                return Verdict::never(
-                    "node(s) didn't match pod topology spread "
-                    "constraints (missing required "
-                    "label)");
-            const int there = std::max(0, table.pods[static_cast<std::size_t>(domain)]);
-            const int self = constraint.matches(pod_) ? 1 : 0;
-            if (there + self - least(i) > constraint.max_skew)
-                return Verdict::taken("node(s) didn't match pod topology spread constraints");
+            if (domain < 0) return kNoLabel;
+            const int there = table.pods[static_cast<std::size_t>(domain)];
+            if (there + skews_[i].self - skews_[i].least > table.constraint.max_skew)
+                return kSkewed;
         }
         return {};
     }
 
     void change(const PodInfo& pod, const NodeInfo& node, int sign) override {
-        if (pod.deleting || pod.namespace_name() != pod_.namespace_name() ||
-            !has_labels(node, tables_))
-            return;
-        Suitability suitability(pod_, node);
-        for (std::size_t i = 0; i < tables_.size(); ++i) {
-            auto& table = tables_[i];
-            if (table.constraint.empty() || !table.constraint.matches(pod) ||
-                !table.constraint.counts(&suitability))
+        if (pod.shape->deleting || pod.namespace_name() != pod_.namespace_name()) return;
+        for (std::size_t i = 0; i < skews_.size(); ++i) {
+            auto& table = tables_.all[i];
+            if (table.constraint.empty() || !table.constraint.matches(*pod.shape) ||
+                !tables_.counts(table, node))
                 continue;
             int& pods = table.pods[static_cast<std::size_t>(table.domain_of(node))];
-            auto& sizes = sizes_[i];
+            auto& sizes = skews_[i].sizes;
             if (--sizes[pods] == 0) sizes.erase(pods);
             ++sizes[pods += sign];
+            skews_[i].find_least(table.constraint);
         }
     }
 
   private:
-    // The fewest pods of a domain.
-    int least(std::size_t i) const {
-        std::size_t domains = 0;
-        for (const auto& [pods, count] : sizes_[i]) {
-            domains += static_cast<std::size_t>(count);
-            if (domains >= tables_[i].constraint.min_domains) return sizes_[i].begin()->first;
+    struct Skew {
+        std::map<int, int> sizes;  // how many eligible domains have so many pods
+        int least = 0;             // the fewest pods of a domain
+        int self = 0;              // 1 if the pod matches its own selector
+
+        void find_least(const Constraint& constraint) {
+            std::size_t domains = 0;
+            for (const auto& [pods, count] : sizes)
+                domains += static_cast<std::size_t>(count);
+            least = domains > 0 && domains >= constraint.min_domains ? sizes.begin()->first : 0;
         }
-        return 0;
+    };
+
+    // By domain: whether one of its nodes counts.
+    std::vector<bool> eligible_domains(const Table& table, const Cluster& cluster) const {
+        const bool all_count = tables_.counts_all(table);
+        std::vector<bool> out(table.domains->count, all_count);
+        std::size_t missing = all_count ? 0 : out.size();
+        for (std::size_t slot = 0; missing > 0 && slot < table.domains->of.size(); ++slot) {
+            const int domain = table.domains->of[slot];
+            if (domain < 0 || out[static_cast<std::size_t>(domain)] ||
+                !tables_.counts(table, cluster.node_at(slot)))
+                continue;
+            out[static_cast<std::size_t>(domain)] = true;
+            --missing;
+        }
+        return out;
     }
 
-    Constraints constraints_;
     const PodInfo& pod_;
-    std::vector<Table> tables_;
-    std::vector<std::map<int, int>> sizes_;  // by table: how many domains have so many pods
+    Tables tables_;
+    std::vector<Skew> skews_;  // by table
 };
 
 class SpreadScorer final : public NodeScorer {
@@ -206,31 +229,23 @@ class SpreadScorer final : public NodeScorer {
     // worst.
     SpreadScorer(Constraints constraints, bool needs_labels, const PodInfo& pod,
                  const Cluster& cluster, const Nodes& feasible)
-        : constraints_(std::move(constraints)), needs_labels_(needs_labels) {
-        for (const auto& constraint : constraints_)
-            tables_.emplace_back(constraint, pod, cluster);
-        for (const auto& table : tables_)
+        : tables_(std::move(constraints), needs_labels, pod, cluster) {
+        for (auto& table : tables_.all) {
             weights_.push_back(weight(table, feasible));
-        for (const auto* node : cluster.nodes()) {
-            if (ignored(*node)) continue;
-            Suitability suitability(pod, *node);
-            for (auto& table : tables_)
-                if (table.constraint.key != kHostname && table.domain_of(*node) >= 0 &&
-                    table.constraint.counts(&suitability))
-                    table.count(*node);
+            if (!table.constraint.is_hostname) tables_.count(&table);
         }
     }
 
     std::int64_t score(const NodeInfo& node) const override {
-        if (ignored(node)) return kIgnored;
+        if (tables_.ignores(node)) return kIgnored;
         double sum = 0;
-        for (std::size_t i = 0; i < tables_.size(); ++i) {
-            const auto& table = tables_[i];
+        for (std::size_t i = 0; i < weights_.size(); ++i) {
+            const auto& table = tables_.all[i];
             const int domain = table.domain_of(node);
             if (domain < 0) continue;
-            const int pods = table.constraint.key == kHostname
-                                 ? (*table.on_node)[node.slot()]
-                                 : std::max(0, table.pods[static_cast<std::size_t>(domain)]);
+            const int pods = table.constraint.is_hostname
+                                 ? table.on_node->at(node.slot())
+                                 : table.pods[static_cast<std::size_t>(domain)];
             sum += pods * weights_[i] + (table.constraint.max_skew - 1);
         }
         return std::llround(sum);
@@ -256,25 +271,22 @@ class SpreadScorer final : public NodeScorer {
   private:
     static constexpr std::int64_t kIgnored = -1;
 
-    bool ignored(const NodeInfo& node) const { return needs_labels_ && !has_labels(node, tables_); }
     // The more domains there are, the fewer pods are in each, and the more one of
     // them counts.
     double weight(const Table& table, const Nodes& feasible) const {
         std::vector<bool> seen(table.domains->count + 1);  // the last: no label
         std::size_t domains = 0;
         for (const auto* node : feasible) {
-            if (ignored(*node)) continue;
+            if (tables_.ignores(*node)) continue;
             const int domain = table.domain_of(*node);
             const auto at = domain < 0 ? table.domains->count : static_cast<std::size_t>(domain);
-            if (table.constraint.key == kHostname || !seen[at]) ++domains;
+            if (table.constraint.is_hostname || !seen[at]) ++domains;
             seen[at] = true;
         }
         return std::log(static_cast<double>(domains + 2));
     }
 
-    Constraints constraints_;
-    bool needs_labels_;
-    std::vector<Table> tables_;
+    Tables tables_;
     std::vector<double> weights_;
 };
 
@@ -296,8 +308,8 @@ class TopologySpread final : public FilterPlugin, public ScorePlugin {
                    });
         return change.pod->namespace_name() == pod.namespace_name() &&
                std::any_of(hard.begin(), hard.end(), [&](const Constraint& c) {
-                   return c.matches(*change.pod) ||
-                          (change.old_pod != nullptr && c.matches(*change.old_pod));
+                   return c.matches(*change.pod->shape) ||
+                          (change.old_pod != nullptr && c.matches(*change.old_pod->shape));
                });
     }
 

@@ -22,7 +22,7 @@ class VolumeFilter final : public NodeFilter {
     Verdict check(const NodeInfo& node) const override {
         auto conflicts = planner_.plan(node).conflicts;
         if (conflicts.empty()) return {};
-        return {Verdict::Code::kUnresolvable, std::move(conflicts)};
+        return Verdict::of(Verdict::Code::kUnresolvable, std::move(conflicts));
     }
     void plan_volumes(const NodeInfo& node, VolumePlan* out) const override {
         *out = planner_.plan(node);
@@ -78,7 +78,7 @@ class VolumeBinding final : public FilterPlugin, public ScorePlugin {
     }
 
     FilterSetup set_up(const PodInfo& pod, const Cluster& cluster) const override {
-        if (pod.claims.empty()) return {};
+        if (pod.shape->claims.empty()) return {};
         if (auto why = check_claims(pod, cluster.objects()); !why.empty())
             return Verdict::never(std::move(why));
         const auto claims = claims_of(pod, cluster.objects());

@@ -1,7 +1,6 @@
 // VolumeRestrictions: disks that one node or one pod alone may have are not given to a second one.
 
 #include <algorithm>
-#include <numeric>
 
 #include "scheduler/plugins/claims.h"
 
@@ -56,8 +55,9 @@ bool has_one_of(const PodInfo& pod, const std::vector<const VolumeSource*>& disk
     });
 }
 
-bool shares_claim(const PodInfo& pod, const std::string& namespace_name, const std::string& claim) {
-    return pod.namespace_name() == namespace_name && pod.claims.contains(claim);
+bool shares_claim(const PodShape& pod, const std::string& namespace_name,
+                  const std::string& claim) {
+    return pod.namespace_name == namespace_name && pod.claims.contains(claim);
 }
 
 // Of the pod's claims, those that one pod at a time may use.
@@ -79,11 +79,12 @@ class Restrictions final : public NodeFilter {
           claims_(exclusive_claims(pod, cluster.objects())) {
         for (const auto& claim : claims_) {
             const PodQuery query{"claim " + claim, namespace_name_,
-                                 [ns = namespace_name_, claim](const PodInfo& other) {
+                                 [ns = namespace_name_, claim](const PodShape& other) {
                                      return shares_claim(other, ns, claim);
                                  }};
             const auto counts = cluster.count(query);
-            users_ = std::accumulate(counts->begin(), counts->end(), users_);
+            for (const auto slot : counts->occupied())
+                users_ += counts->at(slot);
         }
     }
     bool cares() const { return !disks_.empty() || !claims_.empty(); }
@@ -101,7 +102,7 @@ class Restrictions final : public NodeFilter {
     }
     void change(const PodInfo& pod, const NodeInfo&, int sign) override {
         for (const auto& claim : claims_)
-            if (shares_claim(pod, namespace_name_, claim)) users_ += sign;
+            if (shares_claim(*pod.shape, namespace_name_, claim)) users_ += sign;
     }
 
   private:
@@ -123,9 +124,10 @@ class VolumeRestrictions final : public FilterPlugin {
         const auto disks = disks_of(pod);
         if (disks.size() > std::size_t{kMaxListSize}) return false;
         return has_one_of(*change.pod, disks) ||
-               std::any_of(pod.claims.begin(), pod.claims.end(), [&](const auto& claim) {
-                   return shares_claim(*change.pod, pod.namespace_name(), claim);
-               });
+               std::any_of(pod.shape->claims.begin(), pod.shape->claims.end(),
+                           [&](const auto& claim) {
+                               return shares_claim(*change.pod->shape, pod.namespace_name(), claim);
+                           });
     }
 
     FilterSetup set_up(const PodInfo& pod, const Cluster& cluster) const override {

@@ -8,12 +8,14 @@
 #include "api/proto/storage_v1.pb.h"
 #include "api/volume_binding.h"
 #include "scheduler/framework.h"
+#include "scheduler/trim.h"
 #include "test/scheduler/plain_scheduler.h"
 #include "test/scheduler/random_cluster.h"
 
 namespace {
 
 using scheduler::PodInfo;
+using scheduler::Trimmer;
 namespace devices = scheduler::devices;
 
 class Both {
@@ -26,13 +28,13 @@ class Both {
         service->mutable_metadata()->set_name("service");
         (*service->mutable_spec()->mutable_selector())["app"] = "one";
         world_.services.push_back(service);
-        real_.set_object(service);
+        real_.set_object(trimmer_.trim(service));
         auto set = std::make_shared<api::apps::ReplicaSet>();
         set->mutable_metadata()->set_namespace_("b");
         set->mutable_metadata()->set_name("set");
         (*set->mutable_spec()->mutable_selector()->mutable_matchlabels())["tier"] = "front";
         world_.replica_sets.push_back(set);
-        real_.set_object(set);
+        real_.set_object(trimmer_.trim(set));
         for (const char* name : {"a", "b", "c"})
             for (const char* claim : test::kClaims)
                 set_claim(name, claim);
@@ -193,7 +195,8 @@ class Both {
     void set_node() {
         const auto node = cluster_.node("n" + std::to_string(random().below(15)));
         world_.nodes[node->metadata().name()] = node;
-        real_.set_node(node);
+        const auto trimmed = trimmer_.trim(node);
+        real_.set_node(api::as<api::core::Node>(trimmed), Trimmer::images_of(trimmed));
         set_devices(node->metadata().name());
     }
     void remove_node() {
@@ -206,7 +209,7 @@ class Both {
         real_.assume(std::make_shared<PodInfo>(pod), node);
         auto placed = api::copy(*pod);
         placed->mutable_spec()->set_nodename(node);
-        if (random().chance(1, 2)) real_.set_pod(std::make_shared<PodInfo>(placed));
+        if (random().chance(1, 2)) real_.set_pod(Trimmer::info_of(trimmer_.trim(placed)));
         world_.pods[api::key_of(*pod)] = placed;
     }
     std::string some_pod() {
@@ -226,11 +229,12 @@ class Both {
         auto ending = api::copy(*world_.pods[key]);
         ending->mutable_metadata()->mutable_deletiontimestamp()->set_seconds(1);
         world_.pods[key] = ending;
-        real_.set_pod(std::make_shared<PodInfo>(ending));
+        real_.set_pod(Trimmer::info_of(trimmer_.trim(ending)));
     }
 
     test::RandomCluster cluster_;
     plain::World world_;
+    Trimmer trimmer_;
     scheduler::Cluster real_;
     scheduler::Framework framework_{scheduler::default_configuration().profiles[0]};
 };

@@ -156,9 +156,15 @@ TEST_F(SchedulerTest, PreemptsLessImportantPodsAndTakesTheirPlace) {
         auto leaving = [this] {
             const auto low = server->find<Pod>("default/low");
             const auto p = server->find<Pod>("default/high");
+            const auto& conditions = low->status().conditions();
             return low->metadata().deletiongraceperiodseconds() == 30 &&
-                   low->status().conditions().rbegin()->type() == "DisruptionTarget" &&
-                   low->status().conditions().rbegin()->reason() == "PreemptionByScheduler" &&
+                   std::ranges::count(conditions, "PodScheduled", &api::core::PodCondition::type) ==
+                       1 &&
+                   std::ranges::any_of(conditions,
+                                       [](const auto& c) {
+                                           return c.type() == "DisruptionTarget" &&
+                                                  c.reason() == "PreemptionByScheduler";
+                                       }) &&
                    p->status().nominatednodename() == "n1";
         };
         EXPECT_TRUE(co_await test::eventually(leaving));
