@@ -15,6 +15,7 @@
 #include "api/lease_term.h"
 #include "api/object.h"
 #include "base/coro.h"
+#include "client/field_filter.h"
 
 namespace api {
 
@@ -26,12 +27,15 @@ struct ListOptions {
     // "" the newest, "0" whatever is there; with a match: "NotOlderThan" or "Exact".
     std::string resource_version;
     std::string resource_version_match;
+    // A client that decodes protobuf applies it first. The result says whether it did.
+    std::shared_ptr<const FieldFilter> filter;
 };
 
 struct List {
     std::vector<ObjectPtr> items;
     std::string resource_version;
     std::string continue_token;
+    bool filtered = false;
 };
 
 struct WatchOptions {
@@ -40,6 +44,7 @@ struct WatchOptions {
     // Events after this one; "" or "0" with send_initial_events: the state first, then a bookmark.
     std::string resource_version;
     bool send_initial_events = false;
+    std::shared_ptr<const FieldFilter> filter;  // as in ListOptions
 };
 
 enum class EventType { kAdded, kModified, kDeleted, kBookmark };
@@ -48,6 +53,7 @@ struct WatchEvent {
     EventType type = EventType::kAdded;
     ObjectPtr object;                 // of a bookmark only metadata.resourceVersion is set
     bool initial_events_end = false;  // this bookmark ends the initial events
+    bool filtered = false;
 };
 
 // Dropping it ends the watch.
@@ -95,6 +101,12 @@ class Client {
     // `object`'s metadata says namespace and name. With a subresource (binding, eviction, …) the
     // object is of that one's kind and `name` is the parent's.
     virtual base::Task<ObjectPtr> create(const ResourceInfo& resource, ObjectPtr object) = 0;
+    // As create(), but returns only the object's name, which saves decoding the response.
+    virtual base::Task<std::string> create_and_name(const ResourceInfo& resource,
+                                                    ObjectPtr object) {
+        CO_TRY(const ObjectPtr made, co_await create(resource, std::move(object)));
+        co_return meta_of(*made).name();
+    }
     virtual base::Task<ObjectPtr> create_sub(const ResourceInfo& resource,
                                              std::string namespace_name, std::string name,
                                              std::string subresource, ObjectPtr object) = 0;
@@ -129,12 +141,14 @@ class Client {
     }
     template <class T>
     base::Task<Ptr<T>> update(std::shared_ptr<T> object) {
+        CO_TRY_VOID(check_complete(*object));
         ObjectPtr plain = std::move(object);
         CO_TRY(ObjectPtr made, co_await update(resource_of<T>(), std::move(plain), std::string()));
         co_return as<T>(made);
     }
     template <class T>
     base::Task<Ptr<T>> update_status(std::shared_ptr<T> object) {
+        CO_TRY_VOID(check_complete(*object));
         ObjectPtr plain = std::move(object);
         CO_TRY(ObjectPtr made,
                co_await update(resource_of<T>(), std::move(plain), std::string("status")));

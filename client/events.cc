@@ -9,16 +9,6 @@
 #include "base/log.h"
 
 namespace api {
-namespace {
-
-// What makes two events the same one.
-std::string identity(const core::Event& event) {
-    const auto& object = event.involvedobject();
-    return fmt::format("{}\n{}\n{}\n{}\n{}\n{}", object.uid(), object.kind(), object.name(),
-                       event.type(), event.reason(), event.message());
-}
-
-}  // namespace
 
 EventRecorder::EventRecorder(base::Loop& loop, std::shared_ptr<Client> client,
                              EventRecorderOptions options)
@@ -33,6 +23,7 @@ void EventRecorder::start() {
 base::Awaitable<void> EventRecorder::stop() {
     stopped_ = true;
     queue_.clear();
+    waiting_.clear();
     if (waiter_) std::exchange(waiter_, nullptr)(false);
     co_await tasks_.stop();
 }
@@ -60,6 +51,21 @@ bool EventRecorder::admits(const std::string& uid) {
     return true;
 }
 
+bool EventRecorder::combines(const std::string& subject, const std::string& message) {
+    constexpr std::size_t kMaxDifferent = 9;
+    constexpr std::chrono::minutes kForgetAfter{10};
+    const auto now = std::chrono::steady_clock::now();
+    if (similar_.size() > options_.max_remembered) similar_.clear();
+    Similar& similar = similar_[subject];
+    auto& hashes = similar.message_hashes;
+    if (now - std::exchange(similar.at, now) > kForgetAfter) hashes.clear();
+    const std::size_t hash = std::hash<std::string>()(message);
+    if (std::ranges::find(hashes, hash) == hashes.end()) hashes.push_back(hash);
+    if (hashes.size() <= kMaxDifferent) return false;
+    hashes.erase(hashes.begin());
+    return true;
+}
+
 void EventRecorder::record(const Message& about, const ResourceInfo* resource,
                            std::string_view type, std::string_view reason, std::string message) {
     if (stopped_) return;
@@ -70,7 +76,20 @@ void EventRecorder::record(const Message& about, const ResourceInfo* resource,
     }
     const auto& info = resource != nullptr ? *resource : resource_of(about.GetDescriptor());
     const auto now = wall_now();
-    auto event = std::make_shared<core::Event>();
+    std::string key = fmt::format("{}\n{}\n{}\n{}\n{}", m.uid(), info.kind, m.name(), type, reason);
+    if (options_.combine_similar && combines(key, message))
+        message.insert(0, "(combined from similar events): ");
+    else
+        (key += '\n') += message;
+    const auto [place, is_new] = waiting_.try_emplace(std::move(key));
+    auto& event = place->second;
+    if (!is_new) {
+        event->set_count(event->count() + 1);
+        event->set_message(std::move(message));
+        *event->mutable_lasttimestamp() = to_time(now);
+        return;
+    }
+    event = std::make_shared<core::Event>();
     const std::string ns = m.namespace_().empty() ? "default" : m.namespace_();
     event->mutable_metadata()->set_namespace_(ns);
     event->mutable_metadata()->set_name(fmt::format(
@@ -93,7 +112,7 @@ void EventRecorder::record(const Message& about, const ResourceInfo* resource,
     *event->mutable_firsttimestamp() = to_time(now);
     *event->mutable_lasttimestamp() = to_time(now);
     event->set_count(1);
-    queue_.push_back(std::move(event));
+    queue_.push_back(place);
     if (waiter_) std::exchange(waiter_, nullptr)(true);
 }
 
@@ -106,22 +125,21 @@ base::Awaitable<void> EventRecorder::run() {
             co_await base::suspend<bool>(wait);
             continue;
         }
-        auto event = std::move(queue_.front());
+        auto next = waiting_.extract(queue_.front());
         queue_.pop_front();
-        const auto written = co_await write(std::move(event));
+        const auto written = co_await write(std::move(next.key()), std::move(next.mapped()));
         if (!written)
             LOG_DEBUG("events", "cannot record an event: {}", written.error().to_string());
     }
 }
 
-base::Task<void> EventRecorder::write(std::shared_ptr<core::Event> event) {
-    const std::string key = identity(*event);
+base::Task<void> EventRecorder::write(std::string key, std::shared_ptr<core::Event> event) {
     const auto known = remembered_.find(key);
     if (known != remembered_.end()) {
         auto next = copy(*event);
         next->mutable_metadata()->set_name(known->second.name);
         next->mutable_firsttimestamp()->set_seconds(known->second.first_seconds);
-        next->set_count(known->second.count + 1);
+        next->set_count(known->second.count + event->count());
         auto counted = co_await client_->update<core::Event>(std::move(next));
         if (counted) {
             remember(key, **counted);
@@ -130,8 +148,8 @@ base::Task<void> EventRecorder::write(std::shared_ptr<core::Event> event) {
         // Events expire; this one then begins again.
         if (!is_not_found(counted.error())) co_return counted.error();
     }
-    CO_TRY(auto made, co_await client_->create<core::Event>(std::move(event)));
-    remember(key, *made);
+    CO_TRY_VOID(co_await client_->create_and_name(resource_of<core::Event>(), event));
+    remember(key, *event);
     co_return base::Status();
 }
 

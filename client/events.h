@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "api/proto/core_v1_event.pb.h"
 #include "client/client.h"
@@ -22,6 +23,9 @@ struct EventRecorderOptions {
     std::size_t max_queue = 1000;
     // Distinct events that are remembered so that their repeats can be counted.
     std::size_t max_remembered = 4096;
+    // As client-go's core/v1 recorder: from the tenth different message with one object and reason
+    // on, all share one Event, until there has been none for ten minutes.
+    bool combine_similar = false;
 };
 
 class EventRecorder {
@@ -52,14 +56,24 @@ class EventRecorder {
     base::Awaitable<void> run();
     // Whether one more may be told of this object.
     bool admits(const std::string& uid);
-    base::Task<void> write(std::shared_ptr<core::Event> event);
+    // Whether `message` goes into the one Event for all that share `subject`.
+    bool combines(const std::string& subject, const std::string& message);
+    base::Task<void> write(std::string key, std::shared_ptr<core::Event> event);
     void remember(const std::string& key, const core::Event& event);
 
     base::Loop& loop_;
     std::shared_ptr<Client> client_;
     EventRecorderOptions options_;
     base::TaskGroup tasks_;
-    std::deque<std::shared_ptr<core::Event>> queue_;
+    // By what makes two events the same one; a repeat counts up in the event that still waits.
+    using Waiting = std::map<std::string, std::shared_ptr<core::Event>>;
+    Waiting waiting_;
+    std::deque<Waiting::iterator> queue_;  // all of waiting_, the oldest first
+    struct Similar {
+        std::vector<std::size_t> message_hashes;  // the oldest first
+        base::SteadyTime at{};
+    };
+    std::map<std::string, Similar> similar_;  // by subject
     std::map<std::string, Remembered> remembered_;
     std::list<const std::string*> by_use_;  // keys of remembered_, the least recently used first
     struct Budget {

@@ -10,7 +10,6 @@
 #include "api/status.h"
 #include "base/activity.h"
 #include "client/query.h"
-#include "client/transform.h"
 
 namespace api {
 
@@ -82,14 +81,21 @@ std::string encode(const ResourceInfo& r, const Message& object) {
 }
 
 base::Result<std::unique_ptr<Message>> read_object(std::string_view body,
-                                                   std::string_view message_name) {
+                                                   std::string_view message_name,
+                                                   const FieldFilter* filter = nullptr,
+                                                   bool is_list = false) {
     std::unique_ptr<Message> out(new_message(message_name));
     CHECK(out != nullptr, "{} is no message", message_name);
     if (!has_protobuf(message_name)) {
         TRY_VOID(from_server_json(body, out.get()));
         return out;
     }
-    TRY(const Envelope envelope, decode_envelope(body));
+    TRY(Envelope envelope, decode_envelope(body));
+    // What the filter cannot read is decoded whole, or rejected below.
+    const auto filtered = filter == nullptr ? base::Result<std::string>(std::string())
+                          : is_list         ? filter->filter_list(envelope.raw)
+                                            : filter->filter_object(envelope.raw);
+    if (filter != nullptr && filtered) envelope.raw = *filtered;
     google::protobuf::io::CodedInputStream in(
         reinterpret_cast<const std::uint8_t*>(envelope.raw.data()),
         static_cast<int>(envelope.raw.size()));
@@ -114,7 +120,7 @@ List read_list(Message* list) {
     const auto* items = d->FindFieldByNumber(2);
     out.items.resize(static_cast<std::size_t>(reflection->FieldSize(*list, items)));
     for (auto it = out.items.rbegin(); it != out.items.rend(); ++it)
-        *it = share_unaliased(std::unique_ptr<Message>(reflection->ReleaseLast(list, items)));
+        it->reset(reflection->ReleaseLast(list, items));
     return out;
 }
 
@@ -145,8 +151,9 @@ base::Result<std::optional<RawEvent>> take_event(const ResourceInfo& r, std::str
 
 class HttpWatch final : public WatchStream {
   public:
-    HttpWatch(const ResourceInfo& resource, std::shared_ptr<net::ResponseStream> stream)
-        : resource_(resource), stream_(std::move(stream)) {}
+    HttpWatch(const ResourceInfo& resource, std::shared_ptr<net::ResponseStream> stream,
+              std::shared_ptr<const FieldFilter> filter)
+        : resource_(resource), stream_(std::move(stream)), filter_(std::move(filter)) {}
     ~HttpWatch() override { stream_->cancel(); }
 
     base::Task<std::optional<WatchEvent>> next() override {
@@ -170,7 +177,8 @@ class HttpWatch final : public WatchStream {
     base::Result<WatchEvent> read(const RawEvent& event) const {
         if (event.type == "ERROR") return error_of(500, event.object);
         WatchEvent out;
-        TRY(auto object, read_object(event.object, resource_.message_name));
+        TRY(auto object, read_object(event.object, resource_.message_name, filter_.get()));
+        out.filtered = filter_ != nullptr && resource_.has_own_message();
         if (event.type == "ADDED") {
             out.type = EventType::kAdded;
         } else if (event.type == "MODIFIED") {
@@ -181,12 +189,13 @@ class HttpWatch final : public WatchStream {
             out.type = EventType::kBookmark;
             out.initial_events_end = annotation(*object, "k8s.io/initial-events-end") == "true";
         }
-        out.object = share_unaliased(std::move(object));
+        out.object = std::move(object);
         return out;
     }
 
     const ResourceInfo& resource_;
     std::shared_ptr<net::ResponseStream> stream_;
+    std::shared_ptr<const FieldFilter> filter_;
     std::string buffer_;
     std::string_view unread_;  // the end of buffer_
 };
@@ -260,8 +269,11 @@ class HttpClient final : public Client {
             co_return read_list(&list);
         }
         CO_TRY(auto message,
-               read_object(body, message_name_of(r.api_version(), std::string(r.kind) + "List")));
-        co_return read_list(message.get());
+               read_object(body, message_name_of(r.api_version(), std::string(r.kind) + "List"),
+                           o.filter.get(), true));
+        List out = read_list(message.get());
+        out.filtered = o.filter != nullptr;
+        co_return out;
     }
 
     base::Task<std::shared_ptr<WatchStream>> watch(const ResourceInfo& r, std::string ns,
@@ -284,12 +296,25 @@ class HttpClient final : public Client {
             }
             co_return error_of(stream->status(), body);
         }
-        co_return std::shared_ptr<WatchStream>(std::make_shared<HttpWatch>(r, std::move(stream)));
+        co_return std::shared_ptr<WatchStream>(
+            std::make_shared<HttpWatch>(r, std::move(stream), std::move(o.filter)));
     }
 
     base::Task<ObjectPtr> create(const ResourceInfo& r, ObjectPtr o) override {
         return object(r, "POST", path_of(r, meta_of(*o).namespace_(), ""), encode(r, *o),
                       form_of(r));
+    }
+
+    base::Task<std::string> create_and_name(const ResourceInfo& r, ObjectPtr o) override {
+        if (!r.has_own_message()) co_return co_await Client::create_and_name(r, std::move(o));
+        std::string target = path_of(r, meta_of(*o).namespace_(), "");
+        std::string body = encode(r, *o);
+        CO_TRY(const std::string response,
+               co_await call(r, "POST", std::move(target), std::move(body), kProtobuf));
+        // Every object starts with its metadata. The other fields stay undecoded.
+        CO_TRY(const auto made,
+               read_object(response, meta::PartialObjectMetadata::descriptor()->full_name()));
+        co_return meta_of(*made).name();
     }
 
     base::Task<ObjectPtr> create_sub(const ResourceInfo& r, std::string ns, std::string name,
@@ -309,10 +334,12 @@ class HttpClient final : public Client {
     }
 
     base::Task<ObjectPtr> update(const ResourceInfo& r, ObjectPtr o, std::string sub) override {
+        CO_TRY_VOID(check_complete(*o));
         const auto& m = meta_of(*o);
         const auto& shown = shown_at(r, sub);
-        return object(shown, "PUT", path_of(r, m.namespace_(), m.name(), sub), encode(shown, *o),
-                      form_of(shown));
+        auto put = object(shown, "PUT", path_of(r, m.namespace_(), m.name(), sub),
+                          encode(shown, *o), form_of(shown));
+        co_return co_await std::move(put);
     }
 
     base::Task<ObjectPtr> patch(const ResourceInfo& r, std::string ns, std::string name,

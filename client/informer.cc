@@ -28,6 +28,15 @@ bool can_resume_after(const base::Error& error) {
 
 }  // namespace
 
+bool same_labels(const Message& a, const Message& b) {
+    const auto& x = meta_of(a).labels();
+    const auto& y = meta_of(b).labels();
+    return x.size() == y.size() && std::all_of(x.begin(), x.end(), [&](const auto& entry) {
+               const auto it = y.find(entry.first);
+               return it != y.end() && it->second == entry.second;
+           });
+}
+
 Informer::Informer(base::Loop& loop, std::shared_ptr<Client> client, const ResourceInfo& resource,
                    InformerOptions options)
     : loop_(loop),
@@ -91,6 +100,7 @@ base::Task<void> Informer::list_all() {
     ListOptions options;
     options.label_selector = options_.label_selector;
     options.field_selector = options_.field_selector;
+    options.filter = options_.filter;
     options.limit = options_.page_size;
     std::string version;
     for (;;) {
@@ -105,10 +115,12 @@ base::Task<void> Informer::list_all() {
             continue;
         }
         for (auto& item : page->items)
-            put(transformed(std::move(item)));
+            put(transformed(std::move(item), page->filtered));
         version = std::move(page->resource_version);
         options.continue_token = std::move(page->continue_token);
         if (options.continue_token.empty()) break;
+        // Otherwise a long list would fill the cache with decoded objects.
+        cache_->pack_idle();
     }
     ++lists_;
     for (const auto& key : cache_->keys_not_put())
@@ -124,6 +136,7 @@ base::Task<void> Informer::watch_on() {
     options.label_selector = options_.label_selector;
     options.field_selector = options_.field_selector;
     options.resource_version = version_;
+    options.filter = options_.filter;
     std::string ns = options_.namespace_name;
     CO_TRY(stream_, co_await client_->watch(resource_, std::move(ns), std::move(options)));
     auto stream = stream_;
@@ -143,10 +156,10 @@ base::Task<void> Informer::watch_on() {
         switch (event.type) {
             case EventType::kAdded:
             case EventType::kModified:
-                put(transformed(std::move(event.object)));
+                put(transformed(std::move(event.object), event.filtered));
                 break;
             case EventType::kDeleted:
-                event.object = transformed(std::move(event.object));
+                event.object = transformed(std::move(event.object), event.filtered);
                 erase(key_of(*event.object), event.object);
                 break;
             case EventType::kBookmark:
@@ -161,7 +174,8 @@ base::Task<void> Informer::watch_on() {
     co_return base::Status();
 }
 
-ObjectPtr Informer::transformed(ObjectPtr object) const {
+ObjectPtr Informer::transformed(ObjectPtr object, bool filtered) const {
+    if (options_.filter != nullptr && !filtered) object = options_.filter->filter_decoded(*object);
     return options_.transform ? options_.transform(std::move(object)) : object;
 }
 
@@ -183,7 +197,10 @@ void Informer::put(ObjectPtr object) {
 }
 
 void Informer::erase(const std::string& key, const ObjectPtr& last) {
-    if (cache_->erase(key)) notify(last, nullptr);
+    const ObjectPtr cached = cache_->erase(key);
+    if (cached == nullptr) return;
+    // Handlers that select by label must see the object leave under the labels that they knew.
+    notify(same_labels(*cached, *last) ? last : cached, nullptr);
 }
 
 void Informer::notify(const ObjectPtr& before, const ObjectPtr& now) {

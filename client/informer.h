@@ -13,11 +13,16 @@
 #include <vector>
 
 #include "client/client.h"
-#include "client/transform.h"
 
 namespace api {
 
 class ObjectCache;
+
+// What an informer does to each object before it caches it or shows it to handlers. It never
+// returns null, and keeps the type, namespace, name, UID and resourceVersion.
+using Transform = std::function<ObjectPtr(ObjectPtr)>;
+
+bool same_labels(const Message& a, const Message& b);
 
 struct InformerOptions {
     std::string namespace_name;  // "" is all
@@ -25,8 +30,9 @@ struct InformerOptions {
     std::string field_selector;
     base::Millis first_backoff{200};
     base::Millis max_backoff{10 * 1000};
-    Transform transform;           // may be empty
-    std::int64_t page_size = 500;  // of lists; each page is applied as it arrives
+    std::shared_ptr<const FieldFilter> filter;  // may be null; applied before the transform
+    Transform transform;                        // may be empty
+    std::int64_t page_size = 500;               // of lists; each page is applied as it arrives
     // If not 0, at most this many objects stay decoded, and only while they are in use: see
     // client/object_cache.h for what that requires of readers.
     std::size_t max_decoded = 0;
@@ -95,7 +101,7 @@ class Informer {
     base::Awaitable<void> run();
     base::Task<void> list_all();
     base::Task<void> watch_on();
-    ObjectPtr transformed(ObjectPtr object) const;
+    ObjectPtr transformed(ObjectPtr object, bool filtered) const;
     void put(ObjectPtr object);
     void erase(const std::string& key, const ObjectPtr& last);
     void notify(const ObjectPtr& before, const ObjectPtr& now);

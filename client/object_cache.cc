@@ -1,8 +1,6 @@
 #include "client/object_cache.h"
 
-#include <google/protobuf/io/coded_stream.h>
-
-#include <limits>
+#include "client/field_filter.h"
 
 namespace api {
 
@@ -21,16 +19,16 @@ ObjectPtr ObjectCache::put(std::string key, ObjectPtr object) {
     return before;
 }
 
-bool ObjectCache::erase(std::string_view key) {
+ObjectPtr ObjectCache::erase(std::string_view key) {
     const auto it = entries_.find(key);
-    if (it == entries_.end()) return false;
+    if (it == entries_.end()) return nullptr;
     Entry& entry = it->second;
-    const ObjectPtr before = peek(entry);
+    ObjectPtr before = peek(entry);
     for (auto& [name, one] : indexes_)
         reindex(&one, &entry, before.get(), nullptr);
     if (entry.is_linked()) decoded_.erase(decoded_.iterator_to(entry));
     entries_.erase(it);
-    return true;
+    return before;
 }
 
 void ObjectCache::add_index(std::string_view name, IndexFunction function) {
@@ -65,13 +63,7 @@ std::vector<std::string> ObjectCache::keys_not_put() const {
 ObjectPtr ObjectCache::peek(const Entry& entry) const {
     if (entry.object != nullptr) return entry.object;
     std::unique_ptr<Message> object(prototype_->New());
-    google::protobuf::io::CodedInputStream in(
-        reinterpret_cast<const std::uint8_t*>(entry.packed.data()),
-        static_cast<int>(entry.packed.size()));
-    // The depth was limited when the object was first decoded.
-    in.SetRecursionLimit(std::numeric_limits<int>::max() / 2);
-    const bool parsed = object->MergePartialFromCodedStream(&in);
-    CHECK(parsed, "cannot decode the cached object {}", entry.key);
+    decode_own_bytes(entry.packed, object.get());
     return object;
 }
 
@@ -134,12 +126,10 @@ std::vector<ObjectPtr> ObjectCache::by_index(std::string_view name,
     return out;
 }
 
-std::vector<std::string_view> ObjectCache::keys_by_index(std::string_view name,
-                                                         const std::string& value) const {
-    std::vector<std::string_view> out;
+void ObjectCache::for_each_by_index(std::string_view name, const std::string& value,
+                                    const Visitor& visit) const {
     for (const Entry* entry : bucket(name, value))
-        out.push_back(entry->key);
-    return out;
+        visit(peek(*entry));
 }
 
 std::size_t ObjectCache::count_by_index(std::string_view name, const std::string& value) const {

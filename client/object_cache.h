@@ -29,8 +29,8 @@ class ObjectCache {
 
     // Returns the object that was under `key`, or null.
     ObjectPtr put(std::string key, ObjectPtr object);
-    // False if there was none.
-    bool erase(std::string_view key);
+    // Returns the erased object, or null.
+    ObjectPtr erase(std::string_view key);
     // Indexes the present objects, too. An index that exists stays as it is.
     void add_index(std::string_view name, IndexFunction function);
 
@@ -48,10 +48,11 @@ class ObjectCache {
     // In key order. A scan does not count as use. `visit` may read the cache but not change it.
     void for_each(std::string_view key_prefix, const Visitor& visit) const;
 
-    // The index must exist. Objects and keys are in key order; views last until the next change.
+    // The index must exist. Objects are in key order.
     std::vector<ObjectPtr> by_index(std::string_view index, const std::string& value) const;
-    std::vector<std::string_view> keys_by_index(std::string_view index,
-                                                const std::string& value) const;
+    // As for_each().
+    void for_each_by_index(std::string_view index, const std::string& value,
+                           const Visitor& visit) const;
     std::size_t count_by_index(std::string_view index, const std::string& value) const;
 
   private:

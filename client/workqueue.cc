@@ -32,8 +32,8 @@ void WorkQueue::add_after(const std::string& key, base::Millis delay) {
     } else {
         due_.emplace(key, at);
     }
-    by_time_.emplace(at, key);
-    arm();
+    const auto added = by_time_.emplace(at, key);
+    if (added == by_time_.begin()) arm();
 }
 
 void WorkQueue::add_rate_limited(const std::string& key) {

@@ -207,13 +207,15 @@ TEST_F(InformerTest, ListsInPagesAndStartsOverWhenATokenExpires) {
     });
 }
 
-TEST_F(InformerTest, TransformsListedWatchedAndDeletedObjectsButNotTheSharedOriginals) {
+TEST_F(InformerTest, TransformsListedWatchedAndDeletedObjects) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         client->put(config("a", "listed"));
         api::Informers informers(loop, client);
-        informers.set_transform(api::resource_of<ConfigMap>(), api::editing([](api::Message* map) {
-                                    static_cast<ConfigMap*>(map)->clear_data();
-                                }));
+        informers.set_transform(api::resource_of<ConfigMap>(), [](const api::ObjectPtr& map) {
+            auto out = api::copy(api::as<ConfigMap>(*map));
+            out->clear_data();
+            return out;
+        });
         informers.of<ConfigMap>().on_change([this](const auto& before, const auto& now) {
             EXPECT_TRUE(api::as<ConfigMap>(now ? now : before)->data().empty());
             seen(before, now);
@@ -223,8 +225,6 @@ TEST_F(InformerTest, TransformsListedWatchedAndDeletedObjectsButNotTheSharedOrig
         client->put(config("a", "watched"));
         client->erase(api::resource_of<ConfigMap>(), "a/watched");
         co_await saw("-a/watched");
-        const auto stored = co_await client->api::Client::get<ConfigMap>("a", "listed");
-        EXPECT_EQ(stored.value()->data().size(), 1U);
         co_await informers.stop();
     });
 }

@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include "api/proto/core_v1_config.pb.h"
-#include "client/transform.h"
 
 namespace {
 
@@ -35,11 +34,11 @@ TEST(ObjectCacheTest, SerializedObjectsAreFoundIndexedReplacedAndErasedLikeDecod
     EXPECT_EQ(keys_of(cache.by_index("type", "x")), (Strings{"a", "b", "c"}));
     EXPECT_EQ(cache.decoded(), 1U);
     EXPECT_EQ(secret_type(*cache.put("a", secret_of_type("a", "y"))), Strings{"x"});
-    EXPECT_TRUE(cache.erase("b"));
-    EXPECT_FALSE(cache.erase("b"));
+    EXPECT_NE(cache.erase("b"), nullptr);
+    EXPECT_EQ(cache.erase("b"), nullptr);
     EXPECT_EQ(keys_of(cache.by_index("type", "x")), Strings{"c"});
     EXPECT_EQ(secret_type(*cache.get("a")), Strings{"y"});
-    EXPECT_EQ(cache.keys_by_index("type", "y"), std::vector<std::string_view>{"a"});
+    EXPECT_EQ(cache.count_by_index("type", "y"), 1U);
 }
 
 TEST(ObjectCacheTest, OnlyObjectsInUseStayDecoded) {
@@ -56,21 +55,6 @@ TEST(ObjectCacheTest, OnlyObjectsInUseStayDecoded) {
     EXPECT_FALSE(busy.expired());
     EXPECT_TRUE(idle.expired());
     EXPECT_EQ(api::key_of(*cache.get("idle")), "idle");
-}
-
-TEST(TransformTest, EditsInPlaceOnlyWhatNobodyElseCanSee) {
-    const auto retype = api::editing(
-        [](api::Message* secret) { static_cast<api::core::Secret*>(secret)->set_type("y"); });
-    auto unaliased = api::share_unaliased(secret_of_type("a", "x"));
-    const auto* address = unaliased.get();
-    EXPECT_EQ(secret_type(*retype(unaliased)), Strings{"y"});
-    EXPECT_EQ(secret_type(*unaliased), Strings{"x"});
-    EXPECT_EQ(retype(std::move(unaliased)).get(), address);
-    // The API server's cache shares its objects through weak pointers.
-    api::ObjectPtr cached = secret_of_type("a", "x");
-    const std::weak_ptr<const api::Message> weak = cached;
-    const auto edited = retype(std::move(cached));
-    EXPECT_TRUE(weak.expired());
 }
 
 }  // namespace

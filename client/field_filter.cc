@@ -1,0 +1,147 @@
+#include "client/field_filter.h"
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/io/coded_stream.h>
+
+#include <algorithm>
+#include <limits>
+
+#include "base/bytes.h"
+
+namespace api {
+namespace {
+
+// In metadata.selfLink, which API servers never set.
+constexpr const char* kPartialMark = "partial";
+constexpr int kListItemsField = 2;
+// A nested message's length is known only after it is written, so it gets a padded varint.
+constexpr std::size_t kLengthBytes = 5;
+
+enum WireType { kVarint = 0, kFixed64 = 1, kLengthDelimited = 2, kFixed32 = 5 };
+
+// Takes a field's value off the front of `in`. `payload` is empty for a varint.
+bool take_wire_value(std::uint64_t tag, std::string_view* in, std::string_view* payload) {
+    std::uint64_t size = 0;
+    switch (tag & 7) {
+        case kVarint:
+            return base::take_varint(in, &size);
+        case kFixed64:
+            size = 8;
+            break;
+        case kFixed32:
+            size = 4;
+            break;
+        case kLengthDelimited:
+            if (!base::take_varint(in, &size)) return false;
+            break;
+        default:
+            return false;
+    }
+    if (size > in->size()) return false;
+    *payload = in->substr(0, size);
+    in->remove_prefix(size);
+    return true;
+}
+
+}  // namespace
+
+FieldFilter::FieldFilter(const google::protobuf::Descriptor* type,
+                         const std::vector<std::string>& paths) {
+    rule_for(type, "metadata.managedFields")->remove = true;
+    for (const auto& path : paths)
+        rule_for(type, path)->remove = true;
+    if (!paths.empty()) {
+        meta::ObjectMeta mark;
+        mark.set_selflink(kPartialMark);
+        rule_for(type, "metadata")->suffix = mark.SerializeAsString();
+    }
+    list_.fields.push_back(object_);
+    list_.fields.back().number = kListItemsField;
+}
+
+FieldFilter::Rule* FieldFilter::rule_for(const google::protobuf::Descriptor* type,
+                                         std::string_view path) {
+    Rule* rule = &object_;
+    for (std::size_t start = 0; start < path.size();) {
+        const std::size_t end = std::min(path.find('.', start), path.size());
+        const std::string name(path.substr(start, end - start));
+        const auto* field = type == nullptr ? nullptr : type->FindFieldByName(name);
+        CHECK(field != nullptr, "no field {} in {}", name, path);
+        const auto known = std::ranges::find(rule->fields, field->number(), &Rule::number);
+        rule = known != rule->fields.end() ? &*known : &rule->fields.emplace_back();
+        rule->number = field->number();
+        type = field->message_type();
+        start = end + 1;
+    }
+    return rule;
+}
+
+bool FieldFilter::copy_fields(const Rule& rule, std::string_view in, std::string* out) {
+    const char* uncopied = in.data();  // where the present run of unchanged fields starts
+    while (!in.empty()) {
+        const char* start = in.data();
+        std::uint64_t tag = 0;
+        std::string_view payload;
+        if (!base::take_varint(&in, &tag) || !take_wire_value(tag, &in, &payload)) return false;
+        const auto field = std::ranges::find_if(rule.fields, [&](const Rule& one) {
+            return static_cast<std::uint64_t>(one.number) == tag >> 3;
+        });
+        if (field == rule.fields.end()) continue;
+        out->append(uncopied, static_cast<std::size_t>(start - uncopied));
+        uncopied = in.data();
+        if (field->remove) continue;
+        if ((tag & 7) != kLengthDelimited) return false;
+        base::append_varint(out, tag);
+        const std::size_t length_at = out->size();
+        out->append(kLengthBytes, '\0');
+        if (!copy_fields(*field, payload, out)) return false;
+        std::size_t length = out->size() - length_at - kLengthBytes;
+        for (std::size_t i = 0; i < kLengthBytes; ++i, length >>= 7)
+            (*out)[length_at + i] =
+                static_cast<char>((length & 0x7f) | (i + 1 < kLengthBytes ? 0x80 : 0));
+    }
+    out->append(uncopied, static_cast<std::size_t>(in.data() - uncopied));
+    out->append(rule.suffix);
+    return true;
+}
+
+base::Result<std::string> FieldFilter::filter(const Rule& rule, std::string_view in) {
+    std::string out;
+    out.reserve(in.size());
+    if (!copy_fields(rule, in, &out)) return base::invalid_argument("malformed protobuf message");
+    return out;
+}
+
+base::Result<std::string> FieldFilter::filter_object(std::string_view object) const {
+    return filter(object_, object);
+}
+
+base::Result<std::string> FieldFilter::filter_list(std::string_view list) const {
+    return filter(list_, list);
+}
+
+ObjectPtr FieldFilter::filter_decoded(const Message& object) const {
+    const std::string whole = object.SerializePartialAsString();
+    const auto filtered = filter_object(whole);
+    std::unique_ptr<Message> out(object.New());
+    // Unknown fields may contain groups, which the filter does not read.
+    decode_own_bytes(filtered ? *filtered : whole, out.get());
+    return out;
+}
+
+void decode_own_bytes(std::string_view bytes, Message* out) {
+    google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
+                                              static_cast<int>(bytes.size()));
+    // The depth was limited when the object was first decoded.
+    in.SetRecursionLimit(std::numeric_limits<int>::max() / 2);
+    const bool parsed = out->MergePartialFromCodedStream(&in);
+    CHECK(parsed, "cannot decode a serialized {}", out->GetTypeName());
+}
+
+base::Status check_complete(const Message& object) {
+    if (meta_of(object).selflink() != kPartialMark) return {};
+    return base::invalid_argument("cannot update " + key_of(object) +
+                                  " from a cached copy that lacks some of its fields");
+}
+
+}  // namespace api

@@ -1,0 +1,49 @@
+#pragma once
+// FieldFilter: removes fields from serialized objects, so that they are neither decoded nor kept.
+// It always removes metadata.managedFields, which an update may leave out. If it removes more, it
+// marks each object as partial, and clients reject an update with a partial object: change it with
+// a patch. Immutable; any thread.
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "api/object.h"
+#include "base/result.h"
+
+namespace api {
+
+class FieldFilter {
+  public:
+    // `paths` consist of protobuf field names, such as "spec.containers.env", and must exist.
+    FieldFilter(const google::protobuf::Descriptor* type, const std::vector<std::string>& paths);
+
+    // Both take the bytes of a message, without an envelope. InvalidArgument if they are malformed.
+    base::Result<std::string> filter_object(std::string_view object) const;
+    base::Result<std::string> filter_list(std::string_view list) const;
+    // A filtered copy of an object of the filter's type.
+    ObjectPtr filter_decoded(const Message& object) const;
+
+  private:
+    // What happens to one field.
+    struct Rule {
+        int number = 0;
+        bool remove = false;
+        std::vector<Rule> fields;  // of a message that stays
+        std::string suffix;        // serialized fields that are added to it
+    };
+    Rule* rule_for(const google::protobuf::Descriptor* type, std::string_view path);
+    static bool copy_fields(const Rule& rule, std::string_view in, std::string* out);
+    static base::Result<std::string> filter(const Rule& rule, std::string_view in);
+
+    Rule object_;
+    Rule list_;
+};
+
+// Decodes into `out` what this process has serialized. CHECKs that it can.
+void decode_own_bytes(std::string_view bytes, Message* out);
+
+// InvalidArgument if a FieldFilter has marked `object` as partial.
+base::Status check_complete(const Message& object);
+
+}  // namespace api
