@@ -10,6 +10,7 @@
 #include "client/elected.h"
 #include "client/events.h"
 #include "controllers/all.h"
+#include "controllers/cache_options.h"
 #include "controllers/controller_accounts.h"
 
 namespace controllers {
@@ -21,7 +22,9 @@ class Term {
   public:
     Term(base::Loop& loop, const std::shared_ptr<api::Client>& client,
          const ManagerOptions& options, Authority& authority, const api::LeaseTerm& term)
-        : sync_grace_(options.cache_sync_grace), informers_(loop, client), tasks_(loop) {
+        : sync_grace_(options.cache_sync_grace),
+          informers_(loop, client, cache_options),
+          tasks_(loop) {
         std::set<std::string> accounts;
         const auto client_of = [&](std::string_view account) {
             if (account.empty() || !options.service_account_client) return client;
@@ -35,6 +38,7 @@ class Term {
             const auto recorder = [&](const char* component) -> api::EventRecorder& {
                 api::EventRecorderOptions o;
                 o.component = component;
+                o.combine_similar = true;
                 events_.push_back(std::make_unique<api::EventRecorder>(loop, own, o));
                 return *events_.back();
             };

@@ -51,4 +51,13 @@ base::Task<void> patch_owners_and_finalizers(std::shared_ptr<api::Client> client
     return patch_if_unchanged(std::move(client), resource, changed, std::move(patch), "");
 }
 
+base::Task<void> patch_with_labels(std::shared_ptr<api::Client> client,
+                                   const api::ResourceInfo& resource, const api::Message& changed,
+                                   boost::json::object patch) {
+    auto& labels = patch["metadata"].emplace_object()["labels"].emplace_object();
+    for (const auto& [name, value] : api::meta_of(changed).labels())
+        labels[name] = value;
+    return patch_if_unchanged(std::move(client), resource, changed, std::move(patch), "");
+}
+
 }  // namespace controllers

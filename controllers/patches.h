@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "api/codec/json.h"
 #include "client/client.h"
 
 namespace controllers {
@@ -20,5 +21,21 @@ base::Task<void> patch_if_unchanged(std::shared_ptr<api::Client> client,
 base::Task<void> patch_owners_and_finalizers(std::shared_ptr<api::Client> client,
                                              const api::ResourceInfo& resource,
                                              const api::Message& changed);
+
+// The same for a patch of the status subresource that sets the conditions of `changed`.
+template <class T>
+base::Task<void> patch_conditions(std::shared_ptr<api::Client> client, const T& changed) {
+    boost::json::object patch;
+    auto& conditions = patch["status"].emplace_object()["conditions"].emplace_array();
+    for (const auto& condition : changed.status().conditions())
+        conditions.push_back(api::to_value(condition));
+    return patch_if_unchanged(std::move(client), api::resource_of<T>(), changed, std::move(patch),
+                              "status");
+}
+
+// The same for `patch` together with the labels of `changed`. It removes no label.
+base::Task<void> patch_with_labels(std::shared_ptr<api::Client> client,
+                                   const api::ResourceInfo& resource, const api::Message& changed,
+                                   boost::json::object patch);
 
 }  // namespace controllers

@@ -6,21 +6,21 @@ namespace controllers {
 namespace {
 
 std::string place(std::string_view ns, std::string_view label, std::string_view value) {
-    std::string out(ns);
+    std::string out;
+    out.reserve(ns.size() + label.size() + value.size() + 2);
+    out += ns;
     ((out += '\n') += label) += '=';
-    return out += value;
+    out += value;
+    return out;
 }
 
-bool same_labels(const api::Message& a, const api::Message& b) {
-    const auto& x = api::meta_of(a).labels();
-    const auto& y = api::meta_of(b).labels();
-    return x.size() == y.size() && std::all_of(x.begin(), x.end(), [&](const auto& entry) {
-               const auto it = y.find(entry.first);
-               return it != y.end() && it->second == entry.second;
-           });
+bool is_counted_by(Members::Which which, const api::Message& object) {
+    return which == Members::Which::kAll || api::controller_of(object) == nullptr;
 }
 
-constexpr std::string_view kOrphans = "orphans by namespace";
+bool needs_a_value(const api::LabelRequirement& r) {
+    return r.op == api::LabelRequirement::Op::kEquals || r.op == api::LabelRequirement::Op::kIn;
+}
 
 }  // namespace
 
@@ -34,23 +34,21 @@ bool is_status_only(const api::ObjectPtr& before, const api::ObjectPtr& now) {
 
 std::string SelectorIndex::place_of(const std::string& key, const api::LabelSelector& selector) {
     const std::string ns = api::split_key(key).namespace_name;
-    using Op = api::LabelRequirement::Op;
     for (const auto& r : selector.requirements())
-        if ((r.op == Op::kEquals || r.op == Op::kIn) && r.values.size() == 1)
-            return place(ns, r.key, r.values[0]);
+        if (needs_a_value(r) && r.values.size() == 1) return place(ns, r.key, r.values[0]);
     return ns;
 }
 
-bool SelectorIndex::set(const std::string& key, api::LabelSelector selector) {
-    const auto it = entries_.find(key);
-    if (it != entries_.end() && it->second.selector.to_string() == selector.to_string() &&
-        it->second.selector.empty() == selector.empty())
-        return false;
+void SelectorIndex::set(const std::string& key, api::LabelSelector selector) {
     erase(key);
     std::string at = place_of(key, selector);
     by_place_[at].insert(key);
     entries_[key] = {std::move(selector), std::move(at)};
-    return true;
+}
+
+const api::LabelSelector* SelectorIndex::find(const std::string& key) const {
+    const auto it = entries_.find(key);
+    return it == entries_.end() ? nullptr : &it->second.selector;
 }
 
 void SelectorIndex::erase(const std::string& key) {
@@ -78,50 +76,22 @@ std::vector<std::string> SelectorIndex::matching(const api::Message& object) con
     return out;
 }
 
-Members::Members(api::Informer& objects, Which which) : objects_(objects), which_(which) {
-    if (which_ == Which::kAll) return;
-    objects.add_index(kOrphans, [](const api::Message& object) {
-        return api::controller_of(object) != nullptr
-                   ? std::vector<std::string>()
-                   : std::vector<std::string>{api::meta_of(object).namespace_()};
+Members::Members(api::Informer& objects, Which which)
+    : objects_(objects),
+      which_(which),
+      index_(which == Which::kAll ? "labels" : "labels of orphans") {
+    objects.add_index(index_, [which](const api::Message& object) {
+        std::vector<std::string> out;
+        if (!is_counted_by(which, object)) return out;
+        const auto& m = api::meta_of(object);
+        out.reserve(m.labels().size() + 1);
+        out.push_back(m.namespace_());
+        for (const auto& [label, value] : m.labels())
+            out.push_back(place(m.namespace_(), label, value));
+        // Equal labels must give equal values, whatever the order of the map.
+        std::ranges::sort(out);
+        return out;
     });
-}
-
-api::ObjectPtr Members::if_counted(const api::ObjectPtr& object) const {
-    const bool owned = object != nullptr && api::controller_of(*object) != nullptr;
-    return which_ == Which::kOrphans && owned ? nullptr : object;
-}
-
-void Members::set(const std::string& key, api::LabelSelector selector) {
-    const auto fits = selector;
-    if (!selectors_.set(key, std::move(selector))) return;
-    const auto drop = [&](const std::string& object) {
-        const auto it = owners_.find(object);
-        std::erase(it->second, key);
-        if (it->second.empty()) owners_.erase(it);
-    };
-    ByKey& mine = members_[key];
-    for (const auto& [object, ptr] : mine)
-        drop(object);
-    mine.clear();
-    // One that matches nothing.
-    if (fits.requirements().empty() && !fits.empty()) return;
-    const std::string ns = api::split_key(key).namespace_name;
-    for (const auto& object :
-         which_ == Which::kAll ? objects_.in_namespace(ns) : objects_.by_index(kOrphans, ns)) {
-        if (!fits.matches(api::meta_of(*object).labels())) continue;
-        const std::string name = api::key_of(*object);
-        mine.emplace_hint(mine.end(), name, object);
-        auto& owners = owners_[name];
-        owners.insert(std::upper_bound(owners.begin(), owners.end(), key), key);
-    }
-}
-
-void Members::erase(const std::string& key) {
-    if (members_.count(key) == 0) return;
-    set(key, api::LabelSelector::nothing());
-    selectors_.erase(key);
-    members_.erase(key);
 }
 
 void Members::on_owner(const api::ObjectPtr& before, const api::ObjectPtr& now,
@@ -134,46 +104,55 @@ void Members::on_owner(const api::ObjectPtr& before, const api::ObjectPtr& now,
         erase(api::key_of(*now));
 }
 
-std::set<std::string> Members::on_change(const api::ObjectPtr& was, const api::ObjectPtr& is) {
-    if (selectors_.empty()) return {};
-    const api::ObjectPtr before = if_counted(was);
-    const api::ObjectPtr now = if_counted(is);
-    if (before == nullptr && now == nullptr) return {};
-    const std::string name = api::key_of(now != nullptr ? *now : *before);
-    const auto it = owners_.find(name);
-    if (before != nullptr && now != nullptr && same_labels(*before, *now)) {
-        if (it == owners_.end()) return {};
-        for (const auto& key : it->second)
-            members_[key][name] = now;
-        return {it->second.begin(), it->second.end()};
-    }
-    std::set<std::string> told;
-    if (it != owners_.end()) {
-        told.insert(it->second.begin(), it->second.end());
-        for (const auto& key : it->second)
-            members_[key].erase(name);
-        owners_.erase(it);
-    }
-    if (now == nullptr) return told;
-    auto owners = selectors_.matching(*now);
-    if (owners.empty()) return told;
-    for (const auto& key : owners)
-        members_[key][name] = now;
-    told.insert(owners.begin(), owners.end());
-    owners_[name] = std::move(owners);
-    return told;
+std::set<std::string> Members::on_change(const api::ObjectPtr& before,
+                                         const api::ObjectPtr& now) const {
+    std::set<std::string> out;
+    if (selectors_.empty()) return out;
+    if (now != nullptr)
+        for (auto& key : owners(*now))
+            out.insert(std::move(key));
+    const bool same = which_ == Which::kAll && before != nullptr && now != nullptr &&
+                      api::same_labels(*before, *now);
+    if (before != nullptr && !same)
+        for (auto& key : owners(*before))
+            out.insert(std::move(key));
+    return out;
 }
 
-const Members::ByKey& Members::of(const std::string& key) const {
-    static const ByKey kNone;
-    const auto it = members_.find(key);
-    return it == members_.end() ? kNone : it->second;
+Members::Candidates Members::candidates(const std::string& key) const {
+    const auto* selector = selectors_.find(key);
+    // The second is a selector that matches nothing.
+    if (selector == nullptr || (selector->requirements().empty() && !selector->empty())) return {};
+    const std::string ns = api::split_key(key).namespace_name;
+    Candidates fewest{{ns}, objects_.count_by_index(index_, ns)};
+    for (const auto& r : selector->requirements()) {
+        if (!needs_a_value(r)) continue;
+        Candidates these;
+        for (const auto& value : std::set(r.values.begin(), r.values.end())) {
+            these.values.push_back(place(ns, r.key, value));
+            these.count += objects_.count_by_index(index_, these.values.back());
+        }
+        if (these.count < fewest.count) fewest = std::move(these);
+    }
+    return fewest;
 }
 
-const std::vector<std::string>& Members::owners(const std::string& object) const {
-    static const std::vector<std::string> kNone;
-    const auto it = owners_.find(object);
-    return it == owners_.end() ? kNone : it->second;
+std::vector<api::ObjectPtr> Members::of(const std::string& key) const {
+    std::vector<api::ObjectPtr> out;
+    const auto* selector = selectors_.find(key);
+    const Candidates found = candidates(key);
+    for (const auto& value : found.values)
+        for (auto& object : objects_.by_index(index_, value))
+            if (selector->matches(api::meta_of(*object).labels())) out.push_back(std::move(object));
+    if (found.values.size() > 1)
+        std::ranges::sort(out, {}, [](const api::ObjectPtr& object) {
+            return std::string_view(api::meta_of(*object).name());
+        });
+    return out;
+}
+
+std::vector<std::string> Members::owners(const api::Message& object) const {
+    return is_counted_by(which_, object) ? selectors_.matching(object) : std::vector<std::string>();
 }
 
 }  // namespace controllers

@@ -1,7 +1,7 @@
 #pragma once
 // SelectorIndex: which of the selectors of a namespace match an object, without a look at all of
-// them. Members: which objects each selector has, kept up as either changes, so that a change of
-// one object costs the same however many there are. Used on the informer's loop.
+// them. Members: the same, and which objects each selector has, from an index of their labels.
+// Neither holds objects. Used on the informer's loop.
 
 #include <algorithm>
 #include <map>
@@ -21,16 +21,22 @@ inline base::Millis time_to_collect(std::size_t objects, std::size_t per_milli =
     return base::Millis(std::min<std::size_t>(objects / per_milli, 1000));
 }
 
+// How long progress in a rollout of so many pods may wait to be written together with more of it.
+inline base::Millis time_between_progress(std::size_t pods) {
+    return time_to_collect(20 * pods);
+}
+
 // Whether a change left the spec as it was, of kinds that have a generation.
 bool is_status_only(const api::ObjectPtr& before, const api::ObjectPtr& now);
 
 class SelectorIndex {
   public:
-    // `key`, "namespace/name", names whose selector it is; it replaces that one's last. False when
-    // it is the same as before.
-    bool set(const std::string& key, api::LabelSelector selector);
+    // `key`, "namespace/name", names whose selector it is; it replaces that one's last.
+    void set(const std::string& key, api::LabelSelector selector);
     void erase(const std::string& key);
     bool empty() const { return entries_.empty(); }
+    // Null if there is none.
+    const api::LabelSelector* find(const std::string& key) const;
     // Keys of the selectors of the object's namespace that match its labels, in order.
     std::vector<std::string> matching(const api::Message& object) const;
 
@@ -48,36 +54,40 @@ class SelectorIndex {
 
 class Members {
   public:
-    using ByKey = std::map<std::string, api::ObjectPtr>;
-
     enum class Which { kAll, kOrphans };  // those without a controller, whom somebody may adopt
 
     // `objects` outlives this.
     explicit Members(api::Informer& objects, Which which = Which::kAll);
 
-    // As SelectorIndex::set(). Looks at the namespace's objects when the selector is a new one.
-    void set(const std::string& key, api::LabelSelector selector);
-    void erase(const std::string& key);
+    void set(const std::string& key, api::LabelSelector selector) {
+        selectors_.set(key, std::move(selector));
+    }
+    void erase(const std::string& key) { selectors_.erase(key); }
     // The same as an owner of objects changes; `selector` is that of `now`. One that is empty or
     // faulty has no objects.
     void on_owner(const api::ObjectPtr& before, const api::ObjectPtr& now,
                   const base::Result<api::LabelSelector>& selector);
-    // To be told of each change of `objects`. Answers whose the object was or is, in order.
-    std::set<std::string> on_change(const api::ObjectPtr& before, const api::ObjectPtr& now);
-    // The selector's objects by their keys.
-    const ByKey& of(const std::string& key) const;
-    // The keys of the selectors that have an object, in order.
-    const std::vector<std::string>& owners(const std::string& object) const;
+    // The keys of the selectors that matched the object before a change, or do after it.
+    std::set<std::string> on_change(const api::ObjectPtr& before, const api::ObjectPtr& now) const;
+    // The selector's objects, in key order.
+    std::vector<api::ObjectPtr> of(const std::string& key) const;
+    // How many objects of() looks at: at least as many as it returns.
+    std::size_t cost_of(const std::string& key) const { return candidates(key).count; }
+    // The keys of the selectors that match the object, in order.
+    std::vector<std::string> owners(const api::Message& object) const;
 
   private:
-    api::ObjectPtr if_counted(const api::ObjectPtr& object) const;
+    // Index values that together cover a selector's objects, and how many objects they have.
+    struct Candidates {
+        std::vector<std::string> values;
+        std::size_t count = 0;
+    };
+    Candidates candidates(const std::string& key) const;
 
     const api::Informer& objects_;
     Which which_;
+    std::string_view index_;
     SelectorIndex selectors_;
-    std::unordered_map<std::string, ByKey> members_;
-    // By an object's key; only of those that have any.
-    std::unordered_map<std::string, std::vector<std::string>> owners_;
 };
 
 }  // namespace controllers

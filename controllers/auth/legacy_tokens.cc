@@ -12,9 +12,11 @@ namespace {
 
 using api::core::Secret;
 using api::core::ServiceAccount;
+using SecretNames = decltype(api::References::secrets);
 
 constexpr const char* kTracking = "kube-apiserver-legacy-service-account-token-tracking";
 constexpr std::chrono::days kPeriod{365};
+constexpr std::int64_t kPageSize = 500;
 
 // "2001-02-03": such texts are in the order of their days.
 std::string day_of(WallTime time) {
@@ -35,7 +37,7 @@ class LegacyTokens final : public api::Controller {
           client_(std::move(client)),
           accounts_(informers.of<ServiceAccount>()),
           secrets_(informers.of<Secret>()),
-          pods_(informers.of<api::core::Pod>()),
+          lister_(informers.client()),
           clock_(std::move(clock)) {
         queue().add("all");
     }
@@ -54,6 +56,7 @@ class LegacyTokens final : public api::Controller {
                 if (!retired) out = retired.error().with_context("Secret " + api::key_of(*secret));
             }
         }
+        mounted_.clear();
         queue().add_after(key, std::chrono::days(1));
         co_return out;
     }
@@ -68,10 +71,6 @@ class LegacyTokens final : public api::Controller {
         const std::string made = day_of(api::from_time(m.creationtimestamp()));
         const auto account = accounts_.get_as<ServiceAccount>(
             api::key_of(m.namespace_(), api::annotation(secret, api::kAccountNameAnnotation)));
-        const auto mounts_it = [&](const api::ObjectPtr& pod) {
-            return api::references_of(api::as<api::core::Pod>(*pod).spec())
-                .secrets.contains({"", m.name()});
-        };
         const auto uid = api::annotation(secret, api::kAccountUidAnnotation);
         if (account == nullptr || api::is_deleting(secret) ||
             (!uid.empty() && uid != account->metadata().uid()))
@@ -79,11 +78,31 @@ class LegacyTokens final : public api::Controller {
         // What people have made is not listed in its account.
         return is_long_ago(made) && is_long_ago(api::label(secret, api::kLastUsedLabel, made)) &&
                std::ranges::any_of(account->secrets(),
-                                   [&](const auto& one) { return one.name() == m.name(); }) &&
-               std::ranges::none_of(pods_.in_namespace(m.namespace_()), mounts_it);
+                                   [&](const auto& one) { return one.name() == m.name(); });
+    }
+
+    // Cached pods lack their references to Secrets, so this lists those of the namespace.
+    base::Task<bool> is_mounted(api::Ptr<Secret> secret) {
+        const std::string ns = secret->metadata().namespace_();
+        if (!mounted_.contains(ns)) {
+            SecretNames names;
+            api::ListOptions options;
+            options.limit = kPageSize;
+            do {
+                CO_TRY(const auto page,
+                       co_await lister_->list(api::resource_of<api::core::Pod>(), ns, options));
+                for (const auto& pod : page.items)
+                    names.merge(api::references_of(api::as<api::core::Pod>(*pod).spec()).secrets);
+                options.continue_token = page.continue_token;
+            } while (!options.continue_token.empty());
+            mounted_[ns] = std::move(names);
+        }
+        co_return mounted_[ns].contains({"", secret->metadata().name()});
     }
 
     base::Task<void> retire(api::Ptr<Secret> secret) {
+        CO_TRY(const bool mounted, co_await is_mounted(secret));
+        if (mounted) co_return base::Status();
         const auto& m = secret->metadata();
         if (!is_day(api::label(*secret, api::kInvalidSinceLabel))) {
             boost::json::object patch;
@@ -103,7 +122,9 @@ class LegacyTokens final : public api::Controller {
     std::shared_ptr<api::Client> client_;
     api::Informer& accounts_;
     api::Informer& secrets_;
-    api::Informer& pods_;
+    std::shared_ptr<api::Client> lister_;  // the informers' client, which may list pods
+    // During one pass: by namespace, the Secrets that its pods refer to.
+    std::map<std::string, SecretNames> mounted_;
     std::function<WallTime()> clock_;
 };
 

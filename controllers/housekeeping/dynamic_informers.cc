@@ -2,6 +2,8 @@
 
 #include <set>
 
+#include "controllers/cache_options.h"
+
 namespace controllers {
 
 DynamicInformers::DynamicInformers(base::Loop& loop, std::shared_ptr<api::Client> client,
@@ -28,7 +30,8 @@ void DynamicInformers::set(const std::vector<const api::ResourceInfo*>& resource
     for (const auto* resource : resources) {
         auto& informer = running_[resource];
         if (informer != nullptr) continue;
-        informer = std::make_shared<api::Informer>(loop_, client_, *resource);
+        informer =
+            std::make_shared<api::Informer>(loop_, client_, *resource, cache_options(*resource));
         on_added_(*informer);
         informer->start();
     }

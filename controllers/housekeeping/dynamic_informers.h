@@ -1,7 +1,7 @@
 #pragma once
 // DynamicInformers: informers for resources that come and go at run time. Nobody waits for them to
 // sync, so check has_synced() before concluding anything from a cache. Owned by a controller and
-// used on its loop; await stop() before destruction.
+// used on its loop; await stop() before destruction. Of custom objects they keep only the metadata.
 
 #include <functional>
 #include <map>

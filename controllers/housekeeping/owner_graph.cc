@@ -5,18 +5,27 @@
 #include <algorithm>
 
 #include "api/status.h"
+#include "client/object_cache.h"
 #include "controllers/custom_resources.h"
 
 namespace controllers {
 namespace {
 
 constexpr std::string_view kByOwner = "any owner";
+constexpr std::string_view kByOwnerKind = "owner kind";
 constexpr std::string_view kByUid = "uid";  // made when the first owner is missed
 
 std::vector<std::string> owner_uids(const api::Message& object) {
     std::vector<std::string> out;
     for (const auto& owner : api::meta_of(object).ownerreferences())
         out.push_back(owner.uid());
+    return out;
+}
+
+std::vector<std::string> owner_kinds(const api::Message& object) {
+    std::vector<std::string> out;
+    for (const auto& owner : api::meta_of(object).ownerreferences())
+        out.push_back(group_kind(owner));
     return out;
 }
 
@@ -68,6 +77,7 @@ void OwnerGraph::add(api::Informer& informer) {
     by_kind_.emplace(group_kind(resource), &informer);
     unsynced_.insert(&informer);
     informer.add_index(kByOwner, owner_uids);
+    informer.add_index(kByOwnerKind, owner_kinds);
     informer.on_change([this, &resource](const auto& before, const auto& now) {
         handlers_.on_change(resource, before, now);
     });
@@ -121,15 +131,16 @@ std::vector<GraphNode> OwnerGraph::take_late_dependents() {
         return informer->has_synced();
     });
     std::vector<GraphNode> out;
-    if (kinds.empty()) return out;
-    for (const auto& entry : by_resource_)
-        entry.second->for_each([&](const api::ObjectPtr& object) {
-            const auto& meta = api::meta_of(*object);
-            for (const auto& reference : meta.ownerreferences())
-                if (kinds.contains(group_kind(reference)) &&
-                    owner(reference, meta.namespace_()).object == nullptr)
-                    out.push_back({&entry.second->resource(), object});
-        });
+    for (const auto& kind : kinds)
+        for (const auto& entry : by_resource_)
+            entry.second->cache().for_each_by_index(
+                kByOwnerKind, kind, [&](const api::ObjectPtr& object) {
+                    const auto& meta = api::meta_of(*object);
+                    for (const auto& reference : meta.ownerreferences())
+                        if (group_kind(reference) == kind &&
+                            owner(reference, meta.namespace_()).object == nullptr)
+                            out.push_back({&entry.second->resource(), object});
+                });
     return out;
 }
 

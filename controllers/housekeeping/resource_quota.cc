@@ -6,6 +6,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "client/object_cache.h"
 #include "controllers/custom_resources.h"
 #include "controllers/housekeeping/dynamic_informers.h"
 #include "controllers/selector_index.h"
@@ -125,8 +126,10 @@ class Quotas final : public api::Controller {
             if (!informer->is_watching())
                 uncached.push_back(&informer->resource());
             else if (counts(*quota, informer->resource()))
-                count(*quota, informer->resource(),
-                      informer->in_namespace(quota->metadata().namespace_()), &used);
+                informer->cache().for_each(quota->metadata().namespace_() + "/",
+                                           [&](const auto& object) {
+                                               count(*quota, informer->resource(), *object, &used);
+                                           });
         }
         const auto listed = co_await count_live(quota, std::move(uncached), &used);
         queue().add_after(key, !listed || *listed ? kCountLiveAgain : kCountAgain);
@@ -141,11 +144,10 @@ class Quotas final : public api::Controller {
     }
 
     static void count(const ResourceQuota& quota, const api::ResourceInfo& resource,
-                      const std::vector<api::ObjectPtr>& objects, kinds::QuotaAmounts* used) {
+                      const api::Message& object, kinds::QuotaAmounts* used) {
         const auto now = std::chrono::system_clock::now();
-        for (const auto& object : objects)
-            for (const auto& [name, amount] : kinds::quota_usage(quota, resource, *object, now))
-                (*used)[name] += amount;
+        for (const auto& [name, amount] : kinds::quota_usage(quota, resource, object, now))
+            (*used)[name] += amount;
     }
 
     // Returns whether the quota counts any of the resources. One that cannot be listed keeps its
@@ -160,7 +162,8 @@ class Quotas final : public api::Controller {
             const auto found =
                 co_await client_->list(*resource, quota->metadata().namespace_(), all);
             if (found) {
-                count(*quota, *resource, found->items, used);
+                for (const auto& object : found->items)
+                    count(*quota, *resource, *object, used);
                 if (out) out = true;
                 continue;
             }

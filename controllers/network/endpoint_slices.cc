@@ -41,10 +41,11 @@ class SliceController final : public ServiceController {
         index_by_node(pods_);
         slices_.add_index(kByService, managing_service);
         slices_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
+            if (now == nullptr) written_.forget(api::key_of(*before));
             for (const auto& slice : {before, now})
                 if (slice != nullptr)
                     for (const auto& key : managing_service(*slice))
-                        add_soon(key);
+                        now == nullptr ? add_soon(key) : add_later(key);
         });
         nodes_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
             on_node(api::as<Node>(before), api::as<Node>(now));
@@ -95,7 +96,7 @@ class SliceController final : public ServiceController {
                 current[type];
         SliceList needless;
         for (const auto& object : slices_.by_index(kByService, key)) {
-            const auto slice = api::as<EndpointSlice>(object);
+            const auto slice = api::as<EndpointSlice>(written_.newest(object));
             if (api::is_deleting(*slice)) continue;
             // One of an earlier Service of the same name is about to be garbage-collected.
             const auto same_type = current.find(slice->addresstype());
@@ -175,7 +176,8 @@ class SliceController final : public ServiceController {
                 api::equivalent(*next, *current[i]))
                 continue;
             stamp_trigger_time(key, next->mutable_metadata());
-            CO_TRY_VOID(co_await client_->update<EndpointSlice>(std::move(next)));
+            CO_TRY(auto written, co_await client_->update<EndpointSlice>(std::move(next)));
+            written_.note(std::move(written));
         }
         co_return created;
     }

@@ -19,7 +19,9 @@ class EndpointsController final : public ServiceController {
         : ServiceController("endpoint-controller", loop, std::move(client), informers),
           endpoints_(informers.of<Endpoints>()) {
         endpoints_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
-            add_soon(api::key_of(now != nullptr ? *now : *before));
+            if (now != nullptr) return add_later(api::key_of(*now));
+            written_.forget(api::key_of(*before));
+            add_soon(api::key_of(*before));
         });
         services_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
             if (now == nullptr && endpoints_.get(api::key_of(*before)) != nullptr)
@@ -30,7 +32,7 @@ class EndpointsController final : public ServiceController {
   private:
     base::Task<void> sync(std::string key) override {
         const auto service = services_.get_as<Service>(key);
-        const auto current = endpoints_.get_as<Endpoints>(key);
+        const auto current = api::as<Endpoints>(written_.newest(endpoints_.get(key)));
         if (service == nullptr) {
             // Those that never had a Service (an old leader's lock, say) stay.
             if (current == nullptr || (!current->metadata().labels().contains(kManagedByLabel) &&
@@ -65,7 +67,8 @@ class EndpointsController final : public ServiceController {
         if (current == nullptr) {
             CO_TRY_VOID(co_await client_->create<Endpoints>(std::move(next)));
         } else {
-            CO_TRY_VOID(co_await client_->update<Endpoints>(std::move(next)));
+            CO_TRY(auto written, co_await client_->update<Endpoints>(std::move(next)));
+            written_.note(std::move(written));
         }
         co_return base::Status();
     }

@@ -19,6 +19,18 @@ std::int64_t readiness_changed_at(const api::ObjectPtr& pod) {
     return ready == nullptr ? 0 : ready->lasttransitiontime().seconds();
 }
 
+bool has_address(const api::Ptr<Pod>& pod) {
+    return pod != nullptr && (!pod->status().podip().empty() || !pod->status().podips().empty());
+}
+
+// Whether the change can only add an endpoint, or turn one ready.
+bool is_gain(const api::Ptr<Pod>& before, const api::Ptr<Pod>& now) {
+    if (now == nullptr || !is_active(*now)) return false;
+    return !has_address(before) ||
+           (!is_ready(*before) && before->status().podip() == now->status().podip() &&
+            api::same_labels(*before, *now));
+}
+
 }  // namespace
 
 ServiceController::ServiceController(std::string name, base::Loop& loop,
@@ -38,16 +50,37 @@ ServiceController::ServiceController(std::string name, base::Loop& loop,
         queue().add(key);
     });
     informers.of<Pod>().on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
-        for (const auto& key : members_.on_change(before, now)) {
-            if (const auto at = readiness_changed_at(now); at > readiness_changed_at(before))
-                note_trigger(key, at);
-            add_soon(key);
-        }
+        on_pod(api::as<Pod>(before), api::as<Pod>(now));
     });
+}
+
+// Every write goes to every node, so gains are batched. A loss, and a Service's first ready pod,
+// are not held back, and take the waiting gains along.
+void ServiceController::on_pod(const api::Ptr<Pod>& before, const api::Ptr<Pod>& now) {
+    if (!has_address(before) && !has_address(now)) return;
+    for (const auto& key : members_.on_change(before, now)) {
+        if (const auto at = readiness_changed_at(now); at > readiness_changed_at(before))
+            note_trigger(key, at);
+        const auto steady_now = std::chrono::steady_clock::now();
+        const auto quiet = quiet_until_.find(key);
+        const bool gain = is_gain(before, now);
+        if (gain && !is_ready(*now))
+            add_later(key);
+        else if (gain && quiet != quiet_until_.end() && steady_now < quiet->second)
+            queue().add_after(key, std::chrono::ceil<base::Millis>(quiet->second - steady_now));
+        else
+            add_soon(key);
+    }
 }
 
 base::Task<void> ServiceController::reconcile(std::string key) {
     if (auto pending = pending_triggers_.extract(key)) active_triggers_.insert(std::move(pending));
+    if (std::ranges::any_of(selected(key),
+                            [](const auto& pod) { return is_active(*pod) && is_ready(*pod); }))
+        quiet_until_[key] =
+            std::chrono::steady_clock::now() + time_between_progress(members_.cost_of(key));
+    else
+        quiet_until_.erase(key);
     auto synced = co_await sync(key);
     if (!synced && is_ending_namespace(synced.error())) synced = base::Status();
     if (auto active = active_triggers_.extract(key); active && !synced)
@@ -69,18 +102,19 @@ void ServiceController::stamp_trigger_time(const std::string& key,
 }
 
 PodList ServiceController::selected(const std::string& key) const {
-    PodList out;
-    for (const auto& [name, pod] : members_.of(key))
-        out.push_back(api::as<Pod>(pod));
-    return out;
+    return api::Informer::all_as<Pod>(members_.of(key));
 }
 
 void ServiceController::add_soon(const std::string& key) {
-    queue().add_after(key, time_to_collect(members_.of(key).size()));
+    queue().add_after(key, time_to_collect(members_.cost_of(key)));
+}
+
+void ServiceController::add_later(const std::string& key) {
+    queue().add_after(key, time_between_progress(members_.cost_of(key)));
 }
 
 void ServiceController::add_services_of(const api::Message& pod) {
-    for (const auto& key : members_.owners(api::key_of(pod)))
+    for (const auto& key : members_.owners(pod))
         add_soon(key);
 }
 

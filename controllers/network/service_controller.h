@@ -10,6 +10,7 @@
 #include "controllers/network/endpoints.h"
 #include "controllers/pod_util.h"
 #include "controllers/selector_index.h"
+#include "controllers/written.h"
 
 namespace controllers {
 
@@ -24,6 +25,8 @@ class ServiceController : public api::Controller {
     PodList selected(const std::string& key) const;
     // Batches changes, because each sync looks at all of the Service's pods.
     void add_soon(const std::string& key);
+    // The same for changes that can wait for others, such as the echo of a write.
+    void add_later(const std::string& key);
     // Queues the Services that select the pod.
     void add_services_of(const api::Message& pod);
     // Sets endpoints.kubernetes.io/last-change-trigger-time on an object that sync() is about to
@@ -37,12 +40,16 @@ class ServiceController : public api::Controller {
 
     std::shared_ptr<api::Client> client_;
     api::Informer& services_;
+    Written written_;  // Endpoints or EndpointSlices
 
   private:
     base::Task<void> reconcile(std::string key) final;
+    void on_pod(const api::Ptr<api::core::Pod>& before, const api::Ptr<api::core::Pod>& now);
     void note_trigger(const std::string& key, std::int64_t seconds);
 
     Members members_;
+    // By Service that had a ready pod at its last sync, until when further ready pods wait.
+    std::map<std::string, base::SteadyTime> quiet_until_;
     // By Service, the time of the earliest change that waits for a sync, and of the running sync.
     std::map<std::string, std::int64_t> pending_triggers_;
     std::map<std::string, std::int64_t> active_triggers_;

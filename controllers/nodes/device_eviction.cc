@@ -9,6 +9,7 @@
 #include "api/device_taints.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "controllers/patches.h"
 #include "controllers/pod_util.h"
 
 namespace controllers {
@@ -187,7 +188,7 @@ class DeviceEviction final : public api::Controller {
         set_disruption_target(next.get(), "DeletionByDeviceTaintManager",
                               "Device Taint manager: deleting due to NoExecute taint",
                               api::wall_now());
-        CO_TRY_VOID(co_await client_->update_status<Pod>(std::move(next)));
+        CO_TRY_VOID(co_await patch_conditions(client_, *next));
         events_.normal(*pod, "DeviceTaintManagerEviction", "Marking for deletion");
         api::DeleteOptions options;
         options.uid = pod->metadata().uid();

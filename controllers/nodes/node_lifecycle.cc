@@ -6,6 +6,7 @@
 #include "api/proto/coordination_v1.pb.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "controllers/patches.h"
 
 namespace controllers {
 namespace {
@@ -105,6 +106,8 @@ class NodeLifecycle final : public api::Controller {
   private:
     struct Health {
         std::string lease_version;
+        // Of the Node, when its taints and labels last needed no change.
+        std::string settled_version;
         std::int64_t heartbeat = 0;
         base::SteadyTime seen{};
         // It has sent a heartbeat since it was first seen, or last silent.
@@ -139,7 +142,7 @@ class NodeLifecycle final : public api::Controller {
     base::Task<void> reconcile(std::string key) override {
         const auto node = nodes_.get_as<Node>(key);
         if (node == nullptr) co_return base::Status();
-        queue().add_after(key, std::clamp(grace_ / 8, base::Millis(50), base::Millis(5000)));
+        queue().add_after(key, time_to_next_check());
         if (!health_.contains(key))
             events_.normal(*node, "RegisteredNode",
                            fmt::format("Node {0} event: Registered Node {0} in Controller", key));
@@ -153,15 +156,35 @@ class NodeLifecycle final : public api::Controller {
                 // The change brings it here again, and is counted then.
                 co_return co_await mark_unknown(node);
         }
+        const std::string version = node->metadata().resourceversion();
+        if (ready_status(*node) == "True" && version == health.settled_version)
+            co_return base::Status();
         auto next = api::copy(*node);
         const bool relabeled = mirror_platform_labels(next.get());
         if (set_condition_taints(next.get(), api::wall_now(), may_evict(*node)) || relabeled) {
-            CO_TRY_VOID(co_await client_->update<Node>(std::move(next)));
+            CO_TRY_VOID(co_await patch_taints_and_labels(*next));
+        } else if (const auto known = health_.find(key); known != health_.end()) {
+            known->second.settled_version = version;
         }
         // A kubelet that is alive reports the readiness of its pods itself.
         if (ready_status(*node) == "Unknown" && !health.alive)
             co_return co_await mark_pods_not_ready(key);
         co_return base::Status();
+    }
+
+    // Checks fall on a common grid, so that one wakeup of the loop serves many nodes.
+    base::Millis time_to_next_check() const {
+        const auto period = std::clamp(grace_ / 8, base::Millis(50), base::Millis(5000));
+        const auto now = std::chrono::steady_clock::now().time_since_epoch();
+        return period - std::chrono::floor<base::Millis>(now) % (period / 20);
+    }
+
+    base::Task<void> patch_taints_and_labels(const Node& changed) {
+        boost::json::object patch;
+        auto& taints = patch["spec"].emplace_object()["taints"].emplace_array();
+        for (const auto& taint : changed.spec().taints())
+            taints.push_back(api::to_value(taint));
+        return patch_with_labels(client_, nodes_.resource(), changed, std::move(patch));
     }
 
     // One node of a zone after the other, so that a fault that spreads is seen before it has cost
@@ -235,7 +258,7 @@ class NodeLifecycle final : public api::Controller {
                                          : "Kubelet stopped posting node status.");
             *condition->mutable_lasttransitiontime() = now;
         }
-        CO_TRY_VOID(co_await client_->update_status<Node>(std::move(next)));
+        CO_TRY_VOID(co_await patch_conditions(client_, *next));
         if (ready_status(*node) == "True")
             events_.normal(*node, "NodeNotReady",
                            "Node " + node->metadata().name() + " status is now: NodeNotReady");
@@ -253,7 +276,7 @@ class NodeLifecycle final : public api::Controller {
                 condition.set_status("False");
                 *condition.mutable_lasttransitiontime() = api::to_time(api::wall_now());
             }
-            const auto written = co_await client_->update_status<Pod>(std::move(next));
+            const auto written = co_await patch_conditions(client_, *next);
             if (written)
                 events_.warning(*pod, "NodeNotReady", "Node is not ready");
             else if (!api::is_not_found(written.error()))

@@ -59,7 +59,7 @@ class PodGc final : public api::Controller {
     }
     void note_finished(const api::ObjectPtr& before, const api::ObjectPtr& now) {
         // The last state of a deleted pod may differ from the one that was ranked.
-        if (before != nullptr) {
+        if (before != nullptr && !finished_.empty()) {
             const auto [kept, created, key] = rank(*before);
             finished_.erase({kept, created, key});
             finished_.erase({!kept, created, key});

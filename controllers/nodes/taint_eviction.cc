@@ -5,6 +5,7 @@
 #include "api/util.h"
 #include "base/later.h"
 #include "controllers/nodes/node_lifecycle.h"
+#include "controllers/patches.h"
 
 namespace controllers {
 namespace {
@@ -89,7 +90,7 @@ class TaintEviction final : public api::Controller {
         auto ending = api::copy(*pod);
         set_disruption_target(ending.get(), "DeletionByTaintManager",
                               "Taint manager: deleting due to NoExecute taint", api::wall_now());
-        const auto marked = co_await client_->update_status<Pod>(std::move(ending));
+        const auto marked = co_await patch_conditions(client_, *ending);
         if (!marked && !api::is_not_found(marked.error())) co_return marked.error();
         events_.normal(*pod, "TaintManagerEviction", "Marking for deletion Pod " + key);
         api::DeleteOptions options;

@@ -77,8 +77,6 @@ class Autoscalers final : public api::Controller {
           targets_(client, informers),
           metrics_(std::move(client), targets_),
           pods_(informers.of<Pod>()) {
-        informers.of<Pod>().on_change(
-            [this](const auto& before, const auto& now) { pods_.on_change(before, now); });
         scalers_.on_change([this](const auto& before, const auto& now) {
             const bool same =
                 before != nullptr && now != nullptr &&
@@ -175,8 +173,8 @@ class Autoscalers final : public api::Controller {
             return refuse("InvalidSelector", "InvalidSelector", why, why);
         }
         pods_.set(round.key, *selector);
-        for (const auto& [pod, object] : pods_.of(round.key)) {
-            const auto& scalers = pods_.owners(pod);
+        for (const auto& pod : pods_.of(round.key)) {
+            const auto scalers = pods_.owners(*pod);
             if (scalers.size() < 2) continue;
             const std::string why = fmt::format(
                 "pods by selector {} are controlled by more than one HPA (e.g. [{} {}])", text,
@@ -188,7 +186,7 @@ class Autoscalers final : public api::Controller {
 
     ScaledPods scaled_pods(const Round& round) const {
         ScaledPods out;
-        for (const auto& [key, pod] : pods_.of(round.key))
+        for (const auto& pod : pods_.of(round.key))
             out.pods.push_back(api::as<Pod>(pod));
         out.wanted = round.current;
         out.observed = round.target.scale.status().replicas();

@@ -12,6 +12,7 @@
 #include "controllers/selector_index.h"
 #include "controllers/workloads/deployment_status.h"
 #include "controllers/workloads/rollout.h"
+#include "controllers/written.h"
 
 namespace controllers {
 namespace {
@@ -132,6 +133,7 @@ class Deployments final : public api::Controller {
     api::Informer& pods_;
     Members orphans_;  // ReplicaSets that a Deployment may adopt
     OwnWrites own_writes_;
+    Written written_;
     api::EventRecorder& events_;
 };
 
@@ -148,8 +150,11 @@ void replace(ReplicaSets* all, const ReplicaSetPtr& one) {
 }
 
 base::Task<void> Deployments::reconcile(std::string key) {
-    auto d = deployments_.get_as<Deployment>(key);
-    if (d == nullptr) co_return base::Status();
+    auto d = api::as<Deployment>(written_.newest(deployments_.get(key)));
+    if (d == nullptr) {
+        written_.forget(key);
+        co_return base::Status();
+    }
     if (own_writes_.are_unseen(key)) {
         constexpr base::Millis kLook{1000};
         queue().add_after(key, kLook);  // mostly the ReplicaSets' changes come first
@@ -177,7 +182,7 @@ base::Task<ReplicaSets> Deployments::claim(DeploymentPtr d) {
             CO_TRY_VOID(co_await release(d, rs));
     }
     if (!api::is_deleting(*d))
-        for (const auto& [name, object] : orphans_.of(api::key_of(*d)))
+        for (const auto& object : orphans_.of(api::key_of(*d)))
             if (!api::is_deleting(*object)) orphans.push_back(api::as<ReplicaSet>(object));
     if (orphans.empty()) co_return out;
     const auto& m = d->metadata();
@@ -368,6 +373,7 @@ base::Task<DeploymentPtr> Deployments::say_revision(DeploymentPtr d, std::int64_
     auto next = api::copy(*d);
     (*next->mutable_metadata()->mutable_annotations())[kRevision] = text;
     CO_TRY(auto written, co_await client_->update_status<Deployment>(std::move(next)));
+    written_.note(written);
     co_return written;
 }
 
@@ -417,8 +423,9 @@ base::Task<void> Deployments::report(DeploymentPtr d, ReplicaSets all, ReplicaSe
         const auto wait = std::chrono::ceil<base::Millis>(*deadline - api::wall_now());
         queue().add_after(api::key_of(*d), std::max(wait, base::Millis(0)) + base::Millis(1000));
     }
-    if (api::equivalent(*next, *d)) co_return base::Status();
-    CO_TRY_VOID(co_await client_->update_status<Deployment>(std::move(next)));
+    if (api::equivalent(next->status(), d->status())) co_return base::Status();
+    CO_TRY(auto written, co_await client_->update_status<Deployment>(std::move(next)));
+    written_.note(std::move(written));
     co_return base::Status();
 }
 

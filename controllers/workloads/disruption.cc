@@ -8,6 +8,7 @@
 #include "api/selector.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "controllers/patches.h"
 #include "controllers/selector_index.h"
 #include "controllers/workloads/owner_scale.h"
 
@@ -72,7 +73,7 @@ class Disruption final : public api::Controller {
             else
                 members_.set(key, selector_of(api::as<PodDisruptionBudget>(*now)));
             if (is_status_only(before, now))
-                queue().add_after(key, time_to_collect(members_.of(key).size()));
+                queue().add_after(key, time_to_collect(members_.cost_of(key)));
             else
                 queue().add(key);
         });
@@ -83,7 +84,7 @@ class Disruption final : public api::Controller {
     void on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) {
         const auto budgets = members_.on_change(before, now);
         for (const auto& key : budgets)
-            queue().add_after(key, time_to_collect(members_.of(key).size()));
+            queue().add_after(key, time_to_collect(members_.cost_of(key)));
         if (now == nullptr) return;
         if (before == nullptr && budgets.size() > 1)
             events_.warning(*now, "MultiplePodDisruptionBudgets",
@@ -110,9 +111,7 @@ class Disruption final : public api::Controller {
     }
 
     base::Task<void> keep(std::string key, api::Ptr<PodDisruptionBudget> budget) {
-        Pods pods;
-        for (const auto& [name, pod] : members_.of(key))
-            pods.push_back(api::as<Pod>(pod));
+        const Pods pods = api::Informer::all_as<Pod>(members_.of(key));
         if (pods.empty()) events_.normal(*budget, "NoPods", "No matching pods found");
         std::int32_t expected = 0;
         if (needs_scale(*budget)) {
@@ -199,7 +198,7 @@ class Disruption final : public api::Controller {
         auto next = api::copy(*pod);
         api::set_condition(next->mutable_status()->mutable_conditions(), "DisruptionTarget",
                            "False", "", "", api::wall_now());
-        CO_TRY_VOID(co_await client_->update_status<Pod>(std::move(next)));
+        CO_TRY_VOID(co_await patch_conditions(client_, *next));
         co_return base::Status();
     }
 

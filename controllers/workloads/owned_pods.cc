@@ -76,6 +76,9 @@ void OwnedPods::on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) 
     const auto* is = owner_of(now);
     if (was != nullptr && (is == nullptr || is->uid() != was->uid()))
         on_pod_of(*was, *before, false, now == nullptr);
+    else if (was != nullptr && options_.matters != nullptr &&
+             !options_.matters(api::as<Pod>(*before), api::as<Pod>(*now)))
+        return;
     if (is != nullptr) on_pod_of(*is, *now, before == nullptr, api::is_deleting(*now));
 }
 
@@ -104,7 +107,7 @@ base::Task<Pods> OwnedPods::claim(api::ObjectPtr owner, api::LabelSelector selec
             strangers.push_back(pod);
     }
     if (!ending)
-        for (const auto& [name, object] : orphans_.of(api::key_of(*owner))) {
+        for (const auto& object : orphans_.of(api::key_of(*owner))) {
             const auto pod = api::as<Pod>(object);
             const bool fits = options_.may_adopt == nullptr || options_.may_adopt(*owner, *pod);
             if (fits && !api::is_deleting(*pod)) orphans.push_back(pod);
@@ -178,9 +181,9 @@ base::Awaitable<OwnedPods::Done> OwnedPods::create(std::string key, api::ObjectP
 base::Task<void> OwnedPods::create_one(std::string key, api::ObjectPtr owner,
                                        std::shared_ptr<Pod> pod) {
     const std::string name = pod->metadata().name();
-    const auto made = co_await client_->create<Pod>(std::move(pod));
+    const auto made = co_await client_->create_and_name(pods_.resource(), std::move(pod));
     if (made) {
-        tell(*owner, (*made)->metadata().name(), true, nullptr);
+        tell(*owner, *made, true, nullptr);
         co_return base::Status();
     }
     expectations_.creations_failed(key, 1);

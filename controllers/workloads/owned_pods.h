@@ -27,6 +27,8 @@ struct OwnedPodsOptions {
     std::string finalizer;
     // Each look at an owner is one at all of its pods: so many of them a millisecond.
     std::size_t pods_per_milli = 10;
+    // False for a change of a pod that cannot affect its owner. Null: any may.
+    bool (*matters)(const api::core::Pod& before, const api::core::Pod& now) = nullptr;
     // The text of an event about a pod that was made, or deleted. `error`: null when it worked.
     std::string (*text)(const api::Message& owner, const std::string& pod, bool made,
                         const base::Error* error) = nullptr;

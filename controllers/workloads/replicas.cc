@@ -21,9 +21,37 @@ bool has_labels(const Pod& pod, const api::Labels& wanted) {
     });
 }
 
+// Whether a change may alter the counts of the pod's owner.
+bool alters_counts(const Pod& before, const Pod& now) {
+    const auto ready_since = [](const Pod& pod) {
+        return is_ready(pod) ? pod_condition(pod, "Ready")->lasttransitiontime().seconds() : -1;
+    };
+    return api::is_deleting(now) || api::is_terminal(before) != api::is_terminal(now) ||
+           ready_since(before) != ready_since(now) || !api::same_labels(before, now);
+}
+
+enum class StatusChange { kNone, kProgress, kUrgent };
+
+// Progress: more pods exist or are ready, but not all. Readers that miss it for a moment wait,
+// whereas a count that is too high would let a Deployment remove pods that it needs.
+StatusChange compare_status(const ReplicaStatus& was, const ReplicaStatus& now, int wanted) {
+    if (was.observed_generation != now.observed_generation ||
+        was.failure_reason != now.failure_reason || was.terminating != now.terminating)
+        return StatusChange::kUrgent;
+    auto change = StatusChange::kNone;
+    for (const auto count : {&ReplicaStatus::replicas, &ReplicaStatus::fully_labeled,
+                             &ReplicaStatus::ready, &ReplicaStatus::available}) {
+        if (now.*count < was.*count) return StatusChange::kUrgent;
+        if (now.*count > was.*count) change = StatusChange::kProgress;
+    }
+    return change == StatusChange::kProgress && now.ready >= wanted ? StatusChange::kUrgent
+                                                                    : change;
+}
+
 OwnedPodsOptions rules() {
     OwnedPodsOptions out;
     out.may_adopt = [](const api::Message&, const Pod& pod) { return is_active(pod); };
+    out.matters = alters_counts;
     return out;
 }
 
@@ -52,9 +80,11 @@ std::vector<api::ObjectPtr> ReplicaController::siblings(const api::ObjectPtr& ow
 }
 
 base::Task<void> ReplicaController::reconcile(std::string key) {
-    const auto owner = owners_.get(key);
+    const auto owner = written_.newest(owners_.get(key));
     if (owner == nullptr) {
         owned_.forget(key);
+        written_.forget(key);
+        quiet_until_.erase(key);
         co_return base::Status();
     }
     CO_TRY(ReplicaWish wish, wish_of(*owner));
@@ -138,10 +168,20 @@ base::Task<void> ReplicaController::report(std::string key, api::ObjectPtr owner
         queue().add_after(
             key, std::min<base::Millis>(std::chrono::ceil<base::Millis>(next_available - now),
                                         std::chrono::minutes(1)));
-    auto next = with_status(*owner, status);
-    if (api::equivalent(*next, *owner)) co_return base::Status();
-    api::ObjectPtr plain = std::move(next);
-    CO_TRY_VOID(co_await client_->update(resource_, std::move(plain), std::string("status")));
+    status.observed_generation = api::meta_of(*owner).generation();
+    const auto change = compare_status(status_of(*owner, status), status, wish.replicas);
+    if (change == StatusChange::kNone) co_return base::Status();
+    const auto steady_now = std::chrono::steady_clock::now();
+    if (const auto until = quiet_until_[key];
+        change == StatusChange::kProgress && steady_now < until) {
+        queue().add_after(key, std::chrono::ceil<base::Millis>(until - steady_now));
+        co_return base::Status();
+    }
+    api::ObjectPtr next = with_status(*owner, status);
+    CO_TRY(auto written,
+           co_await client_->update(resource_, std::move(next), std::string("status")));
+    written_.note(std::move(written));
+    quiet_until_[key] = steady_now + time_between_progress(static_cast<std::size_t>(wish.replicas));
     co_return base::Status();
 }
 

@@ -2,6 +2,7 @@
 // ReplicaController: keeps as many pods of a template as its owner wants. The shared core of
 // ReplicationController and ReplicaSet, which differ only in the type of the owner.
 
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -10,6 +11,7 @@
 #include "client/controller.h"
 #include "client/events.h"
 #include "controllers/workloads/owned_pods.h"
+#include "controllers/written.h"
 
 namespace controllers {
 
@@ -29,6 +31,7 @@ struct ReplicaStatus {
     // What the ReplicaFailure condition says; none without a reason.
     std::string failure_reason;
     std::string failure_message;
+    std::int64_t observed_generation = 0;
 };
 
 class ReplicaController : public api::Controller {
@@ -41,7 +44,10 @@ class ReplicaController : public api::Controller {
     base::Task<void> reconcile(std::string key) override;
 
     virtual base::Result<ReplicaWish> wish_of(const api::Message& owner) const = 0;
-    // The owner with this status; its observedGeneration is the owner's generation.
+    // What the owner's status says; `terminating` is `computed`'s if it has no such field.
+    virtual ReplicaStatus status_of(const api::Message& owner,
+                                    const ReplicaStatus& computed) const = 0;
+    // The owner with this status.
     virtual std::shared_ptr<api::Message> with_status(const api::Message& owner,
                                                       const ReplicaStatus& status) const = 0;
     // Those whose pods count as neighbours: the owners of the same rollout, the owner included.
@@ -70,6 +76,9 @@ class ReplicaController : public api::Controller {
     std::shared_ptr<api::Client> client_;
     api::Informer& pods_;
     OwnedPods owned_;
+    Written written_;
+    // By key, until when a status that shows only progress is not written.
+    std::map<std::string, base::SteadyTime> quiet_until_;
 };
 
 }  // namespace controllers

@@ -10,9 +10,23 @@ namespace {
 using api::apps::ReplicaSet;
 using api::core::ReplicationController;
 
+template <class Status>
+ReplicaStatus read_status(const Status& from, int terminating) {
+    ReplicaStatus out;
+    out.replicas = from.replicas();
+    out.fully_labeled = from.fullylabeledreplicas();
+    out.ready = from.readyreplicas();
+    out.available = from.availablereplicas();
+    out.terminating = terminating;
+    out.observed_generation = from.observedgeneration();
+    for (const auto& condition : from.conditions())
+        if (condition.type() == "ReplicaFailure") out.failure_reason = condition.reason();
+    return out;
+}
+
 // Fills the fields that both kinds of status have.
 template <class Status>
-void fill(const ReplicaStatus& from, std::int64_t generation, Status* status) {
+void fill(const ReplicaStatus& from, Status* status) {
     const auto set = [](int now, bool has, int was) { return has ? now != was : now != 0; };
     status->set_replicas(from.replicas);
     if (set(from.fully_labeled, status->has_fullylabeledreplicas(), status->fullylabeledreplicas()))
@@ -21,7 +35,7 @@ void fill(const ReplicaStatus& from, std::int64_t generation, Status* status) {
         status->set_readyreplicas(from.ready);
     if (set(from.available, status->has_availablereplicas(), status->availablereplicas()))
         status->set_availablereplicas(from.available);
-    status->set_observedgeneration(generation);
+    status->set_observedgeneration(from.observed_generation);
     auto* conditions = status->mutable_conditions();
     int at = -1;
     for (int i = 0; i < conditions->size(); ++i)
@@ -56,10 +70,14 @@ class ReplicaSets final : public ReplicaController {
         out.pod_template = &spec.template_();
         return out;
     }
+    ReplicaStatus status_of(const api::Message& owner, const ReplicaStatus&) const override {
+        const auto& status = api::as<ReplicaSet>(owner).status();
+        return read_status(status, status.terminatingreplicas());
+    }
     std::shared_ptr<api::Message> with_status(const api::Message& owner,
                                               const ReplicaStatus& status) const override {
         auto out = api::copy(api::as<ReplicaSet>(owner));
-        fill(status, out->metadata().generation(), out->mutable_status());
+        fill(status, out->mutable_status());
         out->mutable_status()->set_terminatingreplicas(status.terminating);
         return out;
     }
@@ -87,10 +105,14 @@ class ReplicationControllers final : public ReplicaController {
         out.pod_template = &spec.template_();
         return out;
     }
+    ReplicaStatus status_of(const api::Message& owner,
+                            const ReplicaStatus& computed) const override {
+        return read_status(api::as<ReplicationController>(owner).status(), computed.terminating);
+    }
     std::shared_ptr<api::Message> with_status(const api::Message& owner,
                                               const ReplicaStatus& status) const override {
         auto out = api::copy(api::as<ReplicationController>(owner));
-        fill(status, out->metadata().generation(), out->mutable_status());
+        fill(status, out->mutable_status());
         return out;
     }
 };

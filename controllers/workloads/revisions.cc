@@ -104,7 +104,7 @@ base::Task<std::vector<RevisionPtr>> Revisions::claim(RevisionWish wish) {
         CO_TRY(const auto fresh, co_await client_->get(resource_, m.namespace_(), m.name()));
         if (api::meta_of(*fresh).uid() != m.uid() || api::is_deleting(*fresh)) co_return out;
     }
-    for (const auto& [name, object] : orphans) {
+    for (const auto& object : orphans) {
         auto next = api::copy(*api::as<ControllerRevision>(object));
         *next->mutable_metadata()->add_ownerreferences() = api::controller_ref(*wish.owner);
         CO_TRY(auto adopted, co_await client_->update<ControllerRevision>(std::move(next)));

@@ -7,6 +7,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "client/batch.h"
+#include "controllers/patches.h"
 #include "controllers/workloads/owned_pods.h"
 #include "controllers/workloads/revisions.h"
 #include "controllers/workloads/stateful_plan.h"
@@ -211,8 +212,10 @@ base::Task<void> StatefulSets::repair_one(SetPtr set, PodPtr pod) {
     const auto ordinal = ordinal_of(*set, *pod);
     if (!ordinal) co_return base::Status();
     // The PVCs of a terminating pod still follow the policy: the set may have been scaled back up.
-    if (auto next = with_identity(*pod, *ordinal); next != nullptr && !api::is_deleting(*pod))
-        CO_TRY_VOID(co_await client_->update<Pod>(std::move(next)));
+    if (auto next = with_identity(*pod, *ordinal); next != nullptr && !api::is_deleting(*pod)) {
+        auto patch = patch_with_labels(client_, api::resource_of<Pod>(), *next, {});
+        CO_TRY_VOID(co_await std::move(patch));
+    }
     if (set->spec().volumeclaimtemplates().empty()) co_return base::Status();
     for (const auto& claim : claims_of(*set, *ordinal)) {
         const auto there = claims_.get_as<PersistentVolumeClaim>(api::key_of(*claim));

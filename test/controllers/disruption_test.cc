@@ -150,6 +150,13 @@ TEST_F(DisruptionTest, MembersFollowSelectorsAndLabels) {
         EXPECT_EQ(members.of("default/all").size(), 2U);
         EXPECT_TRUE(members.of("elsewhere/all").empty());
 
+        members.set("default/some", api::LabelSelector::parse("app in (web,other,none)").value());
+        EXPECT_EQ(members.of("default/some"), members.of("default/all"));
+        members.set("default/some", api::LabelSelector::parse("app notin (web)").value());
+        EXPECT_EQ(members.of("default/some").size(), 1U);
+        members.erase("default/some");
+        EXPECT_EQ(members.cost_of("default/web"), 1U);
+
         server_->put(pod("b"));
         EXPECT_TRUE(
             co_await test::eventually([&] { return members.of("default/web").size() == 2; }));

@@ -9,6 +9,7 @@
 #include "api/status.h"
 #include "controllers/network/endpoint_mirroring.h"
 #include "controllers/network/topology_hints.h"
+#include "controllers/selector_index.h"
 #include "test/controllers/fixture.h"
 
 namespace {
@@ -85,6 +86,30 @@ std::set<std::string> members(const EndpointSlice& slice) {
     for (const auto& endpoint : slice.endpoints())
         out.insert(endpoint.targetref().name());
     return out;
+}
+
+TEST_F(EndpointsTest, ReadyPodsAreAddedInBatchesThatALossEnds) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        constexpr int kPods = 30;
+        for (int i = 0; i < kPods; ++i)
+            server_->put(pod(fmt::format("p{}", i)));
+        server_->put(service());
+        co_await start(controllers::make_endpointslice(loop_, client_, *informers_, *events_));
+        const auto began = std::chrono::steady_clock::now();
+        for (const auto& one : pods()) {
+            set_ready(*one);
+            (void)co_await base::sleep_for(base::Millis(10));
+        }
+        server_->erase(api::resource_of<Pod>(), "default/p0");
+        EXPECT_TRUE(co_await test::eventually([this] {
+            const auto slices = server_->all<EndpointSlice>();
+            return slices.size() == 1 && slices[0]->endpoints_size() == kPods - 1;
+        }));
+        const auto periods =
+            (std::chrono::steady_clock::now() - began) / controllers::time_between_progress(kPods);
+        EXPECT_LE(server_->count("update", "endpointslices"), periods + 3);
+        co_await stop();
+    });
 }
 
 TEST_F(EndpointsTest, SlicesHoldAHundredEachAndKeepTheirMembers) {

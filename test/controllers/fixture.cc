@@ -1,13 +1,21 @@
 #include "test/controllers/fixture.h"
 
+#include "controllers/cache_options.h"
+
 namespace test {
 
 using api::core::Pod;
 
+api::InformerOptions small_caches(const api::ResourceInfo& resource) {
+    auto out = controllers::cache_options(resource);
+    out.max_decoded = std::min<std::size_t>(out.max_decoded, 4);
+    return out;
+}
+
 Cluster::Cluster() {
     loop_.start();
     loop_.run_and_wait([this] {
-        informers_ = std::make_unique<api::Informers>(loop_, client_);
+        informers_ = std::make_unique<api::Informers>(loop_, client_, small_caches);
         api::EventRecorderOptions options;
         options.component = "test";
         events_ = std::make_unique<api::EventRecorder>(loop_, client_, options);

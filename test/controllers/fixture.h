@@ -17,6 +17,9 @@ namespace test {
 // Pending, with the label app=web and the port http.
 std::shared_ptr<api::core::Pod> pod(const std::string& name, const std::string& node = "");
 
+// The controller manager's cache options, with so few decoded objects that most reads decode one.
+api::InformerOptions small_caches(const api::ResourceInfo& resource);
+
 class Cluster : public ::testing::Test {
   protected:
     Cluster();

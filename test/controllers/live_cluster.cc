@@ -7,6 +7,7 @@
 #include "apiserver/server.h"
 #include "controllers/workloads/daemon_plan.h"
 #include "test/apiserver/live_store.h"
+#include "test/controllers/fixture.h"
 
 namespace test {
 
@@ -21,12 +22,13 @@ LiveCluster::LiveCluster() : store_(std::make_shared<LiveStore>()) {
                                       "TaintNodesByCondition"};
         server_ = std::make_unique<apiserver::ApiServer>(loop_, store_, std::move(options));
         client_ = server_->make_client(apiserver::User::internal("kube-controller-manager"));
-        informers_ = std::make_unique<api::Informers>(loop_, client_);
+        informers_ = std::make_unique<api::Informers>(loop_, client_, small_caches);
+        complete_ = std::make_unique<api::Informers>(loop_, client_);
         api::EventRecorderOptions recorder;
         recorder.component = "test";
         events_ = std::make_unique<api::EventRecorder>(loop_, client_, recorder);
         tasks_ = std::make_unique<base::TaskGroup>(loop_);
-        informers_->of<Pod>();
+        complete_->of<Pod>();
         informers_->of<api::core::Event>();
     });
 }
@@ -35,6 +37,7 @@ LiveCluster::~LiveCluster() {
     loop_.run_and_wait([this] {
         controllers_.clear();
         informers_.reset();
+        complete_.reset();
         events_.reset();
         tasks_.reset();
         client_.reset();
@@ -48,7 +51,9 @@ base::Awaitable<void> LiveCluster::start(std::vector<std::unique_ptr<api::Contro
     EXPECT_TRUE(server_->start());
     EXPECT_TRUE(co_await eventually([this] { return server_->ready(); }));
     events_->start();
+    complete_->start();
     informers_->start();
+    (void)co_await complete_->wait_synced();
     (void)co_await informers_->wait_synced();
     for (auto& controller : controllers_)
         controller->start();
@@ -59,6 +64,7 @@ base::Awaitable<void> LiveCluster::stop() {
         co_await controller->stop();
     co_await tasks_->stop();
     co_await informers_->stop();
+    co_await complete_->stop();
     co_await events_->stop();
     co_await server_->stop(base::Millis(0));
 }

@@ -67,14 +67,14 @@ class LiveCluster : public ::testing::Test {
         }
         ADD_FAILURE() << key << " could not be changed: " << last_error_;
     }
-    // From the caches of informers_: what `T` the controllers see.
+    // From the caches of informers_: what `T` the controllers see. Pods are complete, though.
     template <class T>
     api::Ptr<T> find(const std::string& key) {
-        return informers_->of<T>().template get_as<T>(key);
+        return cache_of<T>().template get_as<T>(key);
     }
     template <class T>
     std::vector<api::Ptr<T>> all() {
-        return api::Informer::all_as<T>(informers_->of<T>().list());
+        return api::Informer::all_as<T>(cache_of<T>().list());
     }
     Pods pods(const std::string& owner = "");
     // Reasons and messages of the events about an object of this name: "Completed: Job completed".
@@ -87,9 +87,14 @@ class LiveCluster : public ::testing::Test {
 
   private:
     base::Awaitable<void> run_kubelet();
+    template <class T>
+    api::Informer& cache_of() {
+        return (std::is_same_v<T, api::core::Pod> ? complete_ : informers_)->template of<T>();
+    }
 
     std::shared_ptr<LiveStore> store_;
     std::unique_ptr<apiserver::ApiServer> server_;
+    std::unique_ptr<api::Informers> complete_;
     std::vector<std::unique_ptr<api::Controller>> controllers_;
     std::unique_ptr<base::TaskGroup> tasks_;
     Kubelet kubelet_;

@@ -159,6 +159,31 @@ TEST_F(ReplicaSetTest, ManyChangesOfItsPodsCostFewLooksAtAllOfThem) {
     });
 }
 
+TEST_F(ReplicaSetTest, ProgressIsWrittenInBatchesAndWithoutConflictsButNeverLeftOut) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        constexpr int kPods = 30;
+        co_await begin();
+        (void)co_await client_->create<ReplicaSet>(replica_set("web", kPods));
+        co_await has_pods(kPods);
+        // The controller's cache keeps the ReplicaSet as it is, so it must go by its own writes.
+        server_->hold(&api::resource_of<ReplicaSet>());
+        const int before = server_->count("update", "replicasets");
+        const auto began = std::chrono::steady_clock::now();
+        const auto all = pods("web");
+        for (std::size_t i = 1; i < all.size(); ++i) {
+            set_ready(*all[i]);
+            (void)co_await base::sleep_for(base::Millis(5));
+        }
+        EXPECT_TRUE(co_await test::eventually(
+            [this] { return web()->status().readyreplicas() == kPods - 1; }));
+        const auto periods =
+            (std::chrono::steady_clock::now() - began) / controllers::time_between_progress(kPods);
+        EXPECT_LE(server_->count("update", "replicasets") - before, periods + 2);
+        server_->hold(nullptr);
+        co_await stop();
+    });
+}
+
 TEST_F(ReplicaSetTest, AReplicationControllerDoesTheSame) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         using api::core::ReplicationController;

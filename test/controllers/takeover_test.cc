@@ -4,6 +4,7 @@
 #include "api/codec/yaml.h"
 #include "base/file.h"
 #include "controllers/all.h"
+#include "controllers/cache_options.h"
 #include "net/pki.h"
 #include "schema/cel/program.h"
 #include "test/controllers/live_cluster.h"
@@ -194,7 +195,7 @@ class TakeoverTest : public test::LiveCluster,
     base::Awaitable<bool> live(int writes, Goal* goal) {
         constexpr int kLooks = 10;
         const auto client = std::make_shared<MortalClient>(client_, writes);
-        api::Informers informers(loop_, client);
+        api::Informers informers(loop_, client, controllers::cache_options);
         const auto controller = GetParam().make(parts(client, informers));
         informers.start();
         (void)co_await informers.wait_synced();
