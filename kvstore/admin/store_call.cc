@@ -1,6 +1,9 @@
 // One blocking call of the store: for coxctl, and for a member that joins.
 
 #include "kvstore/admin/store_call.h"
+
+#include <thread>
+
 #include "base/blocking.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -79,9 +82,20 @@ base::Status sign_in(Target* target, base::Millis timeout) {
 
 base::Result<std::string> call_bytes(const Target& target, const char* path, std::string message,
                                      base::Millis timeout) {
-    auto answer = base::run_blocking<std::string>([&](base::Loop& loop) {
-        return call_task(&loop, target, path, std::move(message), timeout);
-    });
+    const auto call = [&](base::Loop& loop) {
+        return call_task(&loop, target, path, message, timeout);
+    };
+    // A member refuses a call when it is shutting down, or when the client certificate has expired
+    // since the handshake. A new connection reads the renewed certificate.
+    constexpr base::Millis kPause{200};
+    const auto deadline = std::chrono::steady_clock::now() + timeout - kPause;
+    auto answer = base::run_blocking<std::string>(call);
+    while (!answer && answer.error().code == base::Code::kUnavailable &&
+           net::call_failure(answer.error()).not_processed &&
+           std::chrono::steady_clock::now() < deadline) {
+        std::this_thread::sleep_for(kPause);
+        answer = base::run_blocking<std::string>(call);
+    }
     // A TLS server closes the connection of a plain-text client without a response.
     if (!answer && !target.tls && net::call_failure(answer.error()).closed_by_server)
         return base::Error(answer.error().code,

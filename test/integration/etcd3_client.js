@@ -117,11 +117,15 @@ const tests = {
     if (observer.leader() === undefined) await later(observer, 'change');
     assert.strictEqual(observer.leader(), 'one');
     const two = election.campaign('two');
+    const elected = two.wait();
     const proclaimed = later(observer, 'change');
     await one.proclaim('still one');
     assert.deepStrictEqual(await proclaimed, ['still one']);
+    // The package loses a deletion that arrives together with the confirmation of the watch for it.
+    const watching = () => election.namespace.watchManager.watchers.filter((w) => w.id !== null).length;
+    while (watching() < 2) await new Promise((done) => setTimeout(done, 10));
     await one.resign();
-    await two.wait();
+    await elected;
     while (observer.leader() !== 'two') await later(observer, 'change');
     await two.resign();
     await observer.cancel();
