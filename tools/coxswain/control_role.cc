@@ -37,8 +37,8 @@ base::Task<bool> ask_whether_gone(std::shared_ptr<api::Client> client, std::stri
 }  // namespace
 
 struct ControlRole::Impl {
-    Impl(const Config& c, Member m)
-        : config(c), member(m), loop("control"), authority_timer(loop), member_timer(loop) {}
+    Impl(const Config& c, Member m, const char* thread = "control")
+        : config(c), member(m), loop(thread), authority_timer(loop), member_timer(loop) {}
 
     // `agent`: what it writes is its own, and managedFields say so.
     net::ClientOptions remote_options(const char* agent) const {
@@ -146,12 +146,15 @@ struct ControlRole::Impl {
     void start_elections() {
         if (manager) manager->start();
         if (scheduler) scheduler->start();
+        if (Impl* other = scheduler_role ? scheduler_role->impl_.get() : nullptr)
+            other->loop.post([other] { other->start_elections(); });
     }
 
     // In a member's process, the elections begin when the store knows of the member and the API
     // server has the roles that they need.
     void elect() {
         if (member.api == nullptr) return start_elections();
+        if (scheduler) return;  // the controllers' role starts it
         const auto wait_for_api = [this] {
             if (closing) return;
             member_timer.every(base::Millis(10), [this] {
@@ -238,10 +241,12 @@ struct ControlRole::Impl {
         options->lease = std::chrono::seconds(config.election.lease_seconds);
         options->renew_deadline = std::chrono::seconds(config.election.renew_seconds);
         options->retry = std::chrono::seconds(config.election.retry_seconds);
-        if (member.store != nullptr)
+        if (member.store != nullptr) {
+            store = member.store->client(loop);
             options->is_gone = [this](std::string who) {
-                return presence->is_gone(std::move(who));
+                return hosts::Presence::is_gone(store, std::move(who));
             };
+        }
         if (member.supervisor != nullptr)
             options->is_gone = std::bind_front(ask_whether_gone, client(role));
     }
@@ -286,11 +291,14 @@ struct ControlRole::Impl {
         closing = true;
         authority_timer.cancel();
         member_timer.cancel();
+        // Before the presence ends, and nothing else on this loop has to go on meanwhile.
+        scheduler_role.reset();
         base::Timer patience(loop);
         patience.after(kPatience, [this] {
             for (const auto& [identity, one] : clients)
                 one->give_up();
             if (presence) presence->give_up();
+            if (store) store->give_up();
         });
         if (wire_nodes) co_await wire_nodes->stop();
         if (player) co_await player->stop();
@@ -314,7 +322,9 @@ struct ControlRole::Impl {
     base::Timer authority_timer;
     base::Timer member_timer;  // waits for the member's API server, or beats for its supervisor
     std::map<std::string, std::shared_ptr<api::Client>> clients;
+    std::shared_ptr<kvstore::Client> store;
     std::unique_ptr<hosts::Presence> presence;
+    std::unique_ptr<ControlRole> scheduler_role;  // beside the controllers, on its own thread
     std::unique_ptr<controllers::Manager> manager;
     std::unique_ptr<scheduler::Scheduler> scheduler;
     std::unique_ptr<HollowNodes> nodes;
@@ -339,7 +349,11 @@ base::Status ControlRole::check(const Config& config) {
 
 base::Result<std::unique_ptr<ControlRole>> ControlRole::start(const Config& config, Parts parts,
                                                               Member member) {
-    auto impl = std::make_unique<Impl>(config, member);
+    const bool is_scheduler = parts.scheduler && !parts.controllers;
+    auto impl = std::make_unique<Impl>(config, member, is_scheduler ? "scheduler" : "control");
+    if (member.api != nullptr && parts.controllers && std::exchange(parts.scheduler, false)) {
+        TRY(impl->scheduler_role, start(config, {.scheduler = true}, member));
+    }
     impl->loop.start();
     base::Status opened;
     impl->loop.run_and_wait([&] { opened = impl->open(parts); });

@@ -1,6 +1,6 @@
 #pragma once
 // ControlRole: the controllers, the scheduler and hollow nodes as objects that a process starts and
-// stops; they share a loop. Used from the main thread.
+// stops. The scheduler has its own loop, and the others share one. Used from the main thread.
 
 #include <memory>
 
