@@ -2,64 +2,60 @@
 
 #include <google/protobuf/descriptor.h>
 
-#include <vector>
-
+#include "api/codec/wire.h"
 #include "api/proto/core_v1_reference.pb.h"
 
 namespace api {
 
-using google::protobuf::FieldDescriptor;
+using google::protobuf::Descriptor;
 
 namespace {
 
-std::string text(const Message& m, const char* name) {
-    const auto* f = m.GetDescriptor()->FindFieldByName(name);
-    return f == nullptr ? "" : m.GetReflection()->GetString(m, f);
+std::string text(const Descriptor& type, std::string_view message, const char* name) {
+    const auto* f = type.FindFieldByName(name);
+    if (f == nullptr) return "";
+    const int path[] = {f->number()};
+    return std::string(wire::find(message, path).value_or(""));
 }
 
 // The types of what is not set have no say: only fields that are there are walked.
-void collect(const Message& m, References* out) {
-    const auto* type = m.GetDescriptor();
-    // SecretVolumeSource and the two of Azure Files name theirs as text.
-    if (const auto secret = text(m, "secretName"); !secret.empty())
-        out->secrets.emplace(text(m, "secretNamespace"), secret);
-    std::vector<const FieldDescriptor*> fields;
-    const auto* reflection = m.GetReflection();
-    reflection->ListFields(m, &fields);
-    const auto visit = [&](const Message& part) {
-        if (part.GetDescriptor() == core::SecretReference::descriptor()) {
-            const auto& ref = as<core::SecretReference>(part);
-            out->secrets.emplace(ref.namespace_(), ref.name());
-        } else if (part.GetDescriptor() == core::LocalObjectReference::descriptor()) {
+void collect(const Descriptor& type, std::string_view message, References* out) {
+    std::string_view rest = message;
+    for (wire::Field field; wire::take_field(&rest, &field);) {
+        const auto* f = field.is_delimited ? type.FindFieldByNumber(field.number) : nullptr;
+        if (f == nullptr) continue;
+        const std::string_view name = f->name();
+        // SecretVolumeSource and the two of Azure Files name theirs as text.
+        if (name == "secretName" && !field.bytes.empty())
+            out->secrets.emplace(text(type, message, "secretNamespace"), field.bytes);
+        const Descriptor* part = f->message_type();
+        if (part == nullptr || f->is_map() || name == "controllerPublishSecretRef" ||
+            name == "controllerExpandSecretRef")
+            continue;
+        if (part == core::SecretReference::descriptor()) {
+            out->secrets.emplace(text(*part, field.bytes, "namespace"),
+                                 text(*part, field.bytes, "name"));
+        } else if (part != core::LocalObjectReference::descriptor()) {
+            collect(*part, field.bytes, out);
+        } else if (type.name().starts_with("ConfigMap")) {
             // ConfigMapKeySelector, ConfigMapProjection …; all others are to secrets.
-            const auto& name = as<core::LocalObjectReference>(part).name();
-            if (type->name().starts_with("ConfigMap"))
-                out->config_maps.insert(name);
-            else
-                out->secrets.emplace("", name);
+            out->config_maps.insert(text(*part, field.bytes, "name"));
         } else {
-            collect(part, out);
+            out->secrets.emplace("", text(*part, field.bytes, "name"));
         }
-    };
-    for (const auto* f : fields) {
-        if (f->cpp_type() != FieldDescriptor::CPPTYPE_MESSAGE || f->is_map()) continue;
-        if (f->name() == "controllerPublishSecretRef" || f->name() == "controllerExpandSecretRef")
-            continue;
-        if (!f->is_repeated()) {
-            visit(reflection->GetMessage(m, f));
-            continue;
-        }
-        for (int i = 0; i < reflection->FieldSize(m, f); ++i)
-            visit(reflection->GetRepeatedMessage(m, f, i));
     }
 }
 
 }  // namespace
 
-References references_of(const Message& spec) {
+References references_of(const Descriptor& type, std::string_view spec) {
     References out;
-    collect(spec, &out);
+    collect(type, spec, &out);
     return out;
+}
+
+References references_of(const Message& spec) {
+    return references_of(*spec.GetDescriptor(), spec.SerializeAsString());
 }
 
 }  // namespace api

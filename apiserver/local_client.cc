@@ -249,15 +249,15 @@ class LocalClient final : public api::Client {
                                                  options.field_selector));
         watch.initial_events = options.send_initial_events;
         watch.bookmarks = true;
+        watch.survives_redefinition = true;
         if (!options.resource_version.empty())
             watch.since = std::strtoll(options.resource_version.c_str(), nullptr, 10);
         if (watch.since > 0)
             CO_TRY_VOID(co_await wait_for_version(server_.caches(), watch.since));
         else
             CO_TRY_VOID(co_await server_.caches().wait_fresh());
-        CO_TRY(auto opened, CacheWatch::open(server_.loop(), server_.caches().of(*r),
+        CO_TRY(auto opened, CacheWatch::open(server_.watches(), server_.caches().of(*r),
                                              server_.caches().revision(), std::move(watch)));
-        server_.track(opened);
         co_return make_local_watch(server_.loop(), std::move(opened));
     }
 

@@ -1,5 +1,6 @@
 # apiserver: the Kubernetes API over kvstore::Client.
 subdir('audit')
+dep_absl_btree = dependency('absl_btree', static: true, include_type: 'system')
 sources = files(
   'aggregated_client.cc',
   'local_client.cc', 'local_watch.cc', 'server.cc', 'admission/access.cc', 'admission/admin_access.cc', 'admission/admission.cc', 'admission/allocation.cc',
@@ -21,10 +22,11 @@ sources = files(
   'proxy/links.cc', 'proxy/pass_on.cc', 'proxy/pod_streams.cc', 'proxy/resource_proxy.cc', 'registry/bootstrap.cc', 'registry/deletion.cc',
   'registry/field_managers.cc', 'registry/identity.cc', 'registry/in_term.cc', 'registry/master_endpoints.cc', 'registry/policy.cc',
   'admission/claim_status.cc', 'admission/node_requests.cc', 'admission/param_access.cc', 'auth/token_file.cc', 'http/routes.cc',
+  'cache/followers.cc', 'http/request_metrics.cc', 'http/watch_stream.cc', 'operations/watch_set.cc',
   'registry/policy_update.cc', 'registry/registry.cc', 'registry/remove.cc', 'registry/versions.cc')
 apiserver_lib = static_library('apiserver', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   audit_policy[1],
   cpp_pch: 'pch/apiserver_pch.h',
   link_with: audit_proto_lib,
-  dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep])
-apiserver_dep = declare_dependency(link_with: apiserver_lib, dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep])
+  dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep, dep_absl_btree])
+apiserver_dep = declare_dependency(link_with: apiserver_lib, dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep, dep_absl_btree])

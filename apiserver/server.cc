@@ -15,35 +15,40 @@
 #include "apiserver/operations/watch.h"
 #include "apiserver/proxy/api_services.h"
 #include "base/log.h"
-#include "base/metrics.h"
 #include "kinds/kind_rules.h"
 #include "schema/custom_resource.h"
 
 namespace apiserver {
 
 ApiServer::ApiServer(base::Loop& loop, std::shared_ptr<kvstore::Client> store,
-                     ApiServerOptions options)
+                     ApiServerOptions options, ApiServer* sequencer)
     : loop_(loop),
       store_(std::move(store)),
       options_(std::move(options)),
-      caches_(loop, *store_),
+      sequencer_(sequencer != nullptr ? *sequencer : *this),
+      caches_(loop, *store_, sequencer != nullptr ? &sequencer->caches_ : nullptr),
       registry_(*store_, caches_),
       definitions_(loop, registry_),
       proxy_clients_(loop),
       api_services_(std::make_unique<ApiServices>(loop, registry_, proxy_clients_)),
       tasks_(loop),
-      store_probe_(std::make_unique<StoreProbe>(*store_, caches_, tasks_)) {
+      store_probe_(std::make_unique<StoreProbe>(*store_, caches_, tasks_)),
+      watches_(loop) {
+    ++sequencer_.unbootstrapped_;
     authenticator_.allow_anonymous = options_.anonymous;
     definitions_.on_change = [this](const auto& definition) { end_watches(definition); };
 }
 
 ApiServer::~ApiServer() = default;
 
-base::Result<std::uint16_t> ApiServer::start() {
+base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
+    workers_ = std::move(workers);
     TRY_VOID(authenticator_.load_tokens(options_.tokens_csv));
     TRY(tokens_, ServiceAccountTokens::open(std::move(options_.service_accounts)));
     TRY_VOID(registry_.admission().choose(options_.enabled_admission, options_.disabled_admission));
-    TRY(audit_log_, audit::Log::open(options_.audit));
+    if (!is_worker()) {
+        TRY(audit_log_, audit::Log::open(options_.audit));
+    }
     registry_.admission().mount_tokens = tokens_.can_sign();
     registry_.admission().service_range = options_.service_range;
     net::ServerHandlers handlers;
@@ -54,14 +59,26 @@ base::Result<std::uint16_t> ApiServer::start() {
         return serve(std::move(exchange), User());
     };
     http_ = std::make_unique<net::Server>(loop_, options_.http, std::move(handlers));
-    auto port = http_->listen();
+    if (is_worker()) {
+        TRY_VOID(http_->open());
+        api_services_->start();
+        tasks_.spawn("bootstrap", bootstrap());
+        return std::uint16_t{0};
+    }
+    std::vector<net::Server*> servers;
+    std::vector<CacheSet*> followers;
+    for (ApiServer* worker : workers_) {
+        servers.push_back(worker->http_.get());
+        followers.push_back(&worker->caches_);
+    }
+    auto port = http_->listen(servers);
     if (!port) {
         http_.reset();
         return port.error().with_context(
             "--listen-api " + net::Endpoint{options_.http.address, options_.http.port}.to_string());
     }
     if (options_.advertise_port == 0) options_.advertise_port = *port;
-    caches_.start();
+    caches_.start(std::move(followers));
     definitions_.start();
     api_services_->start();
     endpoints_ = std::make_unique<MasterEndpoints>(registry_, options_.advertise_address,
@@ -74,6 +91,8 @@ base::Result<std::uint16_t> ApiServer::start() {
 
 void ApiServer::leave() {
     if (!std::exchange(leaving_, true)) tasks_.spawn("farewell", send_clients_away());
+    for (ApiServer* worker : workers_)
+        worker->loop_.post([worker] { worker->leave(); });
 }
 
 base::Awaitable<void> ApiServer::send_clients_away() {
@@ -85,8 +104,7 @@ base::Awaitable<void> ApiServer::send_clients_away() {
 }
 
 void ApiServer::end_watches() {
-    for (const auto& tracked : watches_)
-        if (auto watch = tracked.watch.lock()) watch->cancel();
+    watches_.cancel_if([](const CacheWatch&) { return true; });
 }
 
 base::Awaitable<void> ApiServer::stop(base::Millis drain) {
@@ -102,7 +120,28 @@ base::Awaitable<void> ApiServer::stop(base::Millis drain) {
     proxy_clients_.close();
     co_await api_services_->stop();
     if (http_) co_await http_->stop(drain);
+    end_watches();
+    co_await watches_.tasks().stop();
+    // Their last requests still need the feed.
+    co_await stop_workers(drain);
     co_await caches_.stop();
+}
+
+base::Awaitable<void> ApiServer::stop_workers(base::Millis drain) {
+    if (workers_.empty()) co_return;
+    auto start = [this, drain](base::UniqueFunction<void(int)> resolve) {
+        // Runs when the last worker drops its reference.
+        const std::shared_ptr<void> running(
+            nullptr, [done = std::make_shared<decltype(resolve)>(std::move(resolve))](void*) {
+                (*done)(0);
+            });
+        for (ApiServer* worker : workers_)
+            worker->loop_.post([worker, drain, running] {
+                boost::asio::co_spawn(worker->loop_.context(), worker->stop(drain),
+                                      [running](const std::exception_ptr&) {});
+            });
+    };
+    co_await base::suspend<int>(std::move(start));
 }
 
 base::Awaitable<void> ApiServer::bootstrap() {
@@ -111,18 +150,26 @@ base::Awaitable<void> ApiServer::bootstrap() {
     bool told = false;
     while (!tasks_.stopping()) {
         base::Status done = base::unavailable("the caches are not loaded");
-        if (caches_.ready()) done = co_await bootstrap_cluster(*this);
+        if (is_worker()) {
+            if (caches_.ready() && sequencer_.bootstrapped_) done = base::Status();
+        } else if (caches_.ready()) {
+            // After a reload this enqueues the definitions, also where no request asks for one.
+            definitions_.all();
+            done = co_await bootstrap_cluster(*this);
+        }
         if (done) done = co_await api_services_->refresh_identity();
-        if (done && !std::exchange(bootstrapped_, true)) store_probe_->trouble("");  // it asks
-        if (!done && caches_.ready() && !std::exchange(told, true))
+        if (done && !bootstrapped_.exchange(true)) {
+            store_probe_->trouble("");  // it asks
+            --sequencer_.unbootstrapped_;
+        }
+        const bool is_trying = caches_.ready() && !is_worker();
+        if (!done && is_trying && !std::exchange(told, true))
             LOG_INFO("apiserver", "{}: {}",
                      store_->lacks_leader()
                          ? "the datastore has no leader, so writes are not possible"
                          : "the bootstrap objects have not been created yet",
                      done.error().message);
-        const auto pause = bootstrapped_     ? kCheckEvery
-                           : caches_.ready() ? kRetry
-                                             : base::Millis(10);
+        const auto pause = bootstrapped_ ? kCheckEvery : is_trying ? kRetry : base::Millis(10);
         if (auto slept = co_await base::sleep_for(pause); !slept) co_return;
     }
 }
@@ -143,22 +190,13 @@ Documents& ApiServer::documents() {
     return documents_;
 }
 
-void ApiServer::track(const std::shared_ptr<CacheWatch>& watch, const api::ResourceInfo* resource) {
-    constexpr std::size_t kSweepAt = 256;
-    if (watches_.size() >= kSweepAt && (watches_.size() & (watches_.size() - 1)) == 0)
-        std::erase_if(watches_, [](const auto& tracked) { return tracked.watch.expired(); });
-    watches_.push_back({watch, resource});
-}
-
 // Its objects may look otherwise now: clients list them again.
 void ApiServer::end_watches(const CustomResourceDefinition& of) {
-    for (const auto& tracked : watches_) {
-        const auto* resource = tracked.resource;
-        if (resource == nullptr || resource->group != of.spec().group() ||
-            resource->plural != of.spec().names().plural())
-            continue;
-        if (const auto watch = tracked.watch.lock()) watch->cancel();
-    }
+    watches_.cancel_if([&](const CacheWatch& watch) {
+        const auto* resource = watch.options().resource;
+        return !watch.options().survives_redefinition && resource->group == of.spec().group() &&
+               resource->plural == of.spec().names().plural();
+    });
 }
 
 std::vector<ApiServer::HealthCheck> ApiServer::health_checks(bool readiness) const {
@@ -173,7 +211,7 @@ std::vector<ApiServer::HealthCheck> ApiServer::health_checks(bool readiness) con
         out.emplace_back("informer-sync",
                          [this] { return std::string(caches_.ready() ? "" : "not synced"); });
         out.emplace_back("poststarthook/bootstrap",
-                         [this] { return std::string(bootstrapped_ ? "" : "not finished"); });
+                         [this] { return std::string(all_bootstrapped() ? "" : "not finished"); });
         out.emplace_back("shutdown", [this] {
             return std::string(stopping_ || leaving_ ? "process is shutting down" : "");
         });
@@ -181,50 +219,26 @@ std::vector<ApiServer::HealthCheck> ApiServer::health_checks(bool readiness) con
     return out;
 }
 
-void ApiServer::count_request(const RequestContext& context) {
-    // Only what the resource table knows becomes a label: a client must not be able to make series.
-    static constexpr std::string_view kVerbs[] = {"create", "delete", "deletecollection", "get",
-                                                  "list",   "patch",  "update",           "watch"};
-    const auto known = std::find(std::begin(kVerbs), std::end(kVerbs), context.info.verb);
-    const std::string_view verb = known == std::end(kVerbs) ? "other" : *known;
-    const int code = context.exchange->status();
-    auto& counter = requests_[{context.resource, verb, code}];
-    if (counter == nullptr)
-        counter = &base::metrics().counter(
-            "apiserver_request_total", "Number of API requests, by verb, resource and status code.",
-            {{"verb", std::string(verb)},
-             {"resource", context.resource == nullptr ? "" : context.resource->qualified()},
-             {"code", std::to_string(code)}});
-    counter->add();
-}
-
 base::Awaitable<void> ApiServer::serve_outside_api(std::shared_ptr<net::Exchange> exchange) {
     std::shared_ptr<audit::Trail> trail;
     const User anonymous{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
-    if (const auto info = parse_request(exchange->method(), exchange->target()); info && audit_log_)
-        trail = audit::Trail::begin(*audit_log_, *exchange, *info, anonymous);
+    audit::Log* const log = sequencer_.audit_log_.get();
+    if (const auto info = parse_request(exchange->method(), exchange->target()); info && log)
+        trail = audit::Trail::begin(*log, *exchange, *info, anonymous);
     co_await options_.serve_other_path(exchange);
     if (trail) trail->end();
 }
 
 base::Awaitable<void> ApiServer::serve(std::shared_ptr<net::Exchange> exchange, User user) {
-    static auto& latency =
-        base::metrics().histogram("apiserver_request_duration_seconds",
-                                  "Latency of API requests in seconds, from the request headers to "
-                                  "the response. Watches are excluded.",
-                                  {0.001, 0.005, 0.025, 0.1, 0.5, 1, 5, 30});
     const auto began = std::chrono::steady_clock::now();
     auto context = std::make_shared<RequestContext>();
     context->exchange = exchange;
     context->user = std::move(user);
-    context->workers = &workers_;
+    context->workers = &aside_;
     auto done = co_await dispatch(context);
     if (!done) respond_error(*context, done.error());
     if (context->trail) context->trail->end();
-    count_request(*context);
-    if (context->info.verb != "watch")
-        latency.observe(
-            std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count());
+    request_metrics_.observe(*context, std::chrono::steady_clock::now() - began);
 }
 
 base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
@@ -234,15 +248,18 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
     // Who asks for errors in protobuf gets them so, even if nothing else is acceptable.
     if (auto accepted = negotiate(context->exchange->header("accept")))
         context->accepted = std::move(*accepted);
+    // A health check must not wait.
+    if (caches_.ready() && caches_.lags() && !context->info.path.starts_with("/readyz"))
+        co_await caches_.catch_up();
     base::Result<User> user = std::exchange(context->user, {});
     if (user->name.empty()) user = co_await authenticate(context->exchange);
     // The load balancer's health check has no credentials, also where anonymous access is off.
     if (!user && context->info.path == "/readyz" && context->info.flag("balancer"))
         user = User{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
     if (user) context->user = std::move(*user);
-    if (audit_log_)
+    if (audit::Log* const log = sequencer_.audit_log_.get())
         context->trail =
-            audit::Trail::begin(*audit_log_, *context->exchange, context->info, context->user);
+            audit::Trail::begin(*log, *context->exchange, context->info, context->user);
     if (!user) co_return user.error();
     // What a load balancer asks must be answered before there are any roles.
     const bool open =

@@ -1,9 +1,13 @@
 #pragma once
 // ApiServer: the Kubernetes API over one loop: HTTPS in front, the watch cache and the registry
 // behind, a kvstore::Client underneath. Any number of them serve one store side by side.
+//
+// To use several cores, one is the sequencer and the others are its workers, each on its own loop.
+// The sequencer watches the store, accepts connections and runs the background tasks. A worker
+// serves the connections that it is handed, with its own indexes over the sequencer's objects.
 
+#include <atomic>
 #include <functional>
-#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -18,12 +22,13 @@
 #include "apiserver/custom/definitions.h"
 #include "apiserver/discovery/documents.h"
 #include "apiserver/http/context.h"
+#include "apiserver/http/request_metrics.h"
+#include "apiserver/operations/watch_set.h"
 #include "apiserver/proxy/clients.h"
 #include "apiserver/proxy/kubelets.h"
 #include "apiserver/registry/master_endpoints.h"
 #include "apiserver/registry/registry.h"
 #include "base/coro.h"
-#include "base/metrics.h"
 #include "client/client.h"
 #include "kvstore/client.h"
 #include "net/server.h"
@@ -31,7 +36,6 @@
 namespace apiserver {
 
 class ApiServices;
-class CacheWatch;
 class StoreProbe;
 
 struct ApiServerOptions {
@@ -63,15 +67,18 @@ struct ApiServerOptions {
 
 class ApiServer {
   public:
-    // `loop` and `store` outlive it; both are used on the loop.
-    ApiServer(base::Loop& loop, std::shared_ptr<kvstore::Client> store, ApiServerOptions options);
+    // `loop` and `store` outlive it; both are used on the loop. With a `sequencer`, which outlives
+    // it, this is a worker.
+    ApiServer(base::Loop& loop, std::shared_ptr<kvstore::Client> store, ApiServerOptions options,
+              ApiServer* sequencer = nullptr);
     ~ApiServer();
     ApiServer(const ApiServer&) = delete;
     ApiServer& operator=(const ApiServer&) = delete;
 
     // Binds and serves; the bound port. Requests for objects wait until the caches are loaded
-    // (readyz tells).
-    base::Result<std::uint16_t> start();
+    // (readyz tells). A worker binds nothing and returns 0. `workers` have been started; they leave
+    // and stop with this one.
+    base::Result<std::uint16_t> start(std::vector<ApiServer*> workers = {});
     // /readyz fails from here on. All else goes on, but when load balancers have had time to
     // notice, clients are asked to go elsewhere: none of them loses a request.
     void leave();
@@ -82,7 +89,8 @@ class ApiServer {
     CacheSet& caches() { return caches_; }
     Registry& registry() { return registry_; }
     const Authorizer& authorizer() const { return registry_.authorizer(); }
-    // Once it has started.
+    WatchSet& watches() { return watches_; }
+    // Once it has started; not of a worker.
     MasterEndpoints& endpoints() { return *endpoints_; }
     Definitions& definitions() { return definitions_; }
     // Other API servers behind this one.
@@ -90,7 +98,7 @@ class ApiServer {
     ProxyClients& proxy_clients() { return proxy_clients_; }
     Documents& documents();
     const ApiServerOptions& options() const { return options_; }
-    bool ready() const { return caches_.ready() && bootstrapped_ && !stopping_ && !leaving_; }
+    bool ready() const { return caches_.ready() && all_bootstrapped() && !stopping_ && !leaving_; }
     bool stopping() const { return stopping_; }
     bool leaving() const { return leaving_; }
     StoreProbe& store_probe() { return *store_probe_; }
@@ -99,10 +107,6 @@ class ApiServer {
     // Unauthenticated when nobody.
     base::Task<Authenticated> authenticate_token(std::string token,
                                                  std::vector<std::string> audiences);
-    // Cancelled when the server stops, and when the definition of `resource` changes, where that is
-    // a custom one.
-    void track(const std::shared_ptr<CacheWatch>& watch,
-               const api::ResourceInfo* resource = nullptr);
 
     // For health checks: name → what is wrong ("" nothing).
     using HealthCheck = std::pair<std::string, std::function<std::string()>>;
@@ -132,12 +136,19 @@ class ApiServer {
     base::Awaitable<void> send_clients_away();
     void end_watches();
     void end_watches(const CustomResourceDefinition& of);
-    void count_request(const RequestContext& context);
+    base::Awaitable<void> stop_workers(base::Millis drain);
+    bool all_bootstrapped() const { return sequencer_.unbootstrapped_ == 0; }
+    bool is_worker() const { return &sequencer_ != this; }
 
     base::Loop& loop_;
     std::shared_ptr<kvstore::Client> store_;
     ApiServerOptions options_;
+    ApiServer& sequencer_;  // itself, unless it is a worker
+    std::vector<ApiServer*> workers_;
+    // Of the sequencer, and used by its workers too.
     std::unique_ptr<audit::Log> audit_log_;  // null: there is none
+    std::atomic<int> unbootstrapped_ = 0;    // among the sequencer and its workers
+    std::atomic<bool> bootstrapped_ = false;
     Authenticator authenticator_;
     ServiceAccountTokens tokens_;
     // Secrets whose tokens were used today, and labelled so.
@@ -152,15 +163,10 @@ class ApiServer {
     std::unique_ptr<ApiServices> api_services_;
     base::TaskGroup tasks_;
     std::unique_ptr<StoreProbe> store_probe_;
-    base::WorkerPool workers_{"api-aside", 1};
+    base::WorkerPool aside_{"api-aside", 1};
     std::unique_ptr<net::Server> http_;
-    struct Tracked {
-        std::weak_ptr<CacheWatch> watch;
-        const api::ResourceInfo* resource = nullptr;
-    };
-    std::vector<Tracked> watches_;
-    std::map<std::tuple<const api::ResourceInfo*, std::string_view, int>, base::Counter*> requests_;
-    bool bootstrapped_ = false;
+    WatchSet watches_;
+    RequestMetrics request_metrics_;
     bool stopping_ = false;
     bool leaving_ = false;
 };

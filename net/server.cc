@@ -189,6 +189,7 @@ void ServerConnection::on_end(const base::Error& why) {
     core_.closed_bytes_in += transport_->bytes_in();
     core_.closed_bytes_out += transport_->bytes_out();
     core_.connections.erase(place);
+    --core_.connection_count;
     if (core_.connections.empty() && core_.on_empty) core_.on_empty();
 }
 
@@ -319,23 +320,35 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
         : ServerCore(l, std::move(o), std::move(h)), acceptor(l.context()), timer(l) {}
 
     base::Result<std::uint16_t> listen();
+    base::Status load_tls();
+    void start_ticking();
     void accept();
+    void assign(tcp::socket socket);
     void take(tcp::socket socket);
     void tick();
 
     tcp::acceptor acceptor;
     base::Timer timer;
     std::shared_ptr<TlsContext> tls;
+    std::vector<std::shared_ptr<Impl>> workers;
+    std::size_t next_worker = 0;
     base::SteadyTime reloaded{};
+    base::SteadyTime warn_at{};
     std::uint16_t port = 0;
     bool listening = false;
 };
 
-base::Result<std::uint16_t> Server::Impl::listen() {
-    options.max_connections = std::min(options.max_connections, base::max_open_files() / 4);
+base::Status Server::Impl::load_tls() {
     if (options.tls) {
         TRY(tls, TlsContext::for_server(*options.tls));
     }
+    return {};
+}
+
+base::Result<std::uint16_t> Server::Impl::listen() {
+    options.max_connections = std::min(options.max_connections,
+                                       base::max_open_files() * options.max_percent_of_files / 100);
+    TRY_VOID(load_tls());
     boost::system::error_code ec;
     const auto address = asio::ip::make_address(options.address, ec);
     if (ec)
@@ -360,15 +373,19 @@ base::Result<std::uint16_t> Server::Impl::listen() {
     acceptor.listen(4096, ec);
     if (ec) return failed("listen on");
     port = acceptor.local_endpoint(ec).port();
+    start_ticking();
+    accept();
+    return port;
+}
+
+void Server::Impl::start_ticking() {
     listening = true;
     reloaded = steady_clock::now();
-    accept();
     const base::Millis period = std::clamp(std::min({options.header_timeout, options.idle_timeout,
                                                      options.stall_timeout, options.ping_timeout}) /
                                                4,
                                            base::Millis(20), base::Millis(1000));
     timer.every(period, [this] { tick(); });
-    return port;
 }
 
 void Server::Impl::accept() {
@@ -376,7 +393,7 @@ void Server::Impl::accept() {
         [self = shared_from_this()](const boost::system::error_code& ec, tcp::socket socket) {
             if (!self->acceptor.is_open()) return;
             if (!ec) {
-                self->take(std::move(socket));
+                self->assign(std::move(socket));
             } else if (ec != asio::error::connection_aborted) {
                 // Out of descriptors, most likely: try again when some may have been freed.
                 LOG_WARN("net", "{}: cannot accept: {}", self->options.name, ec.message());
@@ -391,8 +408,47 @@ void Server::Impl::accept() {
         });
 }
 
+void Server::Impl::assign(tcp::socket socket) {
+    std::size_t open = connection_count;
+    std::shared_ptr<Impl> least;
+    // Workers with equally few connections take turns.
+    ++next_worker;
+    for (std::size_t i = 0; i < workers.size(); ++i) {
+        const auto& worker = workers[(next_worker + i) % workers.size()];
+        open += worker->connection_count;
+        if (!least || worker->connection_count < least->connection_count) least = worker;
+    }
+    if (open >= options.max_connections) {
+        if (const auto now = steady_clock::now(); now >= warn_at) {
+            warn_at = now + std::chrono::seconds(10);
+            LOG_WARN("net",
+                     "{}: refusing connections at the limit of {}. The limit is at most {}% of the "
+                     "open file limit of {}: raise LimitNOFILE in the systemd unit, or ulimit -n",
+                     options.name, options.max_connections, options.max_percent_of_files,
+                     base::max_open_files());
+        }
+        return;  // closes it
+    }
+    if (!least) {
+        ++connection_count;
+        return take(std::move(socket));
+    }
+    boost::system::error_code ec;
+    const auto protocol = acceptor.local_endpoint(ec).protocol();
+    const int fd = socket.release(ec);
+    if (ec) return;
+    ++least->connection_count;
+    least->loop.post([least, protocol, fd] {
+        boost::system::error_code failed;
+        tcp::socket adopted(least->loop.context());
+        if (!least->draining) adopted.assign(protocol, fd, failed);
+        if (adopted.is_open()) return least->take(std::move(adopted));
+        ::close(fd);
+        --least->connection_count;
+    });
+}
+
 void Server::Impl::take(tcp::socket socket) {
-    if (connections.size() >= options.max_connections) return;  // closes it
     ++accepted;
     std::unique_ptr<TlsSession> session;
     if (tls) session = std::make_unique<TlsSession>(tls, "");
@@ -421,9 +477,19 @@ Server::~Server() {
     CHECK(!impl_->listening, "stop() of the server {} was not awaited", impl_->options.name);
 }
 
-base::Result<std::uint16_t> Server::listen() {
-    return impl_->listen();
+base::Result<std::uint16_t> Server::listen(const std::vector<Server*>& workers) {
+    TRY(const auto port, impl_->listen());
+    for (const Server* worker : workers)
+        impl_->workers.push_back(worker->impl_);
+    return port;
 }
+
+base::Status Server::open() {
+    TRY_VOID(impl_->load_tls());
+    impl_->start_ticking();
+    return {};
+}
+
 std::uint16_t Server::port() const {
     return impl_->port;
 }
@@ -439,6 +505,7 @@ base::Awaitable<void> Server::stop(base::Millis drain) {
     if (!impl->listening) co_return;
     boost::system::error_code ec;
     impl->acceptor.close(ec);
+    impl->workers.clear();
     impl->draining = true;
     for (auto it = impl->connections.begin(); it != impl->connections.end();) {
         auto connection = *it++;

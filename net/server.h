@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/coro.h"
 #include "net/http.h"
@@ -119,9 +120,10 @@ struct ServerOptions {
     std::optional<ServerTls> tls;
     bool reuse_port = false;
 
-    // More are closed at accept. A quarter of what the process may have open at the most: the store
-    // needs files, too.
+    // More are closed at accept, which is logged. At most this percentage of the files that the
+    // process may have open: the store needs files, too.
     std::size_t max_connections = 20000;
+    std::size_t max_percent_of_files = 25;
     std::size_t max_header_bytes = 64 << 10;      // 431 above
     std::uint32_t max_concurrent_streams = 1000;  // per HTTP/2 connection
     std::uint32_t stream_window = 1 << 20;        // bytes a client may send unread, per stream,
@@ -160,7 +162,11 @@ class Server {
 
     // Binds and accepts; returns the bound port. Unavailable when the address is in use,
     // InvalidArgument for bad TLS files.
-    base::Result<std::uint16_t> listen();
+    // With `workers`, it serves nothing itself and hands each connection to the worker that has the
+    // fewest. They are open, run on other loops, and are stopped after this one.
+    base::Result<std::uint16_t> listen(const std::vector<Server*>& workers = {});
+    // Instead of listen(), for a worker.
+    base::Status open();
     std::uint16_t port() const;
     // Asks clients to go elsewhere, and serves on until stop(): an HTTP/1.1 connection ends with
     // its next answer, one of HTTP/2 takes no further requests.

@@ -2,6 +2,7 @@
 // The inside of Server, shared by its HTTP/1.1 and HTTP/2 halves: connections, the protocol that
 // one speaks, and what all exchanges have in common. Private to net/.
 
+#include <atomic>
 #include <boost/asio/ip/tcp.hpp>
 #include <list>
 #include <unordered_set>
@@ -165,6 +166,8 @@ struct ServerCore {
     ServerHandlers handlers;
     base::TaskGroup tasks;
     std::list<std::shared_ptr<ServerConnection>> connections;
+    // Any thread. It includes those that the accepting server has posted to this one.
+    std::atomic<std::size_t> connection_count = 0;
     std::uint64_t accepted = 0;
     std::uint64_t requests = 0;
     std::uint64_t closed_bytes_in = 0;

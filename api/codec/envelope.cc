@@ -3,6 +3,7 @@
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 
+#include "api/codec/wire.h"
 #include "base/bytes.h"
 
 namespace api {
@@ -10,12 +11,6 @@ namespace {
 
 constexpr std::string_view kMagic{"k8s\0", 4};
 constexpr std::size_t kMaxFrame = 64 << 20;
-
-void append_field(std::string* out, int number, std::string_view value) {
-    base::append_varint(out, static_cast<std::uint64_t>(number) << 3 | 2);
-    base::append_varint(out, value.size());
-    out->append(value);
-}
 
 std::size_t varint_size(std::uint64_t v) {
     std::size_t n = 1;
@@ -34,9 +29,9 @@ std::string front_of(const TypeMeta& type, std::size_t raw_size) {
     out.reserve(kMagic.size() + 32 + type.api_version.size() + type.kind.size() + raw_size);
     out.append(kMagic);
     std::string meta;
-    append_field(&meta, 1, type.api_version);
-    append_field(&meta, 2, type.kind);
-    append_field(&out, 1, meta);
+    wire::append_field(&meta, 1, type.api_version);
+    wire::append_field(&meta, 2, type.kind);
+    wire::append_field(&out, 1, meta);
     base::append_varint(&out, 2 << 3 | 2);
     base::append_varint(&out, raw_size);
     return out;
@@ -44,40 +39,6 @@ std::string front_of(const TypeMeta& type, std::size_t raw_size) {
 
 // Upstream writes the two last fields though they are empty.
 constexpr std::string_view kBack{"\x1a\x00\x22\x00", 4};
-
-struct Field {
-    int number = 0;
-    std::string_view bytes;  // of a length-delimited one
-};
-
-// Takes a field of a message off the front of `in`; false for what is none.
-bool take_field(std::string_view* in, Field* out) {
-    std::uint64_t tag = 0;
-    std::uint64_t v = 0;
-    if (!base::take_varint(in, &tag) || tag >> 3 == 0 || tag >> 3 > 0x1FFFFFFF) return false;
-    *out = {static_cast<int>(tag >> 3), {}};
-    std::size_t skip = 0;
-    switch (tag & 7) {
-        case 0:
-            return base::take_varint(in, &v);
-        case 1:
-            skip = 8;
-            break;
-        case 2:
-            if (!base::take_varint(in, &v) || v > in->size()) return false;
-            skip = static_cast<std::size_t>(v);
-            break;
-        case 5:
-            skip = 4;
-            break;
-        default:
-            return false;
-    }
-    if (skip > in->size()) return false;
-    out->bytes = in->substr(0, skip);
-    in->remove_prefix(skip);
-    return true;
-}
 
 }  // namespace
 
@@ -112,15 +73,15 @@ base::Result<Envelope> decode_envelope(std::string_view bytes) {
             "0]");
     bytes.remove_prefix(kMagic.size());
     Envelope out;
-    Field field;
+    wire::Field field;
     while (!bytes.empty()) {
-        if (!take_field(&bytes, &field))
+        if (!wire::take_field(&bytes, &field))
             return base::invalid_argument("unable to decode the protobuf envelope");
         if (field.number == 1) {
             std::string_view meta = field.bytes;
-            Field inner;
+            wire::Field inner;
             while (!meta.empty()) {
-                if (!take_field(&meta, &inner))
+                if (!wire::take_field(&meta, &inner))
                     return base::invalid_argument(
                         "unable to decode the type of the protobuf envelope");
                 if (inner.number == 1) out.type.api_version = inner.bytes;
@@ -151,10 +112,10 @@ std::string protobuf_watch_frame(std::string_view type, std::string_view envelop
     std::string out;
     out.reserve(4 + size);
     base::append_be(&out, static_cast<std::uint32_t>(size));
-    append_field(&out, 1, type);
+    wire::append_field(&out, 1, type);
     base::append_varint(&out, 2 << 3 | 2);
     base::append_varint(&out, raw);
-    append_field(&out, 1, envelope);
+    wire::append_field(&out, 1, envelope);
     return out;
 }
 
@@ -165,15 +126,15 @@ base::Result<bool> take_watch_frame(std::string_view* in, ProtobufWatchEvent* ou
     if (in->size() - 4 < size) return false;
     std::string_view body = in->substr(4, size);
     *out = {};
-    Field field;
+    wire::Field field;
     while (!body.empty()) {
-        if (!take_field(&body, &field))
+        if (!wire::take_field(&body, &field))
             return base::invalid_argument("cannot decode a watch frame");
         if (field.number == 1) out->type = field.bytes;
         if (field.number != 2) continue;
         std::string_view extension = field.bytes;
         while (!extension.empty()) {
-            if (!take_field(&extension, &field))
+            if (!wire::take_field(&extension, &field))
                 return base::invalid_argument("cannot decode the object in a watch frame");
             if (field.number == 1) out->envelope = field.bytes;
         }

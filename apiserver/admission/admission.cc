@@ -141,6 +141,25 @@ base::Task<void> Admission::ask_plugins(const api::ResourceInfo& resource,
     co_return base::Status();
 }
 
+namespace {
+
+// Adds its lifetime to the request's webhook time.
+class WebhookStopwatch {
+  public:
+    explicit WebhookStopwatch(const WriteContext& context) : total_(context.webhook_time) {}
+    ~WebhookStopwatch() {
+        if (total_ != nullptr) *total_ += std::chrono::steady_clock::now() - began_;
+    }
+    WebhookStopwatch(const WebhookStopwatch&) = delete;
+    WebhookStopwatch& operator=(const WebhookStopwatch&) = delete;
+
+  private:
+    std::chrono::nanoseconds* total_;
+    base::SteadyTime began_ = std::chrono::steady_clock::now();
+};
+
+}  // namespace
+
 struct Admission::Rounds {
     MutatingPolicies::Round of_policies;
     Webhooks::Round of_webhooks;
@@ -153,6 +172,7 @@ base::Task<bool> Admission::mutate(AdmittedWrite write, Rounds* rounds,
         CO_TRY(again, co_await mutating_policies_->mutate(write, &rounds->of_policies, context));
     }
     if (enabled("MutatingAdmissionWebhook")) {
+        const WebhookStopwatch stopwatch(context);
         CO_TRY(const bool more, co_await webhooks_->mutate(write, &rounds->of_webhooks, context));
         again = again || more;
     }
@@ -197,6 +217,7 @@ base::Task<void> Admission::confirm(const api::ResourceInfo& resource, AdmittedW
 base::Task<void> Admission::ask_others(AdmittedWrite write, const WriteContext& context) {
     if (enabled("ValidatingAdmissionPolicy"))
         CO_TRY_VOID(co_await policies_->judge(write, context));
+    const WebhookStopwatch stopwatch(context);
     if (enabled("ValidatingAdmissionWebhook"))
         CO_TRY_VOID(co_await webhooks_->validate(std::move(write), context));
     co_return base::Status();

@@ -43,11 +43,9 @@ base::Status add_topology_labels(const Admitting& write) {
     const auto& nodes = api::resource_of<core::Node>();
     const auto found = write.caches().of(nodes).find(nodes.storage_key("", pod->spec().nodename()));
     if (found == nullptr) return {};
-    const api::ObjectPtr node = found->object();
-    const auto& labels = api::meta_of(*node).labels();
     for (const char* key : {"topology.kubernetes.io/region", "topology.kubernetes.io/zone"})
-        if (const auto label = labels.find(key); label != labels.end())
-            (*pod->mutable_metadata()->mutable_labels())[key] = label->second;
+        if (const auto label = found->label(key))
+            (*pod->mutable_metadata()->mutable_labels())[key] = *label;
     return {};
 }
 

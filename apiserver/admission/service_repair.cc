@@ -42,7 +42,7 @@ base::Task<ServiceRepair::Records> ServiceRepair::read_records() {
     for (const auto& [key, cached] : addresses.objects()) {
         const auto address = api::as<api::networking::IPAddress>(cached->object());
         const auto& parent = address->spec().parentref();
-        Record& record = out[key];
+        Record& record = out[cached->key()];
         record.revision = cached->revision();
         record.is_ours = api::label(*address, kIpManagedBy) == kIpAllocator;
         if (parent.group().empty() && parent.resource() == "services")

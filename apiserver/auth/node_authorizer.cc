@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/codec/wire.h"
 #include "api/proto/certificates_v1.pb.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
@@ -37,8 +38,18 @@ AccessDecision allowed() {
 }
 
 // A pod that a node shows of its own accord gives it nothing.
-bool is_mirror(const core::Pod& pod) {
-    return pod.metadata().annotations().contains(kMirror);
+bool is_mirror(const Cached& pod) {
+    static constexpr int kAnnotations[] = {core::Pod::kMetadataFieldNumber,
+                                           api::meta::ObjectMeta::kAnnotationsFieldNumber};
+    return api::wire::find_in_map(pod.wire(), kAnnotations, kMirror).has_value();
+}
+
+// The references of a pod, if `name` can be among them.
+api::References references_naming(const Cached& pod, const std::string& name) {
+    static constexpr int kSpec[] = {core::Pod::kSpecFieldNumber};
+    const std::string_view spec = api::wire::find(pod.wire(), kSpec).value_or("");
+    if (spec.find(name) == std::string_view::npos) return {};
+    return api::references_of(*core::PodSpec::descriptor(), spec);
 }
 
 // The claim behind a volume of a pod; "" for volumes without one.
@@ -85,18 +96,16 @@ std::optional<std::string> node_of(const User& user) {
     return user.name.substr(kNodePrefix.size());
 }
 
-PodsOfNodes::PodsOfNodes(CacheSet& caches) : CacheIndex(caches, api::resource_of<core::Pod>()) {}
-
-std::string PodsOfNodes::prefix_of(std::string_view namespace_name) const {
-    return namespace_name.empty() ? ""
-                                  : api::resource_of<core::Pod>().storage_key(namespace_name, "");
-}
-
-void PodsOfNodes::remove(const CachedPtr& pod) {
-    const auto found = pods_.find(pod->node());
-    if (found == pods_.end()) return;
-    found->second.erase(pod->key());
-    if (found->second.empty()) pods_.erase(found);
+bool NodeAuthorizer::any_pod(const std::string& node, std::string_view namespace_name,
+                             const std::function<bool(const Cached&)>& matches) const {
+    const auto& pods = api::resource_of<core::Pod>();
+    bool found = false;
+    caches_.of(pods).for_each_on_node(node, pods.storage_key(namespace_name, ""),
+                                      [&](const CachedPtr& pod) {
+                                          found = matches(*pod) && !is_mirror(*pod);
+                                          return !found;
+                                      });
+    return found;
 }
 
 // The volume that is bound to what a pod mounts; null when there is none.
@@ -121,16 +130,17 @@ api::Ptr<core::PersistentVolume> NodeAuthorizer::volume_of(const core::Pod& pod,
 bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) const {
     const auto& name = object.name;
     const auto by_pod = [&](std::string_view ns, auto matches) {
-        return pods_.any(node, ns,
-                         [&](const core::Pod& pod) { return !is_mirror(pod) && matches(pod); });
+        return any_pod(node, ns, [&](const Cached& pod) {
+            return matches(api::as<core::Pod>(*pod.object()));
+        });
     };
     const auto claim = [&](const core::ObjectReference& ref) {
         return by_pod(ref.namespace_(),
                       [&](const core::Pod& pod) { return uses_claim(pod, ref.name()); });
     };
     if (object.resource == "configmaps")
-        return by_pod(object.namespace_name, [&](const core::Pod& pod) {
-            return api::references_of(pod.spec()).config_maps.contains(name);
+        return any_pod(node, object.namespace_name, [&](const Cached& pod) {
+            return references_naming(pod, name).config_maps.contains(name);
         });
     if (object.resource == "persistentvolumeclaims")
         return by_pod(object.namespace_name,
@@ -147,8 +157,8 @@ bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) 
         return is_for<api::storage::VolumeAttachment>(node, object, caches_);
     if (object.resource == "podcertificaterequests")
         return is_for<api::certificates::PodCertificateRequest>(node, object, caches_);
-    if (by_pod(object.namespace_name, [&](const core::Pod& pod) {
-            return api::references_of(pod.spec()).secrets.contains({"", name});
+    if (any_pod(node, object.namespace_name, [&](const Cached& pod) {
+            return references_naming(pod, name).secrets.contains({"", name});
         }))
         return true;
     // A secret may also be needed to mount a volume.
@@ -196,8 +206,10 @@ AccessDecision NodeAuthorizer::account_token(const std::string& node,
         return denied("can only create tokens for individual service accounts");
     if (!reads && request.subresource != "token")
         return denied("can only create token subresource of serviceaccount");
-    const bool runs = pods_.any(node, request.namespace_name, [&](const core::Pod& pod) {
-        return !is_mirror(pod) && pod.spec().serviceaccountname() == request.name;
+    static constexpr int kAccount[] = {core::Pod::kSpecFieldNumber,
+                                       core::PodSpec::kServiceAccountNameFieldNumber};
+    const bool runs = any_pod(node, request.namespace_name, [&](const Cached& pod) {
+        return api::wire::find(pod.wire(), kAccount).value_or("") == request.name;
     });
     if (runs && !request.namespace_name.empty()) return allowed();
     return denied(fmt::format("no relationship found between node '{}' and this object", node));

@@ -1,8 +1,13 @@
 #include "apiserver/cache/cached.h"
 
+#include <array>
+#include <mutex>
+
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/codec/wire.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/util.h"
 #include "apiserver/cache/stored_object.h"
 #include "base/log.h"
 #include "kinds/kind_rules.h"
@@ -12,67 +17,134 @@
 namespace apiserver {
 namespace {
 
+// Every built-in kind has its ObjectMeta here.
+constexpr int kMetadataField = 1;
+
 api::TypeMeta type_meta(const api::ResourceInfo& r) {
     return {r.api_version(), std::string(r.kind)};
 }
 
+bool is_pod_resource(const api::ResourceInfo& resource) {
+    return resource.group.empty() && resource.kind == "Pod";
+}
+
+// Held only to copy or set pointers, and never two at a time. One for each object would add 40
+// bytes to each.
+std::mutex& mutex_of(const Cached* object) {
+    struct alignas(64) Stripe {
+        std::mutex mutex;
+    };
+    static std::array<Stripe, 251> stripes;
+    return stripes[reinterpret_cast<std::uintptr_t>(object) % stripes.size()].mutex;
+}
+
+// Whether `message` begins with its metadata and has it only once, as message() requires.
+bool begins_with_metadata(std::string_view message) {
+    api::wire::Field field;
+    if (!api::wire::take_field(&message, &field) || field.number != kMetadataField ||
+        !field.is_delimited)
+        return false;
+    while (api::wire::take_field(&message, &field))
+        if (field.number == kMetadataField) return false;
+    return true;
+}
+
 }  // namespace
 
-Cached::Cached(const api::ResourceInfo& resource, std::string key, std::int64_t revision,
-               std::string bytes)
+struct Cached::Forms {
+    struct Encoded {
+        const char* type = nullptr;  // of an event: nearly all watchers see the same
+        net::SharedBytes bytes;
+    };
+    api::ObjectPtr object;
+    std::array<Encoded, static_cast<std::size_t>(Encoding::kCount)> encoded;
+    CachedPtr view;
+    Kept of_view;
+};
+
+struct Cached::Views {
+    std::weak_ptr<const Cached> last;  // shared as long as it is held
+    std::vector<CachedPtr> converted;
+};
+
+Cached::Cached(Private, const api::ResourceInfo& resource, std::int64_t generation, std::string key,
+               std::int64_t revision, std::string bytes)
     : resource_(resource),
+      generation_(generation),
       key_(std::move(key)),
       revision_(revision),
-      bytes_(std::move(bytes)),
-      generation_(resource.generation) {}
+      bytes_(std::move(bytes)) {}
+
+Cached::~Cached() = default;
 
 bool Cached::is_in(const api::ResourceInfo& resource) const {
     return &resource_ == &resource && generation_ == resource.generation;
 }
 
-struct Cached::Forms {
-    api::ObjectPtr object;
-    net::SharedBytes json;
-    net::SharedBytes protobuf;
-    net::SharedBytes event;
-    CachedPtr view;
-    Kept of_view;
-};
-
 Cached::Kept Cached::keep() const {
+    const std::lock_guard lock(mutex_of(this));
     if (auto kept = kept_.lock()) return kept;
-    auto kept = std::make_shared<Forms>(
-        Forms{object_.lock(), json_.lock(), protobuf_.lock(), event_.lock()});
+    // Not make_shared, whose whole allocation the weak pointer would retain.
+    Kept kept = std::make_unique<Forms>();
+    kept->object = object_.lock();
     kept_ = kept;
     return kept;
 }
 
-template <class T, class Make>
-std::shared_ptr<const T> Cached::once(std::weak_ptr<const T>* slot,
-                                      std::shared_ptr<const T> Forms::*form, Make make) const {
-    if (auto have = slot->lock()) return have;
-    std::shared_ptr<const T> made = make();
-    *slot = made;
-    if (const auto kept = kept_.lock()) (*kept).*form = made;
-    return made;
+bool Cached::index_in_place() {
+    static constexpr int kSelfLink[] = {kMetadataField,
+                                        api::meta::ObjectMeta::kSelfLinkFieldNumber};
+    if (!api::is_envelope(bytes_) || !resource_.has_own_message()) return false;
+    const auto envelope = api::decode_envelope(bytes_);
+    if (!envelope || envelope->type.kind != resource_.kind ||
+        envelope->type.api_version != resource_.storage_version ||
+        envelope->type.api_version != resource_.api_version())
+        return false;
+    const std::string_view message = envelope->raw;
+    // Only kube-apiserver writes a selfLink (is_written_by_go).
+    if (!api::wire::is_well_formed(*resource_.prototype().GetDescriptor(), message) ||
+        !begins_with_metadata(message) || api::wire::find(message, kSelfLink))
+        return false;
+    index(message);
+    return true;
+}
+
+void Cached::index(std::string_view wire) {
+    static constexpr int kNodeName[] = {api::core::Pod::kSpecFieldNumber,
+                                        api::core::PodSpec::kNodeNameFieldNumber};
+    wire_ = wire;
+    if (is_pod_resource(resource_)) node_ = api::wire::find(wire_, kNodeName).value_or("");
+}
+
+void Cached::index_digest(const api::Message& object) {
+    api::meta::PartialObjectMetadata labels;
+    *labels.mutable_metadata()->mutable_labels() = api::meta_of(object).labels();
+    digest_ = std::make_unique<const std::string>(
+        is_pod_resource(resource_) ? object.SerializeAsString() : labels.SerializeAsString());
+    index(*digest_);
+}
+
+std::optional<std::string_view> Cached::label(std::string_view key) const {
+    static constexpr int kLabels[] = {kMetadataField, api::meta::ObjectMeta::kLabelsFieldNumber};
+    return api::wire::find_in_map(wire_, kLabels, key);
 }
 
 std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, std::string key,
-                                           std::int64_t revision, std::string bytes,
-                                           api::ObjectPtr* decoded) {
-    std::shared_ptr<Cached> out(new Cached(resource, std::move(key), revision, std::move(bytes)));
+                                           std::int64_t revision, std::string bytes) {
+    auto out = std::make_shared<Cached>(Private(), resource, resource.generation, std::move(key),
+                                        revision, std::move(bytes));
+    if (out->index_in_place()) return out;
     auto object = out->decode();
     if (object != nullptr && is_written_by_go(*object)) {
         // Once, so that later decoding and the registry's comparison of bytes cost nothing extra.
         if (auto ours = normalize_envelope(resource, out->bytes_); !ours.empty()) {
             out->bytes_ = std::move(ours);
+            if (out->index_in_place()) return out;
             object = out->decode();
         }
     }
     if (object != nullptr) {
-        if (object->GetDescriptor() == api::core::Pod::descriptor())
-            out->node_ = api::as<api::core::Pod>(*object).spec().nodename();
-        if (decoded != nullptr) out->object_ = *decoded = object;
+        out->index_digest(*object);
         return out;
     }
     LOG_ERROR("apiserver", "revision {}: {}", revision, undecodable_value(out->key_).message);
@@ -80,11 +152,21 @@ std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, st
 }
 
 std::shared_ptr<const Cached> Cached::at(std::int64_t revision) const {
-    std::shared_ptr<Cached> out(new Cached(resource_, key_, revision, bytes_));
-    out->node_ = node_;
-    out->generation_ = generation_;
-    for (const auto& object : converted_)
-        out->converted_.push_back(object->at(revision));
+    auto out = std::make_shared<Cached>(Private(), resource_, generation_, key_, revision, bytes_);
+    if (digest_ != nullptr) {
+        out->digest_ = std::make_unique<const std::string>(*digest_);
+        out->index(*out->digest_);
+    } else if (!wire_.empty()) {
+        const auto offset = static_cast<std::size_t>(wire_.data() - bytes_.data());
+        out->index(std::string_view(out->bytes_).substr(offset, wire_.size()));
+    }
+    std::vector<CachedPtr> converted;
+    if (const std::lock_guard lock(mutex_of(this)); views_ != nullptr)
+        converted = views_->converted;
+    if (converted.empty()) return out;
+    out->views_ = std::make_unique<Views>();
+    for (const auto& object : converted)
+        out->views_->converted.push_back(object->at(revision));
     return out;
 }
 
@@ -102,14 +184,25 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
         if (auto converted = object->converted(resource)) return converted;
         if (&object->stored_in(resource) != &resource) return nullptr;
     }
-    if (auto view = object->view_.lock(); view && view->is_in(resource)) return view;
-    std::shared_ptr<Cached> view(
-        new Cached(resource, object->key_, object->revision_, object->bytes_));
+    CachedPtr last;
+    Kept kept;
+    {
+        const std::lock_guard lock(mutex_of(object.get()));
+        if (object->views_ != nullptr) last = object->views_->last.lock();
+        kept = object->kept_.lock();
+    }
+    if (last && last->is_in(resource)) return last;
+    // Not make_shared, as in keep().
+    const std::shared_ptr<Cached> view = std::make_unique<Cached>(
+        Private(), resource, resource.generation, object->key_, object->revision_, object->bytes_);
     view->source_ = object;
-    object->view_ = view;
-    if (const auto kept = object->kept_.lock()) {
+    Kept of_view = kept ? view->keep() : nullptr;
+    const std::lock_guard lock(mutex_of(object.get()));
+    if (object->views_ == nullptr) object->views_ = std::make_unique<Views>();
+    object->views_->last = view;
+    if (kept) {
         kept->view = view;
-        kept->of_view = view->keep();
+        kept->of_view = std::move(of_view);
     }
     return view;
 }
@@ -124,47 +217,98 @@ const api::ResourceInfo& Cached::stored_in(const api::ResourceInfo& resource) co
 
 void Cached::keep_converted(const std::shared_ptr<const Cached>& object,
                             const api::ResourceInfo& resource, const api::Message& converted) {
-    auto& kept = object->converted_;
+    auto view =
+        std::make_shared<Cached>(Private(), resource, resource.generation, object->key_,
+                                 object->revision_, api::to_json(converted, type_meta(resource)));
+    const std::lock_guard lock(mutex_of(object.get()));
+    if (object->views_ == nullptr) object->views_ = std::make_unique<Views>();
+    auto& kept = object->views_->converted;
     std::erase_if(kept, [&](const CachedPtr& old) { return &old->resource_ == &resource; });
-    std::shared_ptr<const Cached> view(new Cached(resource, object->key_, object->revision_,
-                                                  api::to_json(converted, type_meta(resource))));
     kept.push_back(std::move(view));
 }
 
 std::shared_ptr<const Cached> Cached::converted(const api::ResourceInfo& resource) const {
-    for (const auto& object : converted_)
+    const std::lock_guard lock(mutex_of(this));
+    if (views_ == nullptr) return nullptr;
+    for (const auto& object : views_->converted)
         if (object->is_in(resource)) return object;
     return nullptr;
 }
 
 api::ObjectPtr Cached::object() const {
-    return once(&object_, &Forms::object, [this]() -> api::ObjectPtr {
-        if (source_ != nullptr)
-            return kinds::rules_of(resource_).shown(resource_, source_->object(), revision_);
-        auto decoded = decode();
-        CHECK(decoded != nullptr, "{} decoded successfully when it was cached", key_);
-        return decoded;
-    });
+    std::unique_lock lock(mutex_of(this));
+    if (auto held = object_.lock()) return held;
+    lock.unlock();
+    api::ObjectPtr made =
+        source_ ? kinds::rules_of(resource_).shown(resource_, source_->object(), revision_)
+                : decode();
+    CHECK(made != nullptr, "{} was valid when it was cached", key_);
+    lock.lock();
+    object_ = made;
+    if (const auto kept = kept_.lock()) kept->object = made;
+    return made;
+}
+
+template <class Make>
+net::SharedBytes Cached::encoded(Encoding slot, const char* type, Make make) const {
+    std::unique_lock lock(mutex_of(this));
+    const Kept kept = kept_.lock();
+    auto* known = kept ? &kept->encoded[static_cast<std::size_t>(slot)] : nullptr;
+    if (known != nullptr && known->bytes && known->type == type) return known->bytes;
+    lock.unlock();
+    net::SharedBytes made = net::share(make());
+    if (known == nullptr) return made;
+    lock.lock();
+    *known = {type, made};
+    return made;
 }
 
 net::SharedBytes Cached::json() const {
-    return once(&json_, &Forms::json, [this] {
+    return encoded(Encoding::kJson, nullptr, [this] {
         auto ready = api::answer_as_stored(resource_, bytes_, revision_);
-        return net::share(ready ? std::move(*ready)
-                                : api::to_json(*object(), type_meta(resource_)));
+        return ready ? std::move(*ready) : api::to_json(*object(), type_meta(resource_));
     });
 }
 
 net::SharedBytes Cached::json_event(const char* type) const {
-    if (std::exchange(event_type_, type) != type) event_.reset();
-    return once(&event_, &Forms::event,
-                [&] { return net::share(api::json_watch_frame(type, *json())); });
+    return encoded(Encoding::kJsonEvent, type,
+                   [&] { return api::json_watch_frame(type, *json()); });
+}
+
+std::string Cached::message() const {
+    constexpr int kVersion = api::meta::ObjectMeta::kResourceVersionFieldNumber;
+    if (!is_protobuf()) return api::stable_bytes(*object());
+    std::string_view rest = wire_;
+    api::wire::Field stored;
+    CHECK(api::wire::take_field(&rest, &stored));
+    // The resourceVersion goes where an encoder would put it, in place of any that was stored.
+    std::string metadata;
+    metadata.reserve(stored.bytes.size() + 24);
+    bool has_version = false;
+    for (api::wire::Field field;;) {
+        const std::string_view before = stored.bytes;
+        const bool more = api::wire::take_field(&stored.bytes, &field);
+        if ((!more || field.number >= kVersion) && !std::exchange(has_version, true))
+            api::wire::append_field(&metadata, kVersion, std::to_string(revision_));
+        if (!more) break;
+        if (field.number != kVersion || !field.is_delimited)
+            metadata.append(before.substr(0, before.size() - stored.bytes.size()));
+    }
+    std::string out;
+    out.reserve(metadata.size() + rest.size() + 8);
+    api::wire::append_field(&out, kMetadataField, metadata);
+    out.append(rest);
+    return out;
 }
 
 net::SharedBytes Cached::protobuf() const {
-    return once(&protobuf_, &Forms::protobuf, [this] {
-        return net::share(api::encode_envelope(type_meta(resource_), *object()));
-    });
+    return encoded(Encoding::kProtobuf, nullptr,
+                   [this] { return api::encode_envelope_raw(type_meta(resource_), message()); });
+}
+
+net::SharedBytes Cached::protobuf_event(const char* type) const {
+    return encoded(Encoding::kProtobufEvent, type,
+                   [&] { return api::protobuf_watch_frame(type, *protobuf()); });
 }
 
 }  // namespace apiserver

@@ -1,8 +1,10 @@
 #pragma once
-// A stored object as the watch cache holds it, and what happened to it. API loop.
+// A stored object as the watch cache holds it, and a change to it. Any thread: all API workers
+// share the same objects. A view in another version belongs to the worker that asked for it.
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -11,17 +13,19 @@
 
 namespace apiserver {
 
-// One revision of one stored object. Immutable; what is made from its bytes is made at the first
-// asking and shared as long as anybody holds it, so that an event is encoded once for all its
-// watchers.
+// One revision of one stored object. It holds only the stored bytes. The decoded object is made on
+// demand and shared while anybody holds it; encodings are shared while anybody holds keep().
 class Cached {
   public:
     // Null when the bytes are no object of the resource (anybody may write below /registry):
-    // logged; the object still exists (ObjectCache::check_decodable). `decoded` gets object(),
-    // which then costs nothing. An object that kube-apiserver wrote is brought into our form.
+    // logged; the object still exists (ObjectCache::check_decodable). An object that
+    // kube-apiserver wrote is brought into our form.
     static std::shared_ptr<const Cached> make(const api::ResourceInfo& resource, std::string key,
-                                              std::int64_t revision, std::string bytes,
-                                              api::ObjectPtr* decoded = nullptr);
+                                              std::int64_t revision, std::string bytes);
+    ~Cached();
+    Cached(const Cached&) = delete;
+    Cached& operator=(const Cached&) = delete;
+
     // The same object as of another revision.
     std::shared_ptr<const Cached> at(std::int64_t revision) const;
     // The object in the version of `resource`; itself for the one that is stored. Null when a
@@ -44,56 +48,74 @@ class Cached {
     std::int64_t revision() const { return revision_; }
     // As we store it: upstream's protobuf envelope; of custom resources, JSON.
     const std::string& bytes() const { return bytes_; }
-    // Of a pod: the node that it is bound to. Each node selects its own pods by it: none has to be
-    // decoded for that.
-    const std::string& node() const { return node_; }
+
+    // These need no decoding. They describe the stored object, and are empty in a view.
+    // Of a pod: the node that it is bound to.
+    std::string_view node() const { return node_; }
+    std::optional<std::string_view> label(std::string_view key) const;
+    // The serialized message without its resourceVersion, for api/codec/wire.h. It is complete for
+    // pods and if is_protobuf(); otherwise it has only the labels.
+    std::string_view wire() const { return wire_; }
+    // Whether it is stored as the protobuf message of its resource.
+    bool is_protobuf() const { return !wire_.empty() && digest_ == nullptr; }
+
     // With metadata.resourceVersion set. Never null.
     api::ObjectPtr object() const;
     // Its JSON and its protobuf envelope as answers carry them.
     net::SharedBytes json() const;
     net::SharedBytes protobuf() const;
-    // Its JSON as a line of a watch. `type` is a literal: "ADDED".
+    // The message inside that envelope, as lists carry it.
+    std::string message() const;
+    // As a frame of a watch. `type` is a literal: "ADDED".
     net::SharedBytes json_event(const char* type) const;
+    net::SharedBytes protobuf_event(const char* type) const;
 
-    // While somebody holds this, what was and will be made of the object stays, its last view in
-    // another version too: watchers that read it at different times find what the first one made.
+    // While somebody holds this, what is made of the object stays, its last view in another version
+    // too: watchers that read it at different times find what the first one made.
     struct Forms;
     using Kept = std::shared_ptr<Forms>;
     Kept keep() const;
 
   private:
-    Cached(const api::ResourceInfo& resource, std::string key, std::int64_t revision,
-           std::string bytes);
+    struct Views;
+    struct Private {};
+
+  public:
+    // For std::make_shared.
+    Cached(Private, const api::ResourceInfo& resource, std::int64_t generation, std::string key,
+           std::int64_t revision, std::string bytes);
+
+  private:
     // Whether it is in the version of `resource` as that is defined now.
     bool is_in(const api::ResourceInfo& resource) const;
-    // What is in `slot`; else what `make` gives, which is put there, and as `form` with what is
-    // kept.
-    template <class T, class Make>
-    std::shared_ptr<const T> once(std::weak_ptr<const T>* slot,
-                                  std::shared_ptr<const T> Forms::*form, Make make) const;
+    // Sets wire_ and node_. False if the bytes cannot be used without decoding them.
+    bool index_in_place();
+    void index(std::string_view wire);
+    void index_digest(const api::Message& object);
+    // The kept encoding in `slot` if it has this `type`; otherwise what `make` gives.
+    enum class Encoding : std::uint8_t { kJson, kProtobuf, kJsonEvent, kProtobufEvent, kCount };
+    template <class Make>
+    net::SharedBytes encoded(Encoding slot, const char* type, Make make) const;
     // Null when the bytes are none.
     api::ObjectPtr decode() const;
     // What was kept; null when there is none.
     std::shared_ptr<const Cached> converted(const api::ResourceInfo& resource) const;
 
     const api::ResourceInfo& resource_;
+    // Of the definition of a custom resource when this was made.
+    std::int64_t generation_;
     std::string key_;
     std::int64_t revision_;
     std::string bytes_;
-    std::string node_;
-    // Of the definition of a custom resource when this was made.
-    std::int64_t generation_;
-    // Of a view in another version: what is stored. Its views are shared as long as one is held.
+    std::unique_ptr<const std::string> digest_;  // holds wire_, unless bytes_ does
+    std::string_view wire_;
+    std::string_view node_;
+    // Of a view in another version: what is stored.
     std::shared_ptr<const Cached> source_;
-    mutable std::weak_ptr<const Cached> view_;
-    mutable std::vector<std::shared_ptr<const Cached>> converted_;
+    // Guarded by mutex_of(this), as is the content of Forms.
     mutable std::weak_ptr<const api::Message> object_;
-    mutable std::weak_ptr<const std::string> json_;
-    mutable std::weak_ptr<const std::string> protobuf_;
-    // The last one asked for: nearly all watchers see the same type.
-    mutable std::weak_ptr<const std::string> event_;
-    mutable const char* event_type_ = nullptr;
     mutable std::weak_ptr<Forms> kept_;
+    mutable std::unique_ptr<Views> views_;
 };
 using CachedPtr = std::shared_ptr<const Cached>;
 

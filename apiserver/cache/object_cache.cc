@@ -19,6 +19,7 @@ constexpr std::string_view kRootEnd = "/registry0";  // '0' follows '/'
 constexpr std::size_t kPageBytes = 8 << 20;
 constexpr std::int64_t kFirstPage = 10;
 constexpr std::int64_t kMostAPage = 500;
+constexpr std::int64_t kFewKeys = 10 * kMostAPage;
 // How far back the store is asked what happened before the start, and how long that may take.
 constexpr std::int64_t kRecalled = 20'000;
 constexpr base::Millis kRecallTime{3000};
@@ -36,100 +37,167 @@ base::Error encrypted_store(std::string_view key) {
     return base::Error(base::Code::kUnimplemented, fmt::format("{}{}", key, kAdvice));
 }
 
+// 0 is for subscribers without a topic.
+std::size_t topic_hash(std::string_view topic) {
+    return topic.empty() ? 0 : std::hash<std::string_view>()(topic) | 1;
+}
+
+// Keys that split the rest of /registry/ into pages. A range with a limit still counts all keys up
+// to its end, so without them loading would take quadratic time.
+base::Task<std::deque<std::string>> page_ends(kvstore::Client* store, std::string from) {
+    constexpr std::int64_t kKeysAtOnce = 200 * kMostAPage;
+    std::deque<std::string> out;
+    for (bool more = true; more;) {
+        etcdserverpb::RangeRequest request;
+        request.set_key(from);
+        request.set_range_end(std::string(kRootEnd));
+        request.set_limit(kKeysAtOnce);
+        request.set_keys_only(true);
+        CO_TRY(const auto keys, co_await store->range(std::move(request)));
+        for (int i = kMostAPage; i < keys.kvs_size(); i += kMostAPage)
+            out.push_back(keys.kvs(i).key());
+        more = keys.more() && !out.empty();
+        if (more) from = out.back();
+    }
+    out.emplace_back(kRootEnd);
+    co_return out;
+}
+
 }  // namespace
 
 CachedPtr ObjectCache::find(std::string_view key) const {
-    const auto it = objects_.find(key);
-    return it == objects_.end() ? nullptr : it->second;
+    const auto it = objects().find(key);
+    return it == objects().end() ? nullptr : it->second;
 }
 
-void ObjectCache::for_each(std::string_view prefix,
-                           const std::function<bool(const CachedPtr&)>& f) const {
-    for (auto it = objects_.lower_bound(prefix);
-         it != objects_.end() && it->first.starts_with(prefix); ++it)
+void ObjectCache::for_each(std::string_view prefix, const Visit& f, std::string_view from) const {
+    for (auto it = objects().lower_bound(std::max(prefix, from));
+         it != objects().end() && it->first.starts_with(prefix); ++it)
         if (!f(it->second)) return;
 }
 
-std::size_t ObjectCache::count(std::string_view prefix) const {
-    std::size_t n = 0;
-    for (auto it = objects_.lower_bound(prefix);
-         it != objects_.end() && it->first.starts_with(prefix); ++it)
-        ++n;
-    return n;
+void ObjectCache::for_each_on_node(std::string_view node, std::string_view prefix, const Visit& f,
+                                   std::string_view from) const {
+    const auto& pods = content_.by_node;
+    for (auto it = pods.lower_bound({node, std::max(prefix, from)});
+         it != pods.end() && it->first.first == node && it->first.second.starts_with(prefix); ++it)
+        if (!f(it->second)) return;
+}
+
+std::size_t ObjectCache::count(std::string_view prefix, std::string_view from) const {
+    std::string end(prefix);
+    ++end.back();
+    if (from >= end) return 0;
+    return static_cast<std::size_t>(
+        std::distance(objects().lower_bound(std::max(prefix, from)), objects().lower_bound(end)));
 }
 
 base::Status ObjectCache::check_decodable(std::string_view key) const {
-    const auto it = undecodable_.lower_bound(key);
-    if (it == undecodable_.end() || (key.ends_with('/') ? !it->starts_with(key) : *it != key))
+    const auto it = content_.undecodable.lower_bound(key);
+    if (it == content_.undecodable.end() ||
+        (key.ends_with('/') ? !it->starts_with(key) : *it != key))
         return {};
     return undecodable_value(*it);
 }
 
 void ObjectCache::recalled(std::int64_t since) {
-    past_.move_to(&recent_, resource_, since, objects_);
+    past_.move_to(&content_.recent, resource_, since, objects());
 }
 
 void ObjectCache::clear() {
-    objects_.clear();
-    undecodable_.clear();
-    recent_.begin(0);
+    content_ = {};
     past_ = {};
-    tell_all([](Subscriber& s) { s.on_reset(); });
+    const auto told = subscribers_;
+    for (const auto& [place, subscriber] : told)
+        if (subscribers_.contains(place)) subscriber->on_reset();
+}
+
+void ObjectCache::subscribe(Subscriber* subscriber, std::string_view topic) {
+    subscriber->place_ = {topic_hash(topic), ++subscriptions_};
+    subscribers_.emplace(subscriber->place_, subscriber);
 }
 
 void ObjectCache::unsubscribe(Subscriber* subscriber) {
-    if (telling_)
-        std::replace(subscribers_.begin(), subscribers_.end(), subscriber,
-                     static_cast<Subscriber*>(nullptr));
-    else
-        std::erase(subscribers_, subscriber);
+    subscribers_.erase(subscriber->place_);
 }
 
-template <class Tell>
-void ObjectCache::tell_all(Tell tell) {
-    telling_ = true;
-    // Who joins meanwhile began with what is told here.
-    const std::size_t count = subscribers_.size();
-    for (std::size_t i = 0; i < count; ++i)
-        if (subscribers_[i] != nullptr) tell(*subscribers_[i]);
-    telling_ = false;
-    std::erase(subscribers_, nullptr);
+void ObjectCache::find_subscribers(std::string_view topic, std::vector<Place>* out) const {
+    const std::size_t hash = topic_hash(topic);
+    for (auto it = subscribers_.lower_bound({hash, 0});
+         it != subscribers_.end() && it->first.first == hash; ++it)
+        out->push_back(it->first);
 }
 
-void ObjectCache::apply(const kvstore::Event& event) {
+void ObjectCache::replace(const CachedPtr& previous, const CachedPtr& object) {
+    auto next = content_.objects.end();
+    if (previous) {
+        // Not assigned in place, because its key points into it.
+        next = content_.objects.erase(content_.objects.find(previous->key()));
+        if (!previous->node().empty()) content_.by_node.erase({previous->node(), previous->key()});
+    }
+    if (!object) return;
+    content_.objects.emplace_hint(next, object->key(), object);
+    if (!object->node().empty()) content_.by_node[{object->node(), object->key()}] = object;
+}
+
+void ObjectCache::load(const CachedPtr& object) {
+    if (object) replace(find(object->key()), object);
+}
+
+CacheEventPtr ObjectCache::apply(const kvstore::Event& event) {
     const auto record = kvstore::RecordView::parse(event.record);
     CHECK(record.has_value());
     auto made = std::make_shared<CacheEvent>();
     made->revision = record->mod_revision;
     made->previous = find(event.key);
-    // Held, so that the selectors of thousands of watchers look at objects that are decoded once.
-    api::ObjectPtr now;
-    if (!event.is_delete)
+    if (!event.is_delete) {
         made->object =
-            Cached::make(resource_, event.key, made->revision, std::string(record->value), &now);
-    if (!event.is_delete && !made->object) {
-        // The object still exists, so watchers must not see a deletion.
-        undecodable_.insert(event.key);
-        return;
-    }
-    undecodable_.erase(event.key);
-    if (made->object) {
-        objects_[event.key] = made->object;
-    } else {
-        if (!made->previous) return;
+            Cached::make(resource_, event.key, made->revision, std::string(record->value));
+        if (!made->object) {
+            // The object still exists, so watchers must not see a deletion.
+            content_.undecodable.insert(event.key);
+            return nullptr;
+        }
+    } else if (made->previous) {
         made->tombstone = made->previous->at(made->revision);
-        objects_.erase(event.key);
+    } else {
+        content_.undecodable.erase(event.key);
+        return nullptr;
     }
-    CacheEventPtr shared = std::move(made);
-    recent_.add(shared);
-    if (subscribers_.empty()) return;
-    const api::ObjectPtr before = shared->previous ? shared->previous->object() : nullptr;
-    const Cached::Kept kept = shared->shown().keep();
-    tell_all([&](Subscriber& s) { s.on_event(shared); });
+    apply(made);
+    return made;
 }
 
-CacheSet::CacheSet(base::Loop& loop, kvstore::Client& store)
-    : loop_(loop), store_(store), tasks_(loop) {
+void ObjectCache::apply(const CacheEventPtr& event) {
+    const Cached& shown = event->shown();
+    const std::string_view key = shown.key();
+    content_.undecodable.erase(shown.key());
+    replace(event->previous, event->object);
+    content_.recent.add(event, objects().size());
+    if (subscribers_.empty()) return;
+
+    // Collected first: a subscriber may leave, or add one that begins after this event.
+    std::vector<Place> told;
+    find_subscribers("", &told);
+    // Without a namespace, the prefix is empty.
+    const auto prefix = key.substr(0, key.find('/', resource_.storage_prefix.size() + 1) + 1);
+    const auto node_before = event->previous ? event->previous->node() : std::string_view();
+    for (const auto topic : {key, prefix, shown.node(), node_before})
+        if (!topic.empty()) find_subscribers(topic, &told);
+    if (told.empty()) return;
+    // In the order of subscription, and once, though two topics may be the same.
+    if (!std::ranges::is_sorted(told, {}, &Place::second))
+        std::ranges::sort(told, {}, &Place::second);
+    told.erase(std::unique(told.begin(), told.end()), told.end());
+    const Cached::Kept kept = shown.keep();
+    const Cached::Kept kept_before = event->previous ? event->previous->keep() : nullptr;
+    for (const Place& place : told)
+        if (const auto it = subscribers_.find(place); it != subscribers_.end())
+            it->second->on_event(event);
+}
+
+CacheSet::CacheSet(base::Loop& loop, kvstore::Client& store, CacheSet* sequencer)
+    : loop_(loop), store_(store), sequencer_(sequencer), tasks_(loop) {
     for (const auto& r : api::all_resources()) {
         if (r.storage_prefix.empty() || !api::is_stored_as_served(r)) continue;
         auto cache = std::make_unique<ObjectCache>(r, &revision_);
@@ -142,7 +210,9 @@ CacheSet::CacheSet(base::Loop& loop, kvstore::Client& store)
 
 CacheSet::~CacheSet() = default;
 
-void CacheSet::start() {
+void CacheSet::start(std::vector<CacheSet*> followers) {
+    CHECK(sequencer_ == nullptr);
+    followers_ = std::move(followers);
     tasks_.spawn("cache feed", feed());
 }
 
@@ -226,10 +296,13 @@ base::Task<std::int64_t> CacheSet::load() {
     std::int64_t at = 0;
     std::string from(kRoot);
     std::int64_t limit = kFirstPage;
-    for (;;) {
+    std::deque<std::string> ends{std::string(kRootEnd)};
+    for (bool first = true;; first = false) {
+        while (ends.front() <= from)
+            ends.pop_front();
         etcdserverpb::RangeRequest request;
         request.set_key(from);
-        request.set_range_end(std::string(kRootEnd));
+        request.set_range_end(ends.front());
         request.set_limit(limit);
         request.set_revision(at);
         CO_TRY(auto page, co_await store_.range(std::move(request)));
@@ -243,13 +316,17 @@ base::Task<std::int64_t> CacheSet::load() {
             auto* cache = cache_of_key(kv.key());
             if (cache == nullptr) continue;
             if (is_encrypted(kv.value())) co_return encrypted_store(kv.key());
-            if (auto object = Cached::make(cache->resource(), kv.key(), kv.mod_revision(),
-                                           std::move(*kv.mutable_value())))
-                cache->load(std::move(object));
+            if (const auto object = Cached::make(cache->resource(), kv.key(), kv.mod_revision(),
+                                                 std::move(*kv.mutable_value())))
+                cache->load(object);
             else
                 cache->load_undecodable(kv.key());
         }
-        if (!page.more()) co_return at;
+        if (!page.more()) from = ends.front();
+        if (from == kRootEnd) co_return at;
+        if (first && page.count() > kFewKeys) {
+            CO_TRY(ends, co_await page_ends(&store_, from));
+        }
     }
 }
 
@@ -300,9 +377,7 @@ base::Task<void> CacheSet::recall_since(std::int64_t since, std::int64_t at) {
 }
 
 base::Task<void> CacheSet::load_and_watch() {
-    ready_ = false;
-    for (auto& [prefix, cache] : caches_)
-        cache->clear();
+    reset();
     CO_TRY(const std::int64_t at, co_await load());
     known_since_ = at;
     for (auto& [prefix, cache] : caches_)
@@ -321,28 +396,41 @@ base::Task<void> CacheSet::load_and_watch() {
     // Who waits is told even if nothing was written since; a restored store may stand lower.
     revision_ = 0;
     advance(at);
+    publish_content();
     for (;;) {
         CO_TRY(auto update, co_await watcher_->next());
-        for (const auto& event : update.events)
-            if (auto* cache = cache_of_key(event->key)) cache->apply(*event);
+        std::vector<Change> changes;
+        for (auto& source : update.events) {
+            auto* cache = cache_of_key(source->key);
+            if (cache == nullptr) continue;
+            CacheEventPtr event = cache->apply(*source);
+            if (!followers_.empty()) changes.push_back({std::move(source), std::move(event)});
+        }
         advance(update.revision);
+        publish(std::move(changes), update.revision);
     }
 }
 
-base::Task<void> CacheSet::wait_for(std::int64_t revision, base::Millis timeout) {
-    if (ready_ && revision_ >= revision) co_return base::Status();
+base::Awaitable<bool> CacheSet::reach(std::int64_t revision, base::Millis timeout) {
     const Waiter waiter{revision, next_waiter_++};
-    auto timer = std::make_shared<base::Timer>(loop_);
-    timer->after(timeout, [this, waiter] {
+    base::Timer timer(loop_);
+    timer.after(timeout, [this, waiter] {
         if (auto late = waiters_.extract(waiter)) late.mapped()(false);
     });
     auto start = [this, waiter](base::UniqueFunction<void(bool)> resolve) {
         waiters_.emplace(waiter, std::move(resolve));
     };
+    co_return co_await base::suspend<bool>(std::move(start));
+}
+
+base::Task<void> CacheSet::wait_for(std::int64_t revision, base::Millis timeout) {
+    if (ready_ && revision_ >= revision) co_return base::Status();
     // Another key than ours may have moved the store on: ask for word of where it stands.
-    store_.request_progress();
-    const bool reached = co_await base::suspend<bool>(std::move(start));
-    timer->cancel();
+    if (sequencer_ == nullptr)
+        store_.request_progress();
+    else if (!ready_ || sequencer_->announced_ < revision)
+        sequencer_->loop_.post([&store = sequencer_->store_] { store.request_progress(); });
+    const bool reached = co_await reach(revision, timeout);
     if (!reached)
         co_return base::unavailable("the watch cache did not catch up with the datastore in time");
     co_return base::Status();

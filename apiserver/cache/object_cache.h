@@ -1,8 +1,12 @@
 #pragma once
 // The watch cache: every stored object of every resource, and the recent changes, fed by one watch
 // of the store. Reads, lists and watches of any number of clients are served from here; the store
-// is asked only where it stands. Lives on the API loop.
+// is asked only where it stands. Each API loop has its own CacheSet. Only the sequencer's watches
+// the store; those of the workers follow it, and share its objects.
 
+#include <absl/container/btree_map.h>
+
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -33,16 +37,34 @@ class ObjectCache {
         virtual void on_event(const CacheEventPtr& event) = 0;
         // The cache was loaded anew and cannot tell what happened between: the watch is over (410).
         virtual void on_reset() = 0;
+
+      private:
+        friend class ObjectCache;
+        // The hash of its topic, and the order of subscription.
+        std::pair<std::size_t, std::uint64_t> place_;
     };
+    // Everything but the subscribers. A copy shares the objects.
+    struct Content {
+        CachedObjects objects;
+        // The bound pods, by node and key.
+        absl::btree_map<std::pair<std::string_view, std::string_view>, CachedPtr> by_node;
+        std::set<std::string, std::less<>> undecodable;
+        RecentEvents recent;
+    };
+    // False ends the iteration.
+    using Visit = std::function<bool(const CachedPtr&)>;
 
     const api::ResourceInfo& resource() const { return resource_; }
     // Null when there is none.
     CachedPtr find(std::string_view key) const;
-    // In key order, from `prefix` on those that begin with it.
-    const std::map<std::string, CachedPtr, std::less<>>& objects() const { return objects_; }
-    void for_each(std::string_view prefix, const std::function<bool(const CachedPtr&)>& f) const;
-    // Number of objects that begin with `prefix`.
-    std::size_t count(std::string_view prefix) const;
+    const CachedObjects& objects() const { return content_.objects; }
+    // In key order, those that begin with `prefix` and are not before `from`.
+    void for_each(std::string_view prefix, const Visit& f, std::string_view from = {}) const;
+    // The same for the pods of one node.
+    void for_each_on_node(std::string_view node, std::string_view prefix, const Visit& f,
+                          std::string_view from = {}) const;
+    // How many for_each() would visit. `prefix` ends in '/'.
+    std::size_t count(std::string_view prefix, std::string_view from = {}) const;
     // InternalError, naming the key, if the value stored at `key` cannot be decoded. A `key` that
     // ends in '/' is a prefix. The methods above show the last decodable state of such an object,
     // or nothing: check this before reporting that an object does not exist.
@@ -50,46 +72,52 @@ class ObjectCache {
 
     // The events after `revision`, oldest first; false when some of them are no longer kept.
     bool events_since(std::int64_t revision, std::vector<CacheEventPtr>* out) const {
-        return recent_.since(revision, out);
+        return content_.recent.since(revision, out);
     }
     // Subscribers have been told of everything up to this revision.
     std::int64_t progress() const { return progress_ == nullptr ? 0 : *progress_; }
-    void subscribe(Subscriber* subscriber) { subscribers_.push_back(subscriber); }
+    // `topic` narrows the events that it is told of, to at least those of an object's key, of a
+    // namespace's key prefix, or of the pods of a node with that name. An event costs nothing for
+    // subscribers to other topics.
+    void subscribe(Subscriber* subscriber, std::string_view topic = {});
     // Also while subscribers are being told of something.
     void unsubscribe(Subscriber* subscriber);
 
     // The feed's side.
-    void load(CachedPtr object) {
-        if (object) objects_[object->key()] = std::move(object);
-    }
-    void load_undecodable(std::string key) { undecodable_.insert(std::move(key)); }
-    void loaded(std::int64_t revision) { recent_.begin(revision); }
+    void load(const CachedPtr& object);
+    void load_undecodable(std::string key) { content_.undecodable.insert(std::move(key)); }
+    void loaded(std::int64_t revision) { content_.recent.begin(revision); }
     // After loaded(): what had happened before, in order, and then the revision up to which that is
     // unknown.
     void recall(std::shared_ptr<const kvstore::Event> event) { past_.add(std::move(event)); }
     void recalled(std::int64_t since);
     void clear();
-    void apply(const kvstore::Event& event);
+    // Returns the change that subscribers were told of; null if there is none.
+    CacheEventPtr apply(const kvstore::Event& event);
+    // A follower's side: what another cache of the same resource has, and what its apply()
+    // returned.
+    const Content& content() const { return content_; }
+    void assign(Content content) { content_ = std::move(content); }
+    void apply(const CacheEventPtr& event);
 
   private:
-    template <class Tell>
-    void tell_all(Tell tell);
+    using Place = std::pair<std::size_t, std::uint64_t>;
+    void replace(const CachedPtr& previous, const CachedPtr& object);
+    void find_subscribers(std::string_view topic, std::vector<Place>* out) const;
 
     const api::ResourceInfo& resource_;
-    std::map<std::string, CachedPtr, std::less<>> objects_;
-    std::set<std::string, std::less<>> undecodable_;
-    RecentEvents recent_;
+    Content content_;
     PastEvents past_;  // empty but between loaded() and recalled()
     const std::int64_t* progress_;
-    // Null: has left while others were being told.
-    std::vector<Subscriber*> subscribers_;
-    bool telling_ = false;
+    absl::btree_map<Place, Subscriber*> subscribers_;
+    std::uint64_t subscriptions_ = 0;
 };
 
 // All caches and the watch that feeds them.
 class CacheSet {
   public:
-    CacheSet(base::Loop& loop, kvstore::Client& store);
+    // With a `sequencer`, which outlives it, this is a follower and is not started.
+    CacheSet(base::Loop& loop, kvstore::Client& store, CacheSet* sequencer = nullptr);
     ~CacheSet();
     CacheSet(const CacheSet&) = delete;
     CacheSet& operator=(const CacheSet&) = delete;
@@ -97,7 +125,8 @@ class CacheSet {
     base::Loop& loop() { return loop_; }
     // Starts the feed: loads everything, then watches; after trouble it loads again. The caches
     // do not become ready while the store holds values that kube-apiserver has encrypted.
-    void start();
+    // `followers` get every change in order, on their own loops, until stop() has returned.
+    void start(std::vector<CacheSet*> followers = {});
     base::Awaitable<void> stop();
 
     // CHECKs that the resource is stored.
@@ -115,7 +144,24 @@ class CacheSet {
     // Returns once the caches stand at `revision` or later; Unavailable (a timeout) otherwise.
     base::Task<void> wait_for(std::int64_t revision, base::Millis timeout);
 
+    // These make the workers of a process look like one server: a request on one worker is
+    // authorized, admitted and routed with everything that a client has heard from another.
+    // Any thread: a write to /registry/ at this revision is about to be acknowledged.
+    void announce(std::int64_t revision);
+    // Whether this follower lacks something that was announced, or that another has applied.
+    bool lags() const { return sequencer_ != nullptr && sequencer_->announced_ > revision_; }
+    // Returns when it has what it lacks now, or after a second.
+    base::Awaitable<void> catch_up();
+
   private:
+    struct Change {
+        std::shared_ptr<const kvstore::Event> source;
+        CacheEventPtr event;  // what the sequencer made of it; may be null
+    };
+    void reset();
+    void publish_content();
+    void publish(std::vector<Change> changes, std::int64_t revision);
+    base::Awaitable<bool> reach(std::int64_t revision, base::Millis timeout);
     base::Awaitable<void> feed();
     base::Task<void> load_and_watch();
     base::Task<std::int64_t> load();
@@ -129,6 +175,9 @@ class CacheSet {
 
     base::Loop& loop_;
     kvstore::Client& store_;
+    CacheSet* const sequencer_;
+    std::vector<CacheSet*> followers_;
+    std::atomic<std::int64_t> announced_ = 0;  // of the sequencer
     base::TaskGroup tasks_;
     std::map<std::string, std::unique_ptr<ObjectCache>, std::less<>>
         caches_;  // by prefix with '/' at its end

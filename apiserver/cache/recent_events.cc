@@ -23,10 +23,13 @@ void RecentEvents::begin(std::int64_t revision) {
     complete_since_ = revision;
 }
 
-void RecentEvents::add(CacheEventPtr event) {
+void RecentEvents::add(CacheEventPtr event, std::size_t objects) {
     bytes_ += event->shown().bytes().size();
     events_.push_back(std::move(event));
-    while (events_.size() > kRecentEvents || bytes_ > kRecentBytes) {
+    constexpr std::size_t kBytesEach = 4096;
+    const std::size_t grown = objects / 8;
+    while (events_.size() > std::max(kRecentEvents, grown) ||
+           bytes_ > std::max(kRecentBytes, grown * kBytesEach)) {
         const auto& oldest = events_.front();
         bytes_ -= oldest->shown().bytes().size();
         complete_since_ = oldest->revision;
@@ -54,7 +57,7 @@ void PastEvents::add(std::shared_ptr<const kvstore::Event> event) {
 }
 
 void PastEvents::move_to(RecentEvents* out, const api::ResourceInfo& resource, std::int64_t since,
-                         const Objects& now) {
+                         const CachedObjects& now) {
     out->begin(std::max(since, dropped_up_to_));
     std::unordered_map<std::string, CachedPtr> last;  // of the keys that were changed so far
     for (const auto& event : std::exchange(events_, {})) {

@@ -25,6 +25,7 @@ WriteContext RequestContext::write_context() {
     if (out.manager.empty()) out.manager = manager_of_agent(exchange->header("user-agent"));
     out.warnings = &warnings;
     out.trail = trail.get();
+    out.webhook_time = &webhook_time;
     out.term = api::LeaseTerm::parse(exchange->header(api::LeaseTerm::kHeader));
     return out;
 }

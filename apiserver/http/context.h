@@ -29,6 +29,7 @@ struct RequestContext {
     api::JsonProblems body_problems;              // keys that its YAML has twice
     base::WorkerPool* workers = nullptr;          // for what would hold the API loop up
     std::shared_ptr<audit::Trail> trail;          // null when it is in no audit log
+    std::chrono::nanoseconds webhook_time{0};     // spent waiting for admission webhooks
 
     WriteContext write_context();
 };

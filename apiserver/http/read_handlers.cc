@@ -6,6 +6,7 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/codec/wire.h"
 #include "api/codec/yaml.h"
 #include "api/status.h"
 #include "apiserver/http/answer.h"
@@ -15,7 +16,6 @@
 #include "apiserver/operations/read.h"
 #include "apiserver/operations/selection.h"
 #include "apiserver/server.h"
-#include "base/bytes.h"
 #include "kinds/kind_rules.h"
 #include "kinds/table.h"
 
@@ -77,12 +77,6 @@ base::Task<void> respond_json_list(std::shared_ptr<RequestContext> context, List
     co_return co_await answer.finish(std::move(out));
 }
 
-void append_field(std::string* out, std::uint32_t number, std::string_view bytes) {
-    base::append_varint(out, number << 3 | 2);
-    base::append_varint(out, bytes.size());
-    out->append(bytes);
-}
-
 // The envelope begins with the size of all, so it is answered as a whole.
 base::Task<void> respond_protobuf_list(std::shared_ptr<RequestContext> context, ListPage page,
                                        api::TypeMeta type) {
@@ -92,20 +86,17 @@ base::Task<void> respond_protobuf_list(std::shared_ptr<RequestContext> context, 
     if (page.remaining > 0) meta.set_remainingitemcount(page.remaining);
     // Lists are the same two fields everywhere: ListMeta and items.
     std::string raw;
-    append_field(&raw, 1, meta.SerializeAsString());
+    api::wire::append_field(&raw, 1, meta.SerializeAsString());
     std::size_t rest_at = kPiece;
     for (const auto& item : page.items) {
         if (raw.size() >= rest_at) {
             CO_TRY_VOID(co_await base::sleep_for(base::Millis(0)));
             rest_at = raw.size() + kPiece;
         }
-        if (!context->accepted.as.empty()) {
-            append_field(&raw, 2, partial_metadata_message(*item->object()));
-            continue;
-        }
-        const auto encoded = item->protobuf();
-        CO_TRY(const auto envelope, api::decode_envelope(*encoded));
-        append_field(&raw, 2, envelope.raw);
+        api::wire::append_field(&raw, 2,
+                                context->accepted.as.empty()
+                                    ? item->message()
+                                    : partial_metadata_message(*item->object()));
     }
     LongAnswer answer(context, context->accepted.content_type());
     co_return co_await answer.finish(api::encode_envelope_raw(type, raw));

@@ -126,6 +126,67 @@ base::Task<ListPage> list_at(Registry& registry, const api::ResourceInfo* resour
     }
 }
 
+// What the objects that changed since a revision were then, by key. Null: there was none.
+using Undone = std::map<std::string_view, CachedPtr>;
+
+// A page from the cache, from the key `from` on, with the changes in `undone` taken back.
+ListPage page_of(const ObjectCache& cache, const Selection& selection, std::int64_t limit,
+                 std::int64_t revision, const std::string& from, const Undone& undone) {
+    ListPage page;
+    page.revision = revision;
+    const auto add = [&](const CachedPtr& object) {
+        if (limit > 0 && std::ssize(page.items) == limit) {
+            page.continue_token =
+                encode_token({revision, object->key().substr(selection.prefix().size())});
+            return false;
+        }
+        page.items.push_back(object);
+        return true;
+    };
+    auto old = undone.begin();
+    const auto add_old_before = [&](const std::string* key) {
+        for (; old != undone.end() && (key == nullptr || old->first < *key); ++old)
+            if (old->second && selection.matches(*old->second) && !add(old->second)) return false;
+        return true;
+    };
+    const auto add_current = [&](const CachedPtr& object) {
+        return add_old_before(&object->key()) && (undone.contains(object->key()) || add(object));
+    };
+    selection.for_each(cache, add_current, from);
+    if (page.continue_token.empty()) add_old_before(nullptr);
+    if (page.continue_token.empty() || !selection.everything()) return page;
+    page.remaining =
+        static_cast<std::int64_t>(cache.count(selection.prefix(), from)) - std::ssize(page.items);
+    for (const auto& [key, object] : undone)
+        page.remaining += (object ? 1 : 0) - (cache.find(key) ? 1 : 0);
+    return page;
+}
+
+// A page as it was at a revision: from the cache, if that still has the changes since.
+base::Task<ListPage> list_past(Registry& registry, const api::ResourceInfo* resource,
+                               Selection selection, std::int64_t limit, ContinueToken token) {
+    // A compacted revision is expired, whatever the cache remembers.
+    etcdserverpb::RangeRequest probe;
+    probe.set_key(selection.prefix());
+    probe.set_revision(std::max<std::int64_t>(token.revision, 0));
+    probe.set_count_only(true);
+    const auto kept = co_await registry.store().range(std::move(probe));
+    const auto& cache = registry.caches().of(*resource);
+    std::vector<CacheEventPtr> since;
+    if (!kept || token.revision <= 0 || !registry.caches().ready() ||
+        token.revision > registry.caches().revision() ||
+        !cache.check_decodable(selection.prefix()) || !cache.events_since(token.revision, &since))
+        co_return co_await list_at(registry, resource, std::move(selection), limit,
+                                   std::move(token));
+    const std::string from = selection.prefix() + token.start;
+    Undone undone;
+    for (const auto& event : since)
+        if (const auto& key = event->shown().key();
+            key >= from && key.starts_with(selection.prefix()))
+            undone.try_emplace(key, event->previous);
+    co_return page_of(cache, selection, limit, token.revision, from, undone);
+}
+
 base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selection selection) {
     const auto& options = query.options;
     CO_TRY(const std::int64_t version, parse_number(options.resource_version, "resourceVersion"));
@@ -135,8 +196,8 @@ base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selectio
             "specifying resource version is not allowed when using continue");
     if (!options.continue_token.empty()) {
         CO_TRY(auto token, decode_token(options.continue_token));
-        co_return co_await list_at(registry, query.resource, std::move(selection), options.limit,
-                                   std::move(token));
+        co_return co_await list_past(registry, query.resource, std::move(selection), options.limit,
+                                     std::move(token));
     }
     if (options.resource_version.empty()) {
         CO_TRY_VOID(co_await registry.caches().wait_fresh());
@@ -146,34 +207,19 @@ base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selectio
     // A page of a version means that very one, said or not.
     if (match == "Exact" || (match.empty() && version > 0 && options.limit > 0)) {
         ContinueToken token{version, ""};
-        auto page = co_await list_at(registry, query.resource, std::move(selection), options.limit,
-                                     std::move(token));
+        auto page = co_await list_past(registry, query.resource, std::move(selection),
+                                       options.limit, std::move(token));
         if (!page && api::is_expired(page.error()))
             co_return api::expired(version, registry.caches().revision());
         co_return page;
     }
 
-    ListPage page;
-    page.revision = registry.caches().revision();
     auto& cache = registry.caches().of(*query.resource);
     const bool one_object =
         !query.name.empty() && (!query.resource->namespaced || !query.namespace_name.empty());
     CO_TRY_VOID(
         cache.check_decodable(one_object ? selection.prefix() + query.name : selection.prefix()));
-    cache.for_each(selection.prefix(), [&](const CachedPtr& object) {
-        if (!selection.matches(*object)) return true;
-        if (options.limit > 0 && static_cast<std::int64_t>(page.items.size()) == options.limit) {
-            page.continue_token =
-                encode_token({page.revision, object->key().substr(selection.prefix().size())});
-            return false;
-        }
-        page.items.push_back(object);
-        return true;
-    });
-    if (!page.continue_token.empty() && selection.everything())
-        page.remaining =
-            static_cast<std::int64_t>(cache.count(selection.prefix()) - page.items.size());
-    co_return page;
+    co_return page_of(cache, selection, options.limit, registry.caches().revision(), "", {});
 }
 
 base::Task<ListPage> list_components(Registry& registry, ListQuery query) {

@@ -2,17 +2,41 @@
 
 #include <fmt/format.h>
 
+#include "api/codec/wire.h"
 #include "api/status.h"
 #include "kinds/kind_rules.h"
 #include "kinds/selectable.h"
+#include "schema/conversion/conversion.h"
 #include "schema/custom_resource.h"
 
 namespace apiserver {
+namespace {
+
+// The field numbers of a path such as "spec.clusterIP"; empty unless it leads to a single string.
+std::vector<int> wire_path(const google::protobuf::Descriptor* type, std::string_view path) {
+    std::vector<int> out;
+    for (;;) {
+        const auto dot = path.find('.');
+        const auto* field =
+            type == nullptr ? nullptr : type->FindFieldByName(std::string(path.substr(0, dot)));
+        if (field == nullptr || field->is_repeated()) return {};
+        out.push_back(field->number());
+        if (dot == std::string_view::npos)
+            return field->cpp_type() == field->CPPTYPE_STRING ? out : std::vector<int>();
+        type = field->message_type();
+        path.remove_prefix(dot + 1);
+    }
+}
+
+}  // namespace
+
 base::Result<Selection> Selection::parse(const api::ResourceInfo& resource,
                                          std::string namespace_name, std::string name,
                                          std::string_view labels, std::string_view fields) {
     Selection out;
     out.prefix_ = resource.storage_key(namespace_name, "");
+    out.in_namespace_ = resource.namespaced && !namespace_name.empty();
+    out.spans_namespaces_ = resource.namespaced && namespace_name.empty();
     if (!name.empty()) out.name_ = "/" + name;
     auto parsed_labels = api::LabelSelector::parse(labels);
     if (!parsed_labels) return api::bad_request(parsed_labels.error().message);
@@ -43,17 +67,66 @@ base::Result<Selection> Selection::parse(const api::ResourceInfo& resource,
         out.name_ = "/" + *one;
     if (const auto* node = out.fields_.required("spec.nodeName"); node && resource.kind == "Pod")
         out.node_ = *node;
+    // With a slash, a name would match the end of a namespace too.
+    const bool is_plain_name = out.name_.size() > 1 && out.name_.rfind('/') == 0;
+    auto& terms = out.fields_.terms();
+    std::erase_if(terms, [&](const auto& term) {
+        if (!term.equal) return false;
+        if (term.field == "metadata.name") return is_plain_name && "/" + term.value == out.name_;
+        return term.field == "spec.nodeName" && term.value == out.node_;
+    });
+    terms.shrink_to_fit();
+    if (!resource.has_own_message()) return out;
+    const auto* type = api::stored_as(resource).prototype().GetDescriptor();
+    for (const auto& term : terms)
+        out.wire_paths_.push_back(wire_path(type, term.field));
+    if (std::ranges::any_of(out.wire_paths_, [](const auto& path) { return path.empty(); }))
+        out.wire_paths_.clear();
     return out;
 }
 
+std::string Selection::topic() const {
+    if (is_one_key()) return prefix_ + name_.substr(1);
+    if (node_ && !node_->empty()) return *node_;
+    return in_namespace_ ? prefix_ : "";
+}
+
+void Selection::for_each(const ObjectCache& cache, const ObjectCache::Visit& visit,
+                         std::string_view from) const {
+    const auto filtered = [&](const CachedPtr& object) {
+        return !matches(*object) || visit(object);
+    };
+    if (is_one_key()) {
+        if (const auto object = cache.find(topic()); object && object->key() >= from)
+            filtered(object);
+    } else if (node_ && !node_->empty()) {
+        cache.for_each_on_node(*node_, prefix_, filtered, from);
+    } else {
+        cache.for_each(prefix_, filtered, from);
+    }
+}
+
 bool Selection::matches(const Cached& object) const {
-    if (!object.key().ends_with(name_)) return false;
+    if (!name_.empty() && !object.key().ends_with(name_)) return false;
     if (node_ && object.node() != *node_) return false;
-    if (labels_.empty() && fields_.empty()) return true;
-    const auto held = object.object();
-    if (!labels_.matches(api::meta_of(*held).labels())) return false;
-    return fields_.matches(
-        [&](std::string_view path) { return kinds::selectable_field(*held, path); });
+    for (const auto& requirement : labels_.requirements()) {
+        const auto found = object.label(requirement.key);
+        const std::string value(found.value_or(""));
+        if (!requirement.matches(found ? &value : nullptr)) return false;
+    }
+    return fields_.empty() || matches_fields(object);
+}
+
+bool Selection::matches_fields(const Cached& object) const {
+    if (wire_paths_.empty() || !object.is_protobuf()) {
+        const auto held = object.object();
+        return fields_.matches(
+            [&](std::string_view path) { return kinds::selectable_field(*held, path); });
+    }
+    return std::ranges::equal(
+        fields_.terms(), wire_paths_, [&](const auto& term, const auto& path) {
+            return (api::wire::find(object.wire(), path).value_or("") == term.value) == term.equal;
+        });
 }
 
 bool Selection::matches_shown(const Cached& object) const {

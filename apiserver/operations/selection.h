@@ -21,8 +21,13 @@ class Selection {
     // Keys in the store begin with this.
     const std::string& prefix() const { return prefix_; }
     bool everything() const {
-        return labels_.empty() && fields_.empty() && !needs_shown() && name_.empty();
+        return labels_.empty() && fields_.empty() && !needs_shown() && name_.empty() && !node_;
     }
+    // For ObjectCache::subscribe().
+    std::string topic() const;
+    // Visits the objects that match, in key order from `from` on, through the narrowest index.
+    void for_each(const ObjectCache& cache, const ObjectCache::Visit& visit,
+                  std::string_view from = {}) const;
     // Of an object as it is stored.
     bool matches(const Cached& object) const;
     // Where a webhook converts objects, only the version that is asked for has the fields to select
@@ -31,12 +36,19 @@ class Selection {
     bool matches_shown(const Cached& object) const;
 
   private:
+    bool is_one_key() const { return !name_.empty() && !spans_namespaces_; }
+    bool matches_fields(const Cached& object) const;
+
     std::string prefix_;
     std::string name_;  // with a slash in front, as keys end; "" for any
     std::optional<std::string> node_;
     api::LabelSelector labels_;
-    api::FieldSelector fields_;
+    api::FieldSelector fields_;  // without the terms that name_ and node_ stand for
+    // For each of those terms, its field numbers; empty unless all are plain strings.
+    std::vector<std::vector<int>> wire_paths_;
     api::FieldSelector shown_fields_;
+    bool spans_namespaces_ = false;
+    bool in_namespace_ = false;
 };
 
 }  // namespace apiserver

@@ -4,19 +4,21 @@
 
 namespace apiserver {
 
-CacheWatch::CacheWatch(base::Loop& loop, ObjectCache& cache, Options options)
-    : cache_(cache), options_(std::move(options)), bookmark_(loop) {}
+CacheWatch::CacheWatch(WatchSet& set, ObjectCache& cache, Options options)
+    : set_(set),
+      cache_(cache),
+      options_(std::move(options)),
+      began_(std::chrono::steady_clock::now()) {}
 
-base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(base::Loop& loop, ObjectCache& cache,
+base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(WatchSet& set, ObjectCache& cache,
                                                            std::int64_t revision, Options options) {
-    std::shared_ptr<CacheWatch> watch(new CacheWatch(loop, cache, std::move(options)));
+    std::shared_ptr<CacheWatch> watch(new CacheWatch(set, cache, std::move(options)));
     const Options& o = watch->options_;
     std::vector<CacheEventPtr> missed;
     if (o.since == 0 || o.initial_events) {
         TRY_VOID(cache.check_decodable(o.selection.prefix()));
-        cache.for_each(o.selection.prefix(), [&](const CachedPtr& object) {
-            if (o.selection.matches(*object))
-                watch->queue_.push_back({{WatchItem::Type::kAdded, object}});
+        o.selection.for_each(cache, [&](const CachedPtr& object) {
+            watch->queue_.push_back({{WatchItem::Type::kAdded, object}});
             return true;
         });
         if (o.initial_events)
@@ -28,18 +30,34 @@ base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(base::Loop& loop, Obj
         return api::expired(o.since, revision);
     }
     watch->initial_ = watch->queue_.size();
-    cache.subscribe(watch.get());
-    if (o.bookmarks)
-        watch->bookmark_.every(kBookmarkEvery, [w = watch.get()] { w->add_bookmark(); });
+    cache.subscribe(watch.get(), o.selection.topic());
+    set.schedule(watch.get(), watch->began_);
     return watch;
 }
 
+base::SteadyTime CacheWatch::next_due(base::SteadyTime now) const {
+    // The last one lets the next watch begin where this one ends, also where nothing has happened.
+    constexpr base::Millis kLastBookmark{500};
+    constexpr base::Millis kFirstBookmark{15'000};
+    const auto end =
+        options_.timeout > base::Millis(0) ? began_ + options_.timeout : base::SteadyTime::max();
+    if (!options_.bookmarks || end - kLastBookmark <= now) return end;
+    const base::Millis phase(options_.bookmark_group %
+                             static_cast<std::size_t>(kBookmarkEvery.count()));
+    const auto after = std::max(now, began_ + kFirstBookmark);
+    const auto tick = after - (after.time_since_epoch() + phase) % kBookmarkEvery + kBookmarkEvery;
+    return std::min(tick, end - kLastBookmark);
+}
+
 void CacheWatch::add_bookmark() {
-    push({WatchItem::Type::kBookmark, nullptr, cache_.progress()});
+    WatchItem item{WatchItem::Type::kBookmark, nullptr, cache_.progress()};
+    if (!queue_.empty() || !offer(item)) push(std::move(item));
 }
 
 CacheWatch::~CacheWatch() {
+    if (over_) return;
     cache_.unsubscribe(this);
+    set_.remove(this);
 }
 
 // A change of an object into the selection is an addition to who watches, one out of it a deletion.
@@ -62,14 +80,24 @@ std::optional<WatchItem> CacheWatch::select(const CacheEvent& event) const {
 }
 
 void CacheWatch::on_event(const CacheEventPtr& event) {
-    if (auto item = select(*event); item && !offer(*item)) push(std::move(*item));
+    auto item = select(*event);
+    if (!item) return;
+    const bool defer = waiting_ && reader_ && (deferred_ || set_.should_defer(*event));
+    if (defer || !queue_.empty() || !offer(*item)) push(std::move(*item), defer);
 }
 
-// Somebody waits only while the queue is empty, so nothing is overtaken.
+void CacheWatch::deliver() {
+    deferred_ = false;
+    while (!queue_.empty() && offer(queue_.front().item))
+        drop_front();
+    if (!queue_.empty()) wake();
+}
+
 bool CacheWatch::offer(const WatchItem& item) {
     if (!waiting_ || !reader_ || options_.selection.needs_shown()) return false;
     const auto* resource = options_.resource;
-    if (resource == nullptr || resource == &item.object->resource()) return reader_(item);
+    if (resource == nullptr || !item.object || resource == &item.object->resource())
+        return reader_(item);
     const WatchItem shown{item.type, Cached::in_version(item.object, *resource)};
     return shown.object && reader_(shown);
 }
@@ -78,7 +106,9 @@ void CacheWatch::on_reset() {
     end(api::expired_reset());
 }
 
-void CacheWatch::push(WatchItem item) {
+void CacheWatch::push(WatchItem item, bool defer) {
+    // More than fills a few packets gains nothing by waiting.
+    constexpr std::size_t kMaxDeferredBytes = 64 << 10;
     if (over_) return;
     const std::size_t bytes = item.object ? item.object->bytes().size() : 0;
     if (queue_.size() - initial_ >= kMaxQueued ||
@@ -90,7 +120,8 @@ void CacheWatch::push(WatchItem item) {
     queued_bytes_ += bytes;
     if (item.object) item.kept = item.object->keep();
     queue_.push_back({std::move(item), bytes});
-    wake();
+    if (!defer || queued_bytes_ > kMaxDeferredBytes) return deliver();
+    if (!std::exchange(deferred_, true)) set_.defer(weak_from_this());
 }
 
 void CacheWatch::end(base::Status why) {
@@ -98,7 +129,7 @@ void CacheWatch::end(base::Status why) {
     over_ = true;
     ended_ = std::move(why);
     cache_.unsubscribe(this);
-    bookmark_.cancel();
+    set_.remove(this);
     wake();
 }
 
@@ -152,7 +183,7 @@ std::optional<WatchItem> CacheWatch::take() {
 
 std::optional<WatchItem> CacheWatch::pop() {
     if (queue_.empty()) return std::nullopt;
-    auto& [first, bytes] = queue_.front();
+    WatchItem& first = queue_.front().item;
     if (const auto* resource = options_.resource) {
         CachedPtr shown = Cached::in_version(first.object, *resource);
         CachedPtr previous = Cached::in_version(first.previous, *resource);
@@ -161,10 +192,14 @@ std::optional<WatchItem> CacheWatch::pop() {
         first.previous = std::move(previous);
     }
     std::optional<WatchItem> out(std::move(first));
-    queued_bytes_ -= bytes;
+    drop_front();
+    return out;
+}
+
+void CacheWatch::drop_front() {
+    queued_bytes_ -= queue_.front().bytes;
     queue_.pop_front();
     if (initial_ > 0) --initial_;
-    return out;
 }
 
 }  // namespace apiserver

@@ -2,14 +2,15 @@
 // A client's watch: the initial state or what happened since its version, then every change that it
 // selects, with bookmarks. Serves the HTTP stream and the in-process client alike. API loop.
 
-#include <deque>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <vector>
 
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/operations/selection.h"
+#include "apiserver/operations/watch_set.h"
 
 namespace apiserver {
 
@@ -25,7 +26,10 @@ struct WatchItem {
     CachedPtr previous;
 };
 
-class CacheWatch final : public ObjectCache::Subscriber {
+// A cluster has hundreds of thousands, nearly all idle. So an idle one has no timer, coroutine or
+// buffer of its own.
+class CacheWatch final : public ObjectCache::Subscriber,
+                         public std::enable_shared_from_this<CacheWatch> {
   public:
     struct Options {
         Selection selection;
@@ -38,12 +42,20 @@ class CacheWatch final : public ObjectCache::Subscriber {
         // The whole state first, then a bookmark that says so.
         bool initial_events = false;
         bool bookmarks = false;
+        // It is not cancelled when the definition of a custom `resource` changes.
+        bool survives_redefinition = false;
+        // Watches with the same number get their bookmarks together, so that those of one client
+        // share a packet.
+        std::size_t bookmark_group = 0;
+        // After this it is cancelled. 0: never.
+        base::Millis timeout{0};
     };
     // Expired (410) when what happened since is no longer kept.
-    static base::Result<std::shared_ptr<CacheWatch>> open(base::Loop& loop, ObjectCache& cache,
+    static base::Result<std::shared_ptr<CacheWatch>> open(WatchSet& set, ObjectCache& cache,
                                                           std::int64_t revision, Options options);
     ~CacheWatch() override;
 
+    const Options& options() const { return options_; }
     // Behind what is queued.
     void add_bookmark();
 
@@ -51,8 +63,14 @@ class CacheWatch final : public ObjectCache::Subscriber {
     base::Awaitable<std::optional<WatchItem>> next();
     // The next item if there is one already that nobody has to convert.
     std::optional<WatchItem> take();
-    // While next() waits, a new item is first offered to `reader`, which says whether it took it:
-    // that is cheaper than waking a coroutine for each. Null: to nobody.
+    // Whether next() would wait.
+    bool is_idle() const { return queue_.empty() && !over_; }
+    // Instead of next(), while it is idle: `wake` is called once, when it no longer is. It must
+    // not destroy the watch.
+    void when_ready(base::UniqueFunction<void(int)> wake) { waiting_ = std::move(wake); }
+    // While somebody waits, a new item is first offered to `reader`, which says whether it took
+    // it: that is cheaper than waking a coroutine for each. It must not end the watch. Null: to
+    // nobody.
     using Reader = std::function<bool(const WatchItem&)>;
     void offer_to(Reader reader) { reader_ = std::move(reader); }
     // Ends a pending next(), too.
@@ -64,7 +82,13 @@ class CacheWatch final : public ObjectCache::Subscriber {
     void on_reset() override;
 
   private:
-    CacheWatch(base::Loop& loop, ObjectCache& cache, Options options);
+    friend class WatchSet;
+    CacheWatch(WatchSet& set, ObjectCache& cache, Options options);
+    // When the next bookmark or the timeout after `now` is due.
+    base::SteadyTime next_due(base::SteadyTime now) const;
+    // Offers what was deferred, and wakes the reader for the rest.
+    void deliver();
+    void drop_front();
     std::optional<WatchItem> select(const CacheEvent& event) const;
     // The first of the queue, if nobody has to convert it.
     std::optional<WatchItem> pop();
@@ -72,7 +96,7 @@ class CacheWatch final : public ObjectCache::Subscriber {
     base::Task<void> convert();
     // Whether `reader_` took it.
     bool offer(const WatchItem& item);
-    void push(WatchItem item);
+    void push(WatchItem item, bool defer = false);
     void end(base::Status why);
     void wake();
 
@@ -83,20 +107,23 @@ class CacheWatch final : public ObjectCache::Subscriber {
     static constexpr std::size_t kMaxQueuedBytes = 16 << 20;
     static constexpr base::Millis kBookmarkEvery{60'000};
 
+    WatchSet& set_;
     ObjectCache& cache_;
     Options options_;
     struct Queued {
         WatchItem item;
         std::size_t bytes = 0;
     };
-    std::deque<Queued> queue_;
+    std::list<Queued> queue_;
     std::size_t queued_bytes_ = 0;
     // How many in the queue are of the beginning.
     std::size_t initial_ = 0;
-    base::Timer bookmark_;
+    base::SteadyTime began_;
+    WatchSet::Place place_;
     base::UniqueFunction<void(int)> waiting_;
     Reader reader_;
     bool over_ = false;
+    bool deferred_ = false;
     base::Status ended_;
 };
 

@@ -61,7 +61,9 @@ class ApiServices::Watch final : public ObjectCache::Subscriber {
     }
     ~Watch() override { cache_.unsubscribe(this); }
     void on_event(const CacheEventPtr& event) override {
-        owner_.on_change(*event->shown().object());
+        // Services and their slices matter only to known servers, and are not decoded otherwise.
+        if (&cache_ == &owner_.cache_ || !owner_.versions_.empty())
+            owner_.on_change(*event->shown().object());
     }
     void on_reset() override {}  // all are looked at anyway
 

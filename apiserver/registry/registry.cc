@@ -185,7 +185,10 @@ base::Task<std::optional<std::int64_t>> Registry::commit(const api::ResourceInfo
     auto committing = term ? commit_in_term(store_, caches_, std::move(txn), std::move(*term))
                            : store_.txn(std::move(txn));
     CO_TRY(auto done, co_await std::move(committing));
-    if (done.succeeded()) co_return std::optional<std::int64_t>(done.header().revision());
+    if (done.succeeded()) {
+        caches_.announce(done.header().revision());
+        co_return std::optional<std::int64_t>(done.header().revision());
+    }
     CO_TRY(*found,
            object_in(done.mutable_responses(0)->mutable_response_range(), caches_.of(resource)));
     co_return std::optional<std::int64_t>();

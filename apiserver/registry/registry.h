@@ -41,6 +41,8 @@ struct WriteContext {
     std::vector<std::string>* warnings = nullptr;
     // Null when the request is in no audit log.
     audit::Trail* trail = nullptr;
+    // The time spent in admission webhooks is added to this, unless it is null.
+    std::chrono::nanoseconds* webhook_time = nullptr;
 
     // Of what the API server writes by itself.
     static WriteContext own();

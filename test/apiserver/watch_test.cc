@@ -63,7 +63,7 @@ class WatchTest : public testing::Test {
         options.selection = Selection::parse(resource_, "n", "", labels, "").value();
         options.since = since;
         options.initial_events = initial;
-        return CacheWatch::open(loop_, cache_, revision_, std::move(options));
+        return CacheWatch::open(watches_, cache_, revision_, std::move(options));
     }
 
     // The next `n` items, as "ADDED a@2"; "over: <why>" for the end.
@@ -76,6 +76,7 @@ class WatchTest : public testing::Test {
     }
 
     base::Loop loop_{"test"};
+    WatchSet watches_{loop_};
 
   private:
     static base::Awaitable<void> read_into(CacheWatch& watch, int n, std::string* out) {
@@ -346,7 +347,7 @@ TEST_F(WatchTest, HasWhatIsUnreadConvertedOnceItsDefinitionAsksForThat) {
         }
         co_return base::Status();
     };
-    const auto watch = CacheWatch::open(loop_, cache, 1, std::move(options)).value();
+    const auto watch = CacheWatch::open(watches_, cache, 1, std::move(options)).value();
     for (const char* name : {"a", "b"}) {
         const std::string key = stored.storage_key("n", name);
         kvstore::RecordView record;

@@ -77,6 +77,10 @@ void add_flags(CLI::App& app, ApiConfig& c) {
          "datastore access.");
     flag(app, "token-auth-file", c.token_file,
          "Static token file, with lines of the form token,user,uid,\"group1,group2\".");
+    flag(app, "api-workers", c.workers,
+         "Number of threads that serve API requests. 0 chooses 1 on up to three cores, and "
+         "otherwise one less than the number of cores, at most 16.")
+        ->check(CLI::Range(0, 256));
     add_audit_flags(app, c.audit);
     toggle(app, "anonymous-auth", c.anonymous,
            "Treat requests without credentials as system:anonymous. If false, they are rejected.");

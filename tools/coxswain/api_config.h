@@ -20,6 +20,7 @@ struct ApiConfig {
     std::string token_file;
     std::string client_ca;  // of users who have nothing to do with the store
     bool anonymous = true;
+    unsigned workers = 0;  // 0: by the number of cores
     apiserver::audit::Options audit;
     // Who it is to kubelets; the names are kube-apiserver's.
     std::string kubelet_certificate;  // as to all other servers when empty

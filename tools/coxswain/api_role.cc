@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <list>
+#include <thread>
+
 #include "api/codec/scalars.h"
 #include "apiserver/server.h"
 #include "base/blocking.h"
@@ -74,12 +77,60 @@ apiserver::KubeletOptions kubelet_options(const Config& config) {
     return out;
 }
 
-}  // namespace
+base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
+    TRY(const net::Endpoint listen, net::Endpoint::parse(config.api.listen_api));
+    apiserver::ApiServerOptions options;
+    options.http.name = "api";
+    options.http.address = listen.host;
+    options.http.port = listen.port;
+    options.http.max_header_bytes = kMaxHeaderBytes;
+    // Each node has two connections.
+    options.http.max_connections = SIZE_MAX;
+    options.http.max_percent_of_files = 60;
+    if (!config.insecure)
+        options.http.tls = config.tls.server(net::ClientAuth::kRequest, config.api.client_ca);
+    options.insecure = config.insecure;
+    options.kubelets = kubelet_options(config);
+    options.audit = config.api.audit;
+    options.anonymous = config.api.anonymous;
+    options.advertise_address =
+        config.api.advertise_address.empty() ? listen.host : config.api.advertise_address;
+    if (!config.api.token_file.empty()) {
+        TRY(options.tokens_csv, base::read_file(config.api.token_file));
+        // Here, where the error can name the file.
+        if (auto valid = apiserver::Authenticator().load_tokens(options.tokens_csv); !valid)
+            return valid.error().with_context(config.api.token_file);
+    }
+    TRY(options.service_accounts, token_settings(config));
+    options.enabled_admission = config.api.enabled_admission;
+    options.disabled_admission = config.api.disabled_admission;
+    TRY(options.service_range, api::parse_range(config.api.service_range));
+    return options;
+}
 
-struct ApiRole::Impl {
-    explicit Impl(const Config& c) : config(c), loop("api"), tasks(loop) {}
+unsigned worker_count(const Config& config) {
+    const unsigned cores = std::thread::hardware_concurrency();
+    if (config.api.workers > 0) return config.api.workers;
+    return cores <= 3 ? 1 : std::min(cores - 1, 16U);
+}
 
-    base::Status open(StoreRole* local) {
+// One API loop with all that lives on it: the sequencer, which may be alone, or a worker.
+struct ApiLoop {
+    ApiLoop(const Config& c, std::string name)
+        : config(c), loop(std::move(name)), tasks(loop), patience(loop) {
+        loop.start();
+    }
+
+    // Calls `f` on the loop and waits for it.
+    template <class F>
+    base::Status run(F f) {
+        base::Status out;
+        loop.run_and_wait([&] { out = f(); });
+        return out;
+    }
+
+    base::Status open(StoreRole* local, const apiserver::ApiServerOptions& common,
+                      const ApiLoop* sequencer) {
         if (local != nullptr) {
             store = local->client(loop);
         } else {
@@ -94,42 +145,34 @@ struct ApiRole::Impl {
         }
         TRY(const base::Millis interval,
             base::parse_duration("--etcd-compaction-interval", config.api.compaction_interval));
-        if (interval > interval.zero())
+        if (interval > interval.zero() && sequencer == nullptr)
             tasks.spawn("compaction", kvstore::compact_history(store, interval));
-        TRY(const net::Endpoint listen, net::Endpoint::parse(config.api.listen_api));
-        apiserver::ApiServerOptions options;
-        options.http.name = "api";
-        options.http.address = listen.host;
-        options.http.port = listen.port;
-        options.http.max_header_bytes = kMaxHeaderBytes;
-        if (!config.insecure)
-            options.http.tls = config.tls.server(net::ClientAuth::kRequest, config.api.client_ca);
-        options.insecure = config.insecure;
-        options.kubelets = kubelet_options(config);
-        options.audit = config.api.audit;
-        options.anonymous = config.api.anonymous;
-        options.advertise_address =
-            config.api.advertise_address.empty() ? listen.host : config.api.advertise_address;
-        if (!config.api.token_file.empty()) {
-            TRY(options.tokens_csv, base::read_file(config.api.token_file));
-            // Here, where the error can name the file.
-            if (auto valid = apiserver::Authenticator().load_tokens(options.tokens_csv); !valid)
-                return valid.error().with_context(config.api.token_file);
-        }
-        TRY(options.service_accounts, token_settings(config));
-        options.enabled_admission = config.api.enabled_admission;
-        options.disabled_admission = config.api.disabled_admission;
-        TRY(options.service_range, api::parse_range(config.api.service_range));
+        auto options = common;
         if (!config.host_dir.empty()) {
             TRY_VOID(admit_hosts(&options));
         }
-        server = std::make_unique<apiserver::ApiServer>(loop, store, std::move(options));
-        TRY(const auto port, server->start());
+        server = std::make_unique<apiserver::ApiServer>(
+            loop, store, std::move(options), sequencer ? sequencer->server.get() : nullptr);
+        if (local != nullptr && config.isolates_roles())
+            roles = std::make_unique<RoleListener>(*server, store,
+                                                   sequencer ? sequencer->roles.get() : nullptr);
+        if (sequencer == nullptr) return {};
+        TRY_VOID(server->start());
+        return roles ? roles->http().open() : base::Status();
+    }
+
+    // Of the sequencer.
+    base::Status start(std::list<ApiLoop>& workers) {
+        std::vector<apiserver::ApiServer*> servers;
+        std::vector<net::Server*> role_servers;
+        for (ApiLoop& worker : workers) {
+            servers.push_back(worker.server.get());
+            if (roles) role_servers.push_back(&worker.roles->http());
+        }
+        TRY(const auto port, server->start(std::move(servers)));
         LOG_INFO("api", "serving the Kubernetes API on {}{}:{}",
-                 config.insecure ? "http://" : "https://", listen.host, port);
-        if (local == nullptr || !config.isolates_roles()) return {};
-        roles = std::make_unique<RoleListener>(*server, store);
-        return roles->listen();
+                 config.insecure ? "http://" : "https://", server->options().http.address, port);
+        return roles ? roles->listen(role_servers) : base::Status();
     }
 
     // Those that want to become masters, too, ask here.
@@ -144,27 +187,49 @@ struct ApiRole::Impl {
         return {};
     }
 
-    base::Awaitable<void> close() {
+    base::Awaitable<void> begin_stop() {
         // Where the store has no leader, nobody would answer.
-        base::Timer patience(loop);
         if (store) patience.every(kPatience, [this] { store->give_up(); });
         co_await tasks.stop();
         if (roles) co_await roles->stop();
-        if (server) co_await server->stop(kDrain);
-        roles.reset();
-        server.reset();
-        joins.reset();
-        store.reset();
     }
 
-    Config config;
+    base::Awaitable<void> stop_server() {
+        if (server && !server->stopping()) co_await server->stop(kDrain);
+    }
+
+    void close() {
+        base::run_on(loop, [this] { return stop_server(); });
+        loop.run_and_wait([this] {
+            patience.cancel();
+            roles.reset();
+            server.reset();
+            joins.reset();
+            store.reset();
+        });
+        loop.stop();
+        loop.join();
+    }
+
+    const Config& config;
     base::Loop loop;
     base::TaskGroup tasks;
+    base::Timer patience;
     std::shared_ptr<kvstore::Client> store;
     std::unique_ptr<hosts::JoinService> joins;
     std::unique_ptr<apiserver::ApiServer> server;
     std::unique_ptr<RoleListener> roles;
-    bool started = false;
+};
+
+}  // namespace
+
+struct ApiRole::Impl {
+    explicit Impl(Config c) : config(std::move(c)) {}
+
+    Config config;
+    ApiLoop main{config, "api"};
+    std::list<ApiLoop> workers;  // none if the main loop serves the requests itself
+    bool stopped = false;
 };
 
 ApiRole::ApiRole(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -173,44 +238,53 @@ ApiRole::~ApiRole() {
 }
 
 base::Result<std::unique_ptr<ApiRole>> ApiRole::start(const Config& config, StoreRole* store) {
-    auto impl = std::make_unique<Impl>(config);
-    impl->loop.start();
-    base::Status opened;
-    impl->loop.run_and_wait([&] { opened = impl->open(store); });
-    impl->started = true;
-    std::unique_ptr<ApiRole> role(new ApiRole(std::move(impl)));
-    if (!opened) return opened.error();
+    TRY(const auto options, server_options(config));
+    std::unique_ptr<ApiRole> role(new ApiRole(std::make_unique<Impl>(config)));
+    Impl& impl = *role->impl_;
+    TRY_VOID(impl.main.run([&] { return impl.main.open(store, options, nullptr); }));
+    const unsigned count = worker_count(config);
+    for (unsigned i = 1; count > 1 && i <= count; ++i) {
+        ApiLoop& worker = impl.workers.emplace_back(impl.config, fmt::format("api-{}", i));
+        TRY_VOID(worker.run([&] { return worker.open(store, options, &impl.main); }));
+    }
+    TRY_VOID(impl.main.run([&] { return impl.main.start(impl.workers); }));
     return role;
 }
 
 std::shared_ptr<api::Client> ApiRole::client(const ElectedRole& role, std::string_view account) {
-    return impl_->server->make_client(role_user(role, account), role.component);
+    return impl_->main.server->make_client(role_user(role, account), role.component);
 }
 
 std::shared_ptr<api::Client> ApiRole::admin_client(const std::string& component) {
-    return impl_->server->make_client(apiserver::User::internal(component));
+    return impl_->main.server->make_client(apiserver::User::internal(component));
 }
 
 RoleAccess ApiRole::role_access(const ElectedRole& role) const {
-    CHECK(impl_->roles != nullptr);
-    return impl_->roles->access(role);
+    CHECK(impl_->main.roles != nullptr);
+    return impl_->main.roles->access(role);
 }
 
 bool ApiRole::ready() {
     bool out = false;
-    impl_->loop.run_and_wait([&] { out = impl_->server->ready(); });
+    impl_->main.loop.run_and_wait([&] { out = impl_->main.server->ready(); });
     return out;
 }
 
 void ApiRole::leave() {
-    impl_->loop.run_and_wait([this] { impl_->server->leave(); });
+    impl_->main.loop.run_and_wait([this] { impl_->main.server->leave(); });
 }
 
 void ApiRole::stop() {
-    if (!std::exchange(impl_->started, false)) return;
-    base::run_on(impl_->loop, [this] { return impl_->close(); });
-    impl_->loop.stop();
-    impl_->loop.join();
+    if (std::exchange(impl_->stopped, true)) return;
+    ApiLoop& main = impl_->main;
+    base::run_on(main.loop, [&] { return main.begin_stop(); });
+    for (ApiLoop& worker : impl_->workers)
+        base::run_on(worker.loop, [&] { return worker.begin_stop(); });
+    // It stops its workers, too, and must outlive them.
+    base::run_on(main.loop, [&] { return main.stop_server(); });
+    for (ApiLoop& worker : impl_->workers)
+        worker.close();
+    main.close();
 }
 
 }  // namespace tools

@@ -198,6 +198,7 @@ base::Status complete(Config* c, const KubeApiserverFlags& f) {
     if (c->store_endpoints.empty()) return base::invalid_argument("--etcd-servers is required");
     TRY_VOID(check_known("--authorization-mode", f.authorization_modes, {"RBAC", "Node"}));
     const std::string host = f.bind_address == "localhost" ? "127.0.0.1" : f.bind_address;
+    c->api.workers = 1;
     c->api.listen_api = net::Endpoint{host, static_cast<std::uint16_t>(f.secure_port)}.to_string();
     c->name = "kube-apiserver";
     c->hollow.count = f.hollow_nodes;

@@ -32,29 +32,23 @@ apiserver::User role_user(const ElectedRole& role, std::string_view account) {
             {"system:serviceaccounts", "system:serviceaccounts:kube-system", authenticated}};
 }
 
-RoleListener::RoleListener(apiserver::ApiServer& server, std::shared_ptr<kvstore::Client> store)
+RoleListener::RoleListener(apiserver::ApiServer& server, std::shared_ptr<kvstore::Client> store,
+                           const RoleListener* sequencer)
     : server_(server),
       store_(std::move(store)),
-      controllers_secret_(new_role_secret()),
-      scheduler_secret_(new_role_secret()) {}
+      controllers_secret_(sequencer ? sequencer->controllers_secret_ : new_role_secret()),
+      scheduler_secret_(sequencer ? sequencer->scheduler_secret_ : new_role_secret()),
+      // The garbage collector watches every CRD's objects over one connection.
+      http_(server.loop(), {.name = "roles", .max_concurrent_streams = 100'000},
+            {.on_exchange = std::bind_front(&RoleListener::serve, this)}) {}
 
-base::Status RoleListener::listen() {
-    net::ServerOptions options;
-    options.name = "roles";
-    // The garbage collector watches every CRD's objects over one connection.
-    options.max_concurrent_streams = 100'000;
-    net::ServerHandlers handlers;
-    handlers.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
-        return serve(std::move(exchange));
-    };
-    auto http = std::make_unique<net::Server>(server_.loop(), options, std::move(handlers));
-    TRY(port_, http->listen());
-    http_ = std::move(http);
+base::Status RoleListener::listen(const std::vector<net::Server*>& workers) {
+    TRY(port_, http_.listen(workers));
     return {};
 }
 
 base::Awaitable<void> RoleListener::stop() {
-    if (http_) co_await http_->stop(base::Millis(0));
+    return http_.stop(base::Millis(0));
 }
 
 RoleAccess RoleListener::access(const ElectedRole& role) const {

@@ -23,10 +23,13 @@ apiserver::User role_user(const ElectedRole& role, std::string_view account);
 
 class RoleListener {
   public:
-    // `server` outlives it.
-    RoleListener(apiserver::ApiServer& server, std::shared_ptr<kvstore::Client> store);
+    // `server` outlives it. That of an API worker accepts the secrets of its `sequencer`'s.
+    RoleListener(apiserver::ApiServer& server, std::shared_ptr<kvstore::Client> store,
+                 const RoleListener* sequencer);
 
-    base::Status listen();
+    // As net::Server's.
+    base::Status listen(const std::vector<net::Server*>& workers);
+    net::Server& http() { return http_; }
     // Await it before destruction.
     base::Awaitable<void> stop();
     // Any thread, after listen().
@@ -41,7 +44,7 @@ class RoleListener {
     const std::string controllers_secret_;
     const std::string scheduler_secret_;
     std::uint16_t port_ = 0;
-    std::unique_ptr<net::Server> http_;
+    net::Server http_;
 };
 
 }  // namespace tools

@@ -1,0 +1,110 @@
+#include "api/codec/wire.h"
+
+#include <google/protobuf/descriptor.h>
+
+#include <cstdint>
+
+#include "base/bytes.h"
+
+namespace api::wire {
+namespace {
+
+using google::protobuf::Descriptor;
+using google::protobuf::FieldDescriptor;
+
+// Tags and lengths, for which protobuf accepts at most five bytes.
+bool take_varint32(std::string_view* in, std::uint32_t* out) {
+    if (!in->empty() && static_cast<unsigned char>(in->front()) < 0x80) {
+        *out = static_cast<unsigned char>(in->front());
+        in->remove_prefix(1);
+        return true;
+    }
+    const std::size_t before = in->size();
+    std::uint64_t value = 0;
+    if (!base::take_varint(in, &value) || before - in->size() > 5 || value > UINT32_MAX)
+        return false;
+    *out = static_cast<std::uint32_t>(value);
+    return true;
+}
+
+// Calls `visit` with the content of every occurrence of the field at `path`, in order.
+template <class Visit>
+void visit_path(std::string_view message, std::span<const int> path, const Visit& visit) {
+    if (path.empty()) return visit(message);
+    for (Field field; take_field(&message, &field);)
+        if (field.number == path.front() && field.is_delimited)
+            visit_path(field.bytes, path.subspan(1), visit);
+}
+
+bool is_well_formed_within(const Descriptor& type, std::string_view message, int depth) {
+    if (depth == 0) return false;
+    for (Field field; !message.empty();) {
+        if (!take_field(&message, &field)) return false;
+        const auto* known = field.is_delimited ? type.FindFieldByNumber(field.number) : nullptr;
+        if (known == nullptr || known->cpp_type() == FieldDescriptor::CPPTYPE_STRING) continue;
+        const Descriptor* inner = known->message_type();
+        if (inner == nullptr || !is_well_formed_within(*inner, field.bytes, depth - 1))
+            return false;
+    }
+    return true;
+}
+
+}  // namespace
+
+bool take_field(std::string_view* in, Field* out) {
+    std::uint32_t tag = 0;
+    if (!take_varint32(in, &tag) || tag >> 3 == 0) return false;
+    *out = {.number = static_cast<int>(tag >> 3), .is_delimited = (tag & 7) == 2};
+    std::uint32_t size = 0;
+    switch (tag & 7) {
+        case 0: {
+            std::uint64_t ignored = 0;
+            return base::take_varint(in, &ignored);
+        }
+        case 1:
+            size = 8;
+            break;
+        case 2:
+            if (!take_varint32(in, &size)) return false;
+            break;
+        case 5:
+            size = 4;
+            break;
+        default:
+            return false;
+    }
+    if (size > in->size()) return false;
+    if (out->is_delimited) out->bytes = in->substr(0, size);
+    in->remove_prefix(size);
+    return true;
+}
+
+void append_field(std::string* out, int number, std::string_view bytes) {
+    base::append_varint(out, static_cast<std::uint64_t>(number) << 3 | 2);
+    base::append_varint(out, bytes.size());
+    out->append(bytes);
+}
+
+std::optional<std::string_view> find(std::string_view message, std::span<const int> path) {
+    std::optional<std::string_view> out;
+    visit_path(message, path, [&](std::string_view bytes) { out = bytes; });
+    return out;
+}
+
+std::optional<std::string_view> find_in_map(std::string_view message, std::span<const int> path,
+                                            std::string_view key) {
+    static constexpr int kEntryKey[] = {1};
+    static constexpr int kEntryValue[] = {2};
+    std::optional<std::string_view> out;
+    visit_path(message, path, [&](std::string_view entry) {
+        if (find(entry, kEntryKey).value_or("") == key) out = find(entry, kEntryValue).value_or("");
+    });
+    return out;
+}
+
+bool is_well_formed(const Descriptor& type, std::string_view message) {
+    constexpr int kMaxDepth = 50;  // protobuf's own limit is 100
+    return is_well_formed_within(type, message, kMaxDepth);
+}
+
+}  // namespace api::wire

@@ -1,0 +1,85 @@
+#include "apiserver/operations/watch_set.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "apiserver/operations/watch.h"
+
+namespace apiserver {
+namespace {
+
+constexpr base::Millis kPaceInterval{10};
+// So a deferred event waits 10 ms for every 50 watches, but for about a second at most.
+constexpr std::size_t kWatchesPerInterval = 50;
+constexpr std::size_t kMaxIntervals = 100;
+
+}  // namespace
+
+void WatchSet::cancel_if(const std::function<bool(const CacheWatch&)>& predicate) {
+    std::vector<std::shared_ptr<CacheWatch>> chosen;
+    for (const auto& [place, watch] : due_)
+        if (predicate(*watch)) chosen.push_back(watch->shared_from_this());
+    for (const auto& watch : chosen)
+        watch->cancel();
+}
+
+void WatchSet::schedule(CacheWatch* watch, base::SteadyTime now) {
+    watch->place_ = {watch->next_due(now), ++scheduled_};
+    due_.emplace(watch->place_, watch);
+    arm();
+}
+
+void WatchSet::remove(CacheWatch* watch) {
+    due_.erase(watch->place_);
+}
+
+void WatchSet::arm() {
+    if (due_.empty() || due_.begin()->first.first >= armed_for_) return;
+    armed_for_ = due_.begin()->first.first;
+    due_timer_.after(std::chrono::ceil<base::Millis>(armed_for_ - std::chrono::steady_clock::now()),
+                     [this] { run_due(); });
+}
+
+void WatchSet::run_due() {
+    constexpr int kAtOnce = 1000;
+    const auto now = std::chrono::steady_clock::now();
+    for (int i = 0; i < kAtOnce && !due_.empty() && due_.begin()->first.first <= now; ++i) {
+        const auto [place, watch] = *due_.begin();
+        if (place.first == watch->began_ + watch->options_.timeout) {
+            watch->cancel();
+            continue;
+        }
+        remove(watch);
+        schedule(watch, now);
+        watch->add_bookmark();
+    }
+    armed_for_ = base::SteadyTime::max();
+    arm();
+}
+
+bool WatchSet::should_defer(const CacheEvent& event) {
+    const std::pair identity(event.revision, &event);
+    if (std::exchange(counted_event_, identity) != identity) recipients_ = 0;
+    return ++recipients_ > kImmediateWatches;
+}
+
+void WatchSet::defer(std::weak_ptr<CacheWatch> watch) {
+    if (deferred_.empty()) pace_timer_.after(kPaceInterval, [this] { run_deferred(); });
+    deferred_.push_back(std::move(watch));
+}
+
+void WatchSet::run_deferred() {
+    longest_round_ = std::max(longest_round_, deferred_.size());
+    std::size_t left = std::max(kWatchesPerInterval, longest_round_ / kMaxIntervals);
+    for (; left > 0 && !deferred_.empty(); --left) {
+        const auto watch = deferred_.front().lock();
+        deferred_.pop_front();
+        if (watch) watch->deliver();
+    }
+    if (deferred_.empty())
+        longest_round_ = 0;
+    else
+        pace_timer_.after(kPaceInterval, [this] { run_deferred(); });
+}
+
+}  // namespace apiserver

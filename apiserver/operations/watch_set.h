@@ -1,0 +1,61 @@
+#pragma once
+// WatchSet: the open watches of one API loop. One timer serves all their bookmarks and timeouts,
+// and another paces events that go to many of them. It outlives every watch that has not ended.
+
+#include <absl/container/btree_map.h>
+
+#include <deque>
+#include <functional>
+#include <memory>
+
+#include "apiserver/cache/cached.h"
+#include "base/coro.h"
+
+namespace apiserver {
+
+class CacheWatch;
+
+class WatchSet {
+  public:
+    // A change to a Service or an EndpointSlice goes to every node. Sending it to all at once would
+    // block the loop, and cost a system call for each event and node. So only this many watches get
+    // an event immediately. The others take turns, and send all that has collected by then.
+    static constexpr std::size_t kImmediateWatches = 64;
+
+    explicit WatchSet(base::Loop& loop) : tasks_(loop), due_timer_(loop), pace_timer_(loop) {}
+
+    std::size_t size() const { return due_.size(); }
+    void cancel_if(const std::function<bool(const CacheWatch&)>& predicate);
+    // For coroutines that serve a watch after its request handler has returned.
+    base::TaskGroup& tasks() { return tasks_; }
+
+  private:
+    friend class CacheWatch;
+    // When it is due, and a unique number.
+    using Place = std::pair<base::SteadyTime, std::uint64_t>;
+
+    // Adds a watch, for its first due time after `now`.
+    void schedule(CacheWatch* watch, base::SteadyTime now);
+    void remove(CacheWatch* watch);
+    void arm();
+    void run_due();
+
+    // Counts a recipient of `event`.
+    bool should_defer(const CacheEvent& event);
+    void defer(std::weak_ptr<CacheWatch> watch);
+    void run_deferred();
+
+    base::TaskGroup tasks_;
+    absl::btree_map<Place, CacheWatch*> due_;
+    std::uint64_t scheduled_ = 0;
+    base::Timer due_timer_;
+    base::SteadyTime armed_for_ = base::SteadyTime::max();
+
+    std::pair<std::int64_t, const CacheEvent*> counted_event_;
+    std::size_t recipients_ = 0;
+    std::deque<std::weak_ptr<CacheWatch>> deferred_;
+    std::size_t longest_round_ = 0;  // of deferred_, since it was last empty
+    base::Timer pace_timer_;
+};
+
+}  // namespace apiserver

@@ -1,0 +1,185 @@
+// What the cache reads from stored bytes, and its indexes, against decoding and scanning.
+
+#include "apiserver/cache/cached.h"
+
+#include <gtest/gtest.h>
+
+#include <random>
+
+#include "api/codec/envelope.h"
+#include "api/codec/json.h"
+#include "api/codec/wire.h"
+#include "api/proto/core_v1_pod.pb.h"
+#include "api/util.h"
+#include "apiserver/operations/watch.h"
+#include "kinds/selectable.h"
+#include "kvstore/mvcc/record.h"
+
+namespace apiserver {
+namespace {
+
+const api::ResourceInfo& pod_resource() {
+    return api::resource_of<api::core::Pod>();
+}
+
+TEST(CachedBytes, EveryKindHasItsMetadataInFieldOne) {
+    for (const auto& resource : api::all_resources()) {
+        const auto* field = resource.prototype().GetDescriptor()->FindFieldByName("metadata");
+        ASSERT_NE(field, nullptr) << resource.kind;
+        EXPECT_EQ(field->number(), 1) << resource.kind;
+    }
+}
+
+TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
+    api::core::Pod pod;
+    ASSERT_TRUE(api::from_json(
+        R"({"metadata":{"name":"p","namespace":"n","resourceVersion":"9","generation":3,
+            "labels":{"a":"1","b":"","c":"3"}},
+            "spec":{"nodeName":"n1","containers":[{"name":"c","ports":[{"containerPort":80}]}],
+            "securityContext":{"supplementalGroups":[1,2]}},"status":{"phase":"Running"}})",
+        &pod));
+    const std::string original = pod.SerializeAsString();
+    std::mt19937 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): seeded
+    int in_place = 0;
+    for (int round = 0; round < 3000; ++round) {
+        std::string raw = original;
+        for (int i = 0; i < round % 3; ++i)
+            raw[random() % raw.size()] = static_cast<char>(random());
+        api::core::Pod parsed;
+        if (!parsed.ParseFromString(raw)) {
+            EXPECT_FALSE(api::wire::is_well_formed(*api::core::Pod::descriptor(), raw));
+            continue;
+        }
+        const auto cached =
+            Cached::make(pod_resource(), "key", 12, api::encode_envelope_raw({"v1", "Pod"}, raw));
+        ASSERT_NE(cached, nullptr);
+        in_place += cached->is_protobuf() ? 1 : 0;
+        const auto object = api::as<api::core::Pod>(cached->object());
+        EXPECT_EQ(cached->node(), object->spec().nodename());
+        for (const auto& [key, value] : object->metadata().labels())
+            EXPECT_EQ(cached->label(key), value);
+        EXPECT_EQ(cached->label("a").has_value(), object->metadata().labels().contains("a"));
+        ASSERT_TRUE(parsed.ParseFromString(cached->message()));
+        EXPECT_EQ(api::stable_bytes(parsed), api::stable_bytes(*object));
+    }
+    EXPECT_GT(in_place, 1500);
+}
+
+// Random changes of a few pods, seen by watches and lists with every kind of selection.
+class CacheIndexes : public testing::Test {
+  protected:
+    struct Case {
+        const char* namespace_name;
+        const char* labels;
+        const char* fields;
+    };
+    static constexpr Case kCases[] = {
+        {"", "", ""},
+        {"a", "", ""},
+        {"a", "", "metadata.name=p1"},
+        {"", "", "metadata.name=p1"},
+        {"", "", "spec.nodeName=n1"},
+        {"b", "color=red", "spec.nodeName=n2"},
+        {"", "", "spec.nodeName="},
+        {"", "color!=red", "status.phase!=Failed"},
+    };
+
+    template <std::size_t N>
+    const char* pick(const char* const (&choices)[N]) {
+        return choices[random_() % N];
+    }
+
+    void change() {
+        api::core::Pod pod;
+        pod.mutable_metadata()->set_namespace_(pick({"a", "ab", "b"}));
+        pod.mutable_metadata()->set_name(pick({"p", "p1", "p11"}));
+        (*pod.mutable_metadata()->mutable_labels())["color"] = pick({"red", "blue"});
+        pod.mutable_spec()->set_nodename(pick({"", "n1", "n2"}));
+        pod.mutable_status()->set_phase(pick({"Running", "Failed"}));
+        const auto key =
+            pod_resource().storage_key(pod.metadata().namespace_(), pod.metadata().name());
+        const std::string value = api::encode_envelope({"v1", "Pod"}, pod);
+        const kvstore::RecordView record{.key = key, .mod_revision = ++revision_, .value = value};
+        cache_.apply({.is_delete = random_() % 4 == 0, .key = key, .record = record.encode()});
+    }
+
+    // By decoding every object.
+    std::map<std::string, std::int64_t> scan(const Case& c) const {
+        std::map<std::string, std::int64_t> out;
+        for (const auto& [key, cached] : cache_.objects()) {
+            const auto pod = cached->object();
+            const auto field = [&](std::string_view path) {
+                return kinds::selectable_field(*pod, path);
+            };
+            if ((*c.namespace_name == 0 || api::meta_of(*pod).namespace_() == c.namespace_name) &&
+                api::LabelSelector::parse(c.labels)->matches(api::meta_of(*pod).labels()) &&
+                api::FieldSelector::parse(c.fields)->matches(field))
+                out[cached->key()] = cached->revision();
+        }
+        return out;
+    }
+
+    static Selection selection(const Case& c) {
+        return Selection::parse(pod_resource(), c.namespace_name, "", c.labels, c.fields).value();
+    }
+
+    base::Loop loop_{"test"};
+    std::int64_t revision_ = 1;
+    ObjectCache cache_{pod_resource(), &revision_};
+    WatchSet watches_{loop_};
+    std::mt19937 random_{2};  // NOLINT(cert-msc32-c,cert-msc51-cpp): seeded
+};
+
+TEST_F(CacheIndexes, ListsAndWatchesSelectWhatAScanDoes) {
+    std::vector<std::shared_ptr<CacheWatch>> watches;
+    for (const Case& c : kCases)
+        watches.push_back(
+            CacheWatch::open(watches_, cache_, 1, {.selection = selection(c)}).value());
+    std::vector<std::map<std::string, std::int64_t>> watched(watches.size());
+    for (int round = 0; round < 200; ++round) {
+        change();
+        for (std::size_t i = 0; i < watches.size(); ++i) {
+            while (const auto item = watches[i]->take()) {
+                const bool was_there = watched[i].erase(item->object->key()) > 0;
+                ASSERT_EQ(was_there, item->type != WatchItem::Type::kAdded);
+                if (item->type != WatchItem::Type::kDeleted)
+                    watched[i][item->object->key()] = item->object->revision();
+            }
+            std::map<std::string, std::int64_t> listed;
+            selection(kCases[i]).for_each(cache_, [&](const CachedPtr& object) {
+                listed[object->key()] = object->revision();
+                return true;
+            });
+            ASSERT_EQ(listed, scan(kCases[i])) << "case " << i;
+            ASSERT_EQ(watched[i], listed) << "case " << i;
+        }
+    }
+}
+
+TEST_F(CacheIndexes, AWideEventIsPacedAndTheLastBookmarkFollowsIt) {
+    constexpr std::size_t kWatches = WatchSet::kImmediateWatches + 120;
+    std::vector<std::shared_ptr<CacheWatch>> watches;
+    std::vector<std::vector<std::int64_t>> read(kWatches);
+    for (auto& revisions : read) {
+        const CacheWatch::Options options{
+            .selection = selection(kCases[0]), .bookmarks = true, .timeout = base::Millis(1500)};
+        auto& watch = watches.emplace_back(CacheWatch::open(watches_, cache_, 1, options).value());
+        watch->offer_to([&revisions](const WatchItem& item) {
+            revisions.push_back(item.object ? item.object->revision() : -item.revision);
+            return true;
+        });
+        watch->when_ready([](int) {});
+    }
+    while (read.front().size() < 3)
+        change();
+    EXPECT_EQ(read[WatchSet::kImmediateWatches - 1], read.front());
+    EXPECT_TRUE(read[WatchSet::kImmediateWatches].empty());
+    while (watches_.size() > 0)
+        loop_.context().run_one();
+    EXPECT_EQ(read.front().back(), -revision_);
+    for (const auto& revisions : read)
+        EXPECT_EQ(revisions, read.front());
+}
+
+}  // namespace
+}  // namespace apiserver

@@ -1,0 +1,170 @@
+#!/usr/bin/env python3
+"""An API server with several workers behaves like one server, and its cache serves what the datastore would."""
+
+import concurrent.futures
+import http.client
+import json
+import os
+import pathlib
+import sys
+import urllib.parse
+
+from harness import SOURCE, Cluster, contains, equal, eventually, main
+
+sys.path.insert(0, str(SOURCE / "test/conformance"))
+from servers import Api
+
+WORKERS = 3
+os.environ["COXSWAIN_API_WORKERS"] = str(WORKERS)
+cluster = Cluster("--members", "1", "--hollow-nodes", "2")
+member = cluster.status()["members"][0]
+first = Api("first", urllib.parse.urlsplit(member["api"]).port, cluster.status())
+# Each new connection goes to the worker that has the fewest.
+apis = [first.new_connection() for _ in range(2 * WORKERS)]
+RBAC = "/apis/rbac.authorization.k8s.io/v1"
+
+
+def config_maps(namespace):
+    first.expect(201, "POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
+    return f"/api/v1/namespaces/{namespace}/configmaps"
+
+
+def watch(path):
+    connection = http.client.HTTPSConnection("127.0.0.1", first.port, context=first.context, timeout=60)
+    connection.request("GET", path)
+    response = connection.getresponse()
+    equal(response.status, 200, path)
+    return response
+
+
+def cpu_by_thread():
+    tasks = pathlib.Path(f"/proc/{member['pid']}/task").iterdir()
+    return {(t / "comm").read_text().strip(): int((t / "schedstat").read_text().split()[0]) for t in tasks}
+
+
+def every_worker_serves_requests():
+    before = cpu_by_thread()
+    for api in apis * 5:
+        api.expect(200, "GET", RBAC + "/clusterroles")
+    used = {name: cpu - before[name] for name, cpu in cpu_by_thread().items() if name in before}
+    for i in range(1, WORKERS + 1):
+        equal(used[f"api-{i}"] > 1e6, True, f"nanoseconds by thread: {used}")
+
+
+def a_request_sees_what_another_worker_acknowledged():
+    maps = config_maps("seen")
+    bindings = RBAC + "/namespaces/seen/rolebindings"
+    role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "cluster-admin"}
+    for i in range(60):
+        writer, reader = apis[i % len(apis)], apis[(i + 1 + i // len(apis)) % len(apis)]
+        binding = {"metadata": {"name": "ann"}, "roleRef": role, "subjects": [{"kind": "User", "name": "ann"}]}
+        writer.expect(201, "POST", bindings, binding)
+        reader.expect(200, "GET", maps + "?resourceVersion=0", Impersonate_User="ann")
+        writer.expect(200, "DELETE", bindings + "/ann")
+        reader.expect(403, "GET", maps + "?resourceVersion=0", Impersonate_User="ann")
+
+
+def all_watchers_get_all_events_in_order():
+    maps = config_maps("ordered")
+    since = first.expect(200, "GET", maps)["metadata"]["resourceVersion"]
+    # More than a worker sends to immediately.
+    watches = [watch(f"{maps}?watch=1&labelSelector=a&resourceVersion={since}") for _ in range(80 * WORKERS)]
+
+    def write(index):
+        made = [{"metadata": {"name": f"m{index}-{i}", "labels": {"a": "b"}}} for i in range(10)]
+        return [apis[index].expect(201, "POST", maps, one)["metadata"]["resourceVersion"] for one in made]
+
+    with concurrent.futures.ThreadPoolExecutor(len(apis)) as pool:
+        written = sorted((v for some in pool.map(write, range(len(apis))) for v in some), key=int)
+    for response in watches:
+        equal([json.loads(response.readline())["object"]["metadata"]["resourceVersion"] for _ in written], written)
+        response.close()
+
+
+def a_crd_that_one_worker_shows_as_established_is_served_by_all():
+    schema = {"openAPIV3Schema": {"type": "object"}}
+    versions = [{"name": v, "served": True, "storage": v == "v1", "schema": schema} for v in ("v1", "v2")]
+    spec = {"group": "example.test", "scope": "Cluster", "names": {"plural": "widgets", "kind": "Widget"}}
+    crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+    events = watch(crds + "?watch=1")
+    first.expect(
+        201, "POST", crds, {"metadata": {"name": "widgets.example.test"}, "spec": {**spec, "versions": versions}}
+    )
+    while b'"InitialNamesAccepted"' not in events.readline():
+        pass
+    for i, api in enumerate(apis):
+        widget = {
+            "apiVersion": "example.test/v1",
+            "kind": "Widget",
+            "metadata": {"name": f"w{i}", "labels": {"a": "b"}},
+        }
+        api.expect(201, "POST", "/apis/example.test/v1/widgets", widget)
+    for api in apis:
+        items = api.expect(200, "GET", "/apis/example.test/v2/widgets?labelSelector=a%3Db")["items"]
+        equal([item["apiVersion"] for item in items], ["example.test/v2"] * len(apis))
+
+
+def pages_show_the_revision_of_the_first_page():
+    maps = config_maps("paged")
+    eventually("the CA is published", lambda: first.expect(200, "GET", maps + "/kube-root-ca.crt"))
+    for i in range(0, 40, 2):
+        first.expect(201, "POST", maps, {"metadata": {"name": f"m{i:02}", "labels": {"even": str(i % 4 == 0)}}})
+    for start, selector in ((0, ""), (1, "&labelSelector=even%3DTrue")):
+        whole = first.expect(200, "GET", f"{maps}?limit=100{selector}")["items"]
+        items, token = [], ""
+        for i, api in enumerate(apis * 5):
+            page = api.expect(200, "GET", f"{maps}?limit=3{selector}&continue={urllib.parse.quote(token)}")
+            items += page["items"]
+            token = page["metadata"].get("continue")
+            if not token:
+                break
+            equal(page["metadata"].get("remainingItemCount"), None if selector else len(whole) - len(items))
+            api.expect(201, "POST", maps, {"metadata": {"name": f"m{39 - 2 * i}-{start}", "labels": {"even": "True"}}})
+            api.expect(200, "DELETE", f"{maps}/{whole[-1 - i]['metadata']['name']}")
+            api.send(
+                "PATCH",
+                maps + "/m12",
+                {"Content-Type": "application/merge-patch+json"},
+                json.dumps({"data": {"i": str(i)}}),
+            )
+        equal(items, whole)
+
+
+def controllers_and_the_scheduler_work_through_the_workers():
+    cluster.kubectl("create", "deployment", "web", "--image=web", "--replicas=4")
+    cluster.kubectl("rollout", "status", "deployment/web", "--timeout=50s")
+    sli = 'apiserver_request_sli_duration_seconds_count{component="apiserver",group="",resource="pods",scope="resource"'
+    contains(cluster.kubectl("get", "--raw", "/metrics"), sli + ',subresource="binding",verb="POST",version="v1"} 4')
+
+
+def watches_end_cleanly_and_a_restart_loads_many_keys():
+    # More keys than are loaded without first finding where the pages end.
+    maps = config_maps("many")
+    count = 5400
+
+    def write(index):
+        for i in range(index, count, len(apis)):
+            apis[index].expect(201, "POST", maps, {"metadata": {"name": f"m{i}", "labels": {"a": "b"}}})
+
+    with concurrent.futures.ThreadPoolExecutor(len(apis)) as pool:
+        list(pool.map(write, range(len(apis))))
+    watches = [watch("/api/v1/namespaces/many/secrets?watch=1") for _ in range(WORKERS)]
+    cluster.cluster("down")
+    equal([response.read() for response in watches], [b""] * WORKERS)
+    cluster.cluster("up")
+    for api in apis[:WORKERS]:
+        equal(len(api.expect(200, "GET", maps + "?labelSelector=a")["items"]), count)
+        api.expect(200, "GET", "/apis/example.test/v2/widgets/w0")
+
+
+main(
+    [
+        every_worker_serves_requests,
+        a_request_sees_what_another_worker_acknowledged,
+        all_watchers_get_all_events_in_order,
+        a_crd_that_one_worker_shows_as_established_is_served_by_all,
+        pages_show_the_revision_of_the_first_page,
+        controllers_and_the_scheduler_work_through_the_workers,
+        watches_end_cleanly_and_a_restart_loads_many_keys,
+    ]
+)
