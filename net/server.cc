@@ -7,6 +7,7 @@
 #include <ctime>
 
 #include "base/file.h"
+#include "net/flush.h"
 #include "net/server_impl.h"
 #include "net/upgrade.h"
 
@@ -25,6 +26,10 @@ base::Status upgrade(Exchange& exchange, Headers headers) {
     auto* own = dynamic_cast<ExchangeBase*>(&exchange);
     if (own == nullptr) return base::unimplemented("not an HTTP connection");
     return own->upgrade(std::move(headers));
+}
+
+void flush(Exchange& exchange) {
+    if (auto* own = dynamic_cast<ExchangeBase*>(&exchange)) own->flush_connection();
 }
 
 void refuse(Exchange& exchange, int status, std::string_view why) {
@@ -133,6 +138,10 @@ void ExchangeBase::conclude(bool complete, const base::Error& why) {
     if (!complete)
         for (auto& f : functions)
             f();
+}
+
+void ExchangeBase::flush_connection() {
+    if (connection_ != nullptr) connection_->transport().flush();
 }
 
 bool ExchangeBase::connection_draining() const {

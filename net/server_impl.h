@@ -35,6 +35,9 @@ class ExchangeBase : public Exchange {
         return base::unimplemented("only an HTTP/1.1 connection can be upgraded");
     }
 
+    // See net/flush.h.
+    void flush_connection();
+
     // The server's side of the fast path.
     bool collecting() const { return collecting_; }
     void collect() { collecting_ = gathers_ = true; }

@@ -47,6 +47,8 @@ class Transport : public std::enable_shared_from_this<Transport> {
     // There is something for fill(): written at the end of the present on_data, or else once the
     // loop has run what is queued now.
     void want_flush();
+    // The same at once. Not from within a callback of the owner.
+    void flush();
     void pause_reading() { paused_ = true; }
     void resume_reading();
     // Sends what fill() still gives, then ends in order: on_end(Cancelled) once the peer has closed
@@ -74,7 +76,6 @@ class Transport : public std::enable_shared_from_this<Transport> {
     void arm_read();
     void readable();
     bool deliver(std::string_view bytes);
-    void flush();
     // False when the socket is full or broken.
     bool send_pending();
     // With `more_follows`, the kernel keeps a part-filled packet for the next call.

@@ -7,12 +7,16 @@
 #include "api/status.h"
 #include "apiserver/http/partial_metadata.h"
 #include "kinds/table.h"
+#include "net/flush.h"
 
 namespace apiserver {
 namespace {
 
 // No further event is encoded while more than this waits for the client.
 constexpr std::size_t kMaxUnsent = 64 << 10;
+// One turn of a busy loop brings more changes than that. So a watch with a backlog of changes
+// flushes its connection itself, this often in a turn. The initial state yields to other requests.
+constexpr int kFlushesPerTurn = 64;
 
 const char* type_name(WatchItem::Type type) {
     static constexpr const char* kNames[] = {"ADDED", "MODIFIED", "DELETED", "BOOKMARK"};
@@ -76,10 +80,12 @@ class WatchResponse {
     // Sends until the watch is idle or over.
     static base::Awaitable<void> pump(std::shared_ptr<WatchResponse> self) {
         CacheWatch& watch = *self->watch_;
+        int flushes_left = 0;
         while (!self->failed_) {
             if (!self->has_room()) {
                 const auto drained = co_await self->sink_.exchange->drained(kMaxUnsent / 2);
                 if (!drained) co_return;
+                flushes_left = kFlushesPerTurn;
             }
             if (watch.is_idle()) {
                 watch.when_ready([self](int) { self->set_.tasks().spawn("watch", resume(self)); });
@@ -87,8 +93,11 @@ class WatchResponse {
             }
             auto item = co_await watch.next();
             if (!item) break;
-            while (item && self->send(*item) && self->has_room())
-                item = watch.take();
+            while (item && self->send(*item)) {
+                if (!self->has_room() && item->kept && flushes_left-- > 0)
+                    net::flush(*self->sink_.exchange);
+                item = self->has_room() ? watch.take() : std::nullopt;
+            }
         }
         self->finish(watch.ended());
     }

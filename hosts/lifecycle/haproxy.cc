@@ -11,9 +11,10 @@ namespace tools {
 
 namespace {
 
+// Each of 5,000 nodes has two connections, and its DaemonSets have more.
 // HAProxy has two sockets for a connection, and does not start when it may not open so many.
 std::uint64_t most_connections() {
-    constexpr std::uint64_t kWanted = 4000, kOwn = 100;
+    constexpr std::uint64_t kWanted = 20000, kOwn = 100;
     rlimit files{};
     if (::getrlimit(RLIMIT_NOFILE, &files) != 0 || files.rlim_max == RLIM_INFINITY) return kWanted;
     return std::clamp<std::uint64_t>((std::max<std::uint64_t>(files.rlim_max, kOwn) - kOwn) / 2, 10,
