@@ -115,6 +115,8 @@ class LocalClient final : public api::Client {
 
     base::Task<api::ObjectPtr> update(const api::ResourceInfo& resource, api::ObjectPtr object,
                                       std::string subresource) override {
+        if (auto complete = api::check_complete(*object); !complete)
+            return refuse<api::ObjectPtr>(complete.error());
         auto request = access_for("update", resource, api::meta_of(*object).namespace_(),
                                   api::meta_of(*object).name(), subresource);
         auto call = [this, object = std::move(object), sub = std::move(subresource)](

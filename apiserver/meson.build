@@ -22,7 +22,7 @@ sources = files(
   'proxy/links.cc', 'proxy/pass_on.cc', 'proxy/pod_streams.cc', 'proxy/resource_proxy.cc', 'registry/bootstrap.cc', 'registry/deletion.cc',
   'registry/field_managers.cc', 'registry/identity.cc', 'registry/in_term.cc', 'registry/master_endpoints.cc', 'registry/policy.cc',
   'admission/claim_status.cc', 'admission/node_requests.cc', 'admission/param_access.cc', 'auth/token_file.cc', 'http/routes.cc',
-  'cache/followers.cc', 'http/request_metrics.cc', 'http/watch_stream.cc', 'operations/watch_set.cc',
+  'cache/followers.cc', 'http/heartbeat_batcher.cc', 'http/request_metrics.cc', 'http/watch_stream.cc', 'operations/watch_set.cc',
   'registry/policy_update.cc', 'registry/registry.cc', 'registry/remove.cc', 'registry/versions.cc')
 apiserver_lib = static_library('apiserver', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   audit_policy[1],

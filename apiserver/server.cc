@@ -245,6 +245,7 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
     auto info = parse_request(context->exchange->method(), context->exchange->target());
     if (!info) co_return api::bad_request(info.error().message);
     context->info = std::move(*info);
+    if (HeartbeatBatcher::is_heartbeat(context->info)) co_await heartbeats_.wait_for_group();
     // Who asks for errors in protobuf gets them so, even if nothing else is acceptable.
     if (auto accepted = negotiate(context->exchange->header("accept")))
         context->accepted = std::move(*accepted);

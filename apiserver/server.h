@@ -22,6 +22,7 @@
 #include "apiserver/custom/definitions.h"
 #include "apiserver/discovery/documents.h"
 #include "apiserver/http/context.h"
+#include "apiserver/http/heartbeat_batcher.h"
 #include "apiserver/http/request_metrics.h"
 #include "apiserver/operations/watch_set.h"
 #include "apiserver/proxy/clients.h"
@@ -166,6 +167,7 @@ class ApiServer {
     base::WorkerPool aside_{"api-aside", 1};
     std::unique_ptr<net::Server> http_;
     WatchSet watches_;
+    HeartbeatBatcher heartbeats_{loop_};
     RequestMetrics request_metrics_;
     bool stopping_ = false;
     bool leaving_ = false;

@@ -143,6 +143,7 @@ class H2Protocol final : public ServerProtocol, public H2Session {
     std::vector<H2Exchange*> long_bodies_;  // the first kLongBodies have their windows open
     std::size_t resets_ = 0;
     base::SteadyTime resets_since_{};
+    base::SteadyTime stalls_checked_{};
     std::optional<base::SteadyTime> headers_since_;
     bool ended_ = false;
     bool draining_ = false;
@@ -462,7 +463,11 @@ void H2Protocol::drain() {
 
 bool H2Protocol::tick(base::SteadyTime now) {
     const ServerOptions& o = c_.core().options;
-    reset_stalled(now, o.stall_timeout);
+    // Not at every tick: it visits each stream, and most are idle watches.
+    if (now - stalls_checked_ >= o.stall_timeout / 12) {
+        stalls_checked_ = now;
+        reset_stalled(now, o.stall_timeout);
+    }
     if (!awaits_headers())
         headers_since_.reset();
     else if (!headers_since_)

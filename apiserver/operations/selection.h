@@ -23,6 +23,7 @@ class Selection {
     bool everything() const {
         return labels_.empty() && fields_.empty() && !needs_shown() && name_.empty() && !node_;
     }
+    bool is_one_key() const { return !name_.empty() && !spans_namespaces_; }
     // For ObjectCache::subscribe().
     std::string topic() const;
     // Visits the objects that match, in key order from `from` on, through the narrowest index.
@@ -36,7 +37,6 @@ class Selection {
     bool matches_shown(const Cached& object) const;
 
   private:
-    bool is_one_key() const { return !name_.empty() && !spans_namespaces_; }
     bool matches_fields(const Cached& object) const;
 
     std::string prefix_;

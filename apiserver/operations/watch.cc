@@ -42,10 +42,11 @@ base::SteadyTime CacheWatch::next_due(base::SteadyTime now) const {
     const auto end =
         options_.timeout > base::Millis(0) ? began_ + options_.timeout : base::SteadyTime::max();
     if (!options_.bookmarks || end - kLastBookmark <= now) return end;
-    const base::Millis phase(options_.bookmark_group %
-                             static_cast<std::size_t>(kBookmarkEvery.count()));
+    // Most watches are of one ConfigMap or Secret, which is as cheap to list again as to resume.
+    const base::Millis period = kBookmarkEvery * (options_.selection.is_one_key() ? 10 : 1);
+    const base::Millis phase(options_.bookmark_group % static_cast<std::size_t>(period.count()));
     const auto after = std::max(now, began_ + kFirstBookmark);
-    const auto tick = after - (after.time_since_epoch() + phase) % kBookmarkEvery + kBookmarkEvery;
+    const auto tick = after - (after.time_since_epoch() + phase) % period + period;
     return std::min(tick, end - kLastBookmark);
 }
 
