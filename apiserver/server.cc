@@ -30,9 +30,11 @@ ApiServer::ApiServer(base::Loop& loop, std::shared_ptr<kvstore::Client> store,
       registry_(*store_, caches_),
       definitions_(loop, registry_),
       proxy_clients_(loop),
-      api_services_(std::make_unique<ApiServices>(loop, registry_, proxy_clients_)),
+      api_services_(std::make_unique<ApiServices>(loop, registry_, proxy_clients_, !is_worker())),
       tasks_(loop),
-      store_probe_(std::make_unique<StoreProbe>(*store_, caches_, tasks_)),
+      store_probe_(std::make_unique<StoreProbe>(
+          *store_, caches_, tasks_,
+          sequencer != nullptr ? sequencer->store_probe_.get() : nullptr)),
       watches_(loop) {
     ++sequencer_.unbootstrapped_;
     authenticator_.allow_anonymous = options_.anonymous;
@@ -78,6 +80,9 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
             "--listen-api " + net::Endpoint{options_.http.address, options_.http.port}.to_string());
     }
     if (options_.advertise_port == 0) options_.advertise_port = *port;
+    // No connection has been handed to them yet.
+    for (ApiServer* worker : workers_)
+        worker->options_.advertise_port = options_.advertise_port;
     caches_.start(std::move(followers));
     definitions_.start();
     api_services_->start();
@@ -150,9 +155,10 @@ base::Awaitable<void> ApiServer::bootstrap() {
     bool told = false;
     while (!tasks_.stopping()) {
         base::Status done = base::unavailable("the caches are not loaded");
-        if (is_worker()) {
-            if (caches_.ready() && sequencer_.bootstrapped_) done = base::Status();
-        } else if (caches_.ready()) {
+        const bool is_trying = caches_.ready() && (!is_worker() || sequencer_.bootstrapped_);
+        if (is_trying && is_worker()) {
+            done = base::Status();
+        } else if (is_trying) {
             // After a reload this enqueues the definitions, also where no request asks for one.
             definitions_.all();
             done = co_await bootstrap_cluster(*this);
@@ -162,7 +168,6 @@ base::Awaitable<void> ApiServer::bootstrap() {
             store_probe_->trouble("");  // it asks
             --sequencer_.unbootstrapped_;
         }
-        const bool is_trying = caches_.ready() && !is_worker();
         if (!done && is_trying && !std::exchange(told, true))
             LOG_INFO("apiserver", "{}: {}",
                      store_->lacks_leader()

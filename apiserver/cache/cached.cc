@@ -58,8 +58,7 @@ struct Cached::Forms {
     };
     api::ObjectPtr object;
     std::array<Encoded, static_cast<std::size_t>(Encoding::kCount)> encoded;
-    CachedPtr view;
-    Kept of_view;
+    std::vector<std::pair<CachedPtr, Kept>> views;  // each worker has its own
 };
 
 struct Cached::Views {
@@ -190,6 +189,9 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
         const std::lock_guard lock(mutex_of(object.get()));
         if (object->views_ != nullptr) last = object->views_->last.lock();
         kept = object->kept_.lock();
+        if (kept)
+            for (const auto& [view, of_view] : kept->views)
+                if (view->is_in(resource)) return view;
     }
     if (last && last->is_in(resource)) return last;
     // Not make_shared, as in keep().
@@ -200,10 +202,7 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
     const std::lock_guard lock(mutex_of(object.get()));
     if (object->views_ == nullptr) object->views_ = std::make_unique<Views>();
     object->views_->last = view;
-    if (kept) {
-        kept->view = view;
-        kept->of_view = std::move(of_view);
-    }
+    if (kept) kept->views.emplace_back(view, std::move(of_view));
     return view;
 }
 

@@ -70,7 +70,7 @@ class Cached {
     net::SharedBytes json_event(const char* type) const;
     net::SharedBytes protobuf_event(const char* type) const;
 
-    // While somebody holds this, what is made of the object stays, its last view in another version
+    // While somebody holds this, what is made of the object stays, its views in other versions
     // too: watchers that read it at different times find what the first one made.
     struct Forms;
     using Kept = std::shared_ptr<Forms>;

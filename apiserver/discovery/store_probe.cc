@@ -6,9 +6,9 @@ namespace apiserver {
 
 std::string StoreProbe::trouble(const std::string& cluster) {
     const auto now = std::chrono::steady_clock::now();
-    const bool waits = waits_since_ && now - *waits_since_ > kElection;
+    auto since = kNever;
+    const bool waits = !waits_since_.compare_exchange_strong(since, now) && now - since > kElection;
     const std::string known = cluster_;
-    if (!waits_since_) waits_since_ = now;
     if (!std::exchange(asking_, true)) tasks_.spawn("probe of the store", ask());
     if (known.empty()) return "the datastore has not responded yet";
     if (!cluster.empty() && cluster != known) return "this server belongs to another cluster";
@@ -21,7 +21,7 @@ base::Awaitable<void> StoreProbe::ask() {
         const auto fresh = co_await caches_.wait_fresh();
         if (fresh) {
             cluster_ = fmt::format("{:x}", status->header().cluster_id());
-            waits_since_.reset();
+            waits_since_ = kNever;
         }
     }
     asking_ = false;

@@ -3,8 +3,8 @@
 // once, and often: who waits for the store's answer cannot be told from who hangs. Lives on the
 // API's loop.
 
+#include <atomic>
 #include <chrono>
-#include <optional>
 #include <string>
 
 #include "apiserver/cache/object_cache.h"
@@ -18,8 +18,14 @@ class StoreProbe {
     // Until then it may be about to have a new leader.
     static constexpr base::Millis kElection{1'500};
 
-    StoreProbe(kvstore::Client& store, CacheSet& caches, base::TaskGroup& tasks)
-        : store_(store), caches_(caches), tasks_(tasks) {}
+    // Health checks rotate over the API workers, so a worker's probe shares the clock of its
+    // `sequencer`, which outlives it.
+    StoreProbe(kvstore::Client& store, CacheSet& caches, base::TaskGroup& tasks,
+               StoreProbe* sequencer = nullptr)
+        : store_(store),
+          caches_(caches),
+          tasks_(tasks),
+          waits_since_(sequencer != nullptr ? sequencer->own_waits_since_ : own_waits_since_) {}
 
     // What is wrong, "" nothing, as far as it is known; and asks the store anew. `cluster`: the
     // only one that will do, in hexadecimal, or "". A change of leader is no trouble yet.
@@ -32,8 +38,10 @@ class StoreProbe {
     CacheSet& caches_;
     base::TaskGroup& tasks_;
     std::string cluster_;  // "": it has not answered yet
-    // When it was asked what it has not answered since.
-    std::optional<std::chrono::steady_clock::time_point> waits_since_;
+    // When it was asked what it has not answered since; kNever if nothing.
+    static constexpr base::SteadyTime kNever = base::SteadyTime::max();
+    std::atomic<base::SteadyTime> own_waits_since_ = kNever;
+    std::atomic<base::SteadyTime>& waits_since_;
     bool asking_ = false;
 };
 

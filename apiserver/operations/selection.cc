@@ -65,7 +65,8 @@ base::Result<Selection> Selection::parse(const api::ResourceInfo& resource,
     // A name is compared with the key, which needs no decoding. Kubelets select secrets by name.
     if (const auto* one = out.fields_.required("metadata.name"); one && out.name_.empty())
         out.name_ = "/" + *one;
-    if (const auto* node = out.fields_.required("spec.nodeName"); node && resource.kind == "Pod")
+    const bool of_pods = resource.group.empty() && resource.kind == "Pod";
+    if (const auto* node = out.fields_.required("spec.nodeName"); node && of_pods)
         out.node_ = *node;
     // With a slash, a name would match the end of a namespace too.
     const bool is_plain_name = out.name_.size() > 1 && out.name_.rfind('/') == 0;

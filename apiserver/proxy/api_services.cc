@@ -72,10 +72,12 @@ class ApiServices::Watch final : public ObjectCache::Subscriber {
     ObjectCache& cache_;
 };
 
-ApiServices::ApiServices(base::Loop& loop, Registry& registry, ProxyClients& clients)
+ApiServices::ApiServices(base::Loop& loop, Registry& registry, ProxyClients& clients,
+                         bool writes_status)
     : Controller("apiservice-availability", loop, 4),
       registry_(registry),
       clients_(clients),
+      writes_status_(writes_status),
       front_proxy_(registry),
       cache_(registry.caches().of(resource())) {
     for (const auto* watched :
@@ -243,6 +245,7 @@ base::Task<std::string> ApiServices::ask_for_openapi(api::Ptr<APIService> servic
 }
 
 base::Task<void> ApiServices::write(api::Ptr<APIService> service, Availability now) {
+    if (!writes_status_) co_return base::Status();
     const auto at = api::wall_now();
     auto next = api::copy(*service);
     if (!api::set_condition(next->mutable_status()->mutable_conditions(), "Available", now.status,

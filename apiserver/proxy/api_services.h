@@ -40,8 +40,9 @@ struct RemoteVersion {
 
 class ApiServices final : public api::Controller {
   public:
-    // `registry` and `clients` outlive it.
-    ApiServices(base::Loop& loop, Registry& registry, ProxyClients& clients);
+    // `registry` and `clients` outlive it. Only one in a process `writes_status`: each write makes
+    // all of them probe again.
+    ApiServices(base::Loop& loop, Registry& registry, ProxyClients& clients, bool writes_status);
     ~ApiServices() override;
 
     void start() override;
@@ -83,6 +84,7 @@ class ApiServices final : public api::Controller {
 
     Registry& registry_;
     ProxyClients& clients_;
+    const bool writes_status_;
     FrontProxy front_proxy_;
     ObjectCache& cache_;
     std::vector<std::unique_ptr<Watch>> watches_;

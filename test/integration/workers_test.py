@@ -46,6 +46,9 @@ def every_worker_serves_requests():
     before = cpu_by_thread()
     for api in apis * 5:
         api.expect(200, "GET", RBAC + "/clusterroles")
+        equal(
+            api.expect(200, "GET", "/api")["serverAddressByClientCIDRs"][0]["serverAddress"], f"127.0.0.1:{first.port}"
+        )
     used = {name: cpu - before[name] for name, cpu in cpu_by_thread().items() if name in before}
     for i in range(1, WORKERS + 1):
         equal(used[f"api-{i}"] > 1e6, True, f"nanoseconds by thread: {used}")
