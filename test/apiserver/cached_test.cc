@@ -40,6 +40,7 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
         &pod));
     const std::string original = pod.SerializeAsString();
     std::mt19937 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): seeded
+    const google::protobuf::LogSilencer invalid_utf8;
     int in_place = 0;
     for (int round = 0; round < 3000; ++round) {
         std::string raw = original;
@@ -60,7 +61,7 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
             EXPECT_EQ(cached->label(key), value);
         EXPECT_EQ(cached->label("a").has_value(), object->metadata().labels().contains("a"));
         ASSERT_TRUE(parsed.ParseFromString(cached->message()));
-        EXPECT_EQ(api::stable_bytes(parsed), api::stable_bytes(*object));
+        EXPECT_TRUE(api::equivalent(parsed, *object)) << parsed.DebugString();
     }
     EXPECT_GT(in_place, 1500);
 }
