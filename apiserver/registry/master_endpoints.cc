@@ -134,7 +134,7 @@ base::Task<void> MasterEndpoints::write_slices(std::vector<Master> masters) {
     std::vector<std::string> left;
     registry_.caches().of(resource).for_each(
         resource.storage_key(kNamespace, std::string(kName) + "-"), [&](const CachedPtr& cached) {
-            const std::string& name = api::meta_of(*cached->object()).name();
+            const std::string name = api::meta_of(*cached->object()).name();
             if (!slices.contains(name)) left.push_back(name);
             return true;
         });
