@@ -124,12 +124,7 @@ def pages_show_the_revision_of_the_first_page():
             equal(page["metadata"].get("remainingItemCount"), None if selector else len(whole) - len(items))
             api.expect(201, "POST", maps, {"metadata": {"name": f"m{39 - 2 * i}-{start}", "labels": {"even": "True"}}})
             api.expect(200, "DELETE", f"{maps}/{whole[-1 - i]['metadata']['name']}")
-            api.send(
-                "PATCH",
-                maps + "/m12",
-                {"Content-Type": "application/merge-patch+json"},
-                json.dumps({"data": {"i": str(i)}}),
-            )
+            api.expect(200, "PATCH", f"{maps}/{whole[3]['metadata']['name']}", {"data": {"i": f"{start}-{i}"}})
         equal(items, whole)
 
 
