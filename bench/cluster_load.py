@@ -57,6 +57,7 @@ class Nodes:
         self.last_error = ""
         # One entry a report: histograms by kind.
         self.latencies: list[dict[str, Histogram]] = []
+        self.report_times: list[float] = []
         threading.Thread(target=self.read, daemon=True).start()
 
     def read(self) -> None:
@@ -64,6 +65,7 @@ class Nodes:
         for line in self.process.stdout:
             report = json.loads(line)
             kinds = report["latency_us"].items()
+            self.report_times.append(time.monotonic())
             self.latencies.append({kind: collections.Counter({int(k): n for k, n in h.items()}) for kind, h in kinds})
             self.last_error = report["last_error"] or self.last_error
             self.latest = report

@@ -48,6 +48,28 @@ class Access:
     admin_pair: str
 
 
+def key_pair(path: pathlib.Path, subject: str, *flags: str, ca: str = "") -> str:
+    """Without `ca`, the certificate is a self-signed CA."""
+    pair = str(path)
+    key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", pair + ".key"]
+    signed = ["-CA", ca + ".crt", "-CAkey", ca + ".key", "-addext", "basicConstraints=CA:FALSE"] if ca else []
+    run("openssl", "req", "-x509", *key, "-subj", subject, "-out", pair + ".crt", *signed, *flags)
+    return pair
+
+
+def write_kubeconfig(access: Access, pair: str, path: pathlib.Path) -> pathlib.Path:
+    config = {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "clusters": [{"name": "c", "cluster": {"server": access.url, "certificate-authority": access.server_ca}}],
+        "users": [{"name": "u", "user": {"client-certificate": pair + ".crt", "client-key": pair + ".key"}}],
+        "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
+        "current-context": "c",
+    }
+    path.write_text(json.dumps(config))
+    return path
+
+
 class Api:
     """The administrator's client, with a connection for each thread."""
 
@@ -61,7 +83,8 @@ class Api:
         """The status is 0 if there was no response."""
         if getattr(self.local, "connection", None) is None:
             self.local.connection = http.client.HTTPSConnection(self.address, context=self.context, timeout=60)
-        headers = {"content-type": "application/json", "accept": accept}
+        content = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        headers = {"content-type": content, "accept": accept}
         try:
             self.local.connection.request(method, path, json.dumps(body).encode() if body else None, headers)
             response = self.local.connection.getresponse()
@@ -108,6 +131,9 @@ class Coxswain:
         url = (status["haproxy"] or status["members"][0])["api"]
         return Access(url, status["ca"], str(pki / "users-ca"), str(pki / "kubernetes-admin"))
 
+    def server_pid(self) -> int:
+        return self.pids[0]
+
     def start_member(self) -> None:
         self.command("start-member", "m1")
         self.pids = [member["pid"] for member in json.loads(self.command("status", "-o", "json"))["members"]]
@@ -123,35 +149,30 @@ class Upstream:
         self.kubernetes, self.etcd, self.directory = kubernetes, etcd, directory
         self.processes: list[subprocess.Popen[bytes]] = []
         self.pids: list[int] = []
-
-    def key_pair(self, name: str, subject: str, *flags: str) -> str:
-        pair = str(self.directory / name)
-        key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", pair + ".key"]
-        run("openssl", "req", "-x509", *key, "-subj", subject, "-out", pair + ".crt", *flags)
-        return pair
+        self.controller_flags: list[str] = []
 
     def spawn(self, program: pathlib.Path, *flags: str) -> None:
-        with open(self.directory / f"{program.name}.log", "w") as log:
+        with open(self.directory / f"{program.name}.log", "a") as log:
             self.processes.append(subprocess.Popen([program, *flags], cwd=self.directory, stdout=log, stderr=log))
         self.pids.append(self.processes[-1].pid)
 
-    def write_kubeconfig(self, url: str) -> None:
-        config = {
-            "apiVersion": "v1",
-            "kind": "Config",
-            "clusters": [{"name": "c", "cluster": {"server": url, "certificate-authority": "ca.crt"}}],
-            "users": [{"name": "u", "user": {"client-certificate": "admin.crt", "client-key": "admin.key"}}],
-            "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
-            "current-context": "c",
-        }
-        (self.directory / "kubeconfig").write_text(json.dumps(config))
+    def server_pid(self) -> int:
+        return self.server.pid
+
+    def start_member(self) -> None:
+        """Starts kube-apiserver, or replaces one that was killed."""
+        self.spawn(self.kubernetes / "kube-apiserver", *self.server_flags)
+        self.server: subprocess.Popen[bytes] = self.processes[-1]
+
+    def kubeconfig_of(self, component: str, access: Access) -> pathlib.Path:
+        """As a member of system:masters, the component is exempt from flow control."""
+        return write_kubeconfig(access, access.admin_pair, self.directory / f"{component}.kubeconfig")
 
     def start(self) -> Access:
-        ca = self.key_pair("ca", "/CN=kubernetes")
-        signed = ("-CA", ca + ".crt", "-CAkey", ca + ".key", "-addext", "basicConstraints=CA:FALSE")
-        self.key_pair("server", "/CN=kube-apiserver", *signed, "-addext", "subjectAltName=IP:127.0.0.1")
-        admin = self.key_pair("admin", "/O=system:masters/CN=admin", *signed)
-        self.key_pair("accounts", "/CN=accounts")
+        ca = key_pair(self.directory / "ca", "/CN=kubernetes")
+        key_pair(self.directory / "server", "/CN=kube-apiserver", "-addext", "subjectAltName=IP:127.0.0.1", ca=ca)
+        admin = key_pair(self.directory / "admin", "/O=system:masters/CN=admin", ca=ca)
+        key_pair(self.directory / "accounts", "/CN=accounts")
         listeners = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
         client_port, peer_port, api_port = (listener.getsockname()[1] for listener in listeners)
         for listener in listeners:
@@ -168,8 +189,7 @@ class Upstream:
             f"--initial-cluster=default={peer}",
             "--log-level=error",
         )
-        self.spawn(
-            self.kubernetes / "kube-apiserver",
+        self.server_flags = (
             f"--etcd-servers={client}",
             "--bind-address=127.0.0.1",
             "--advertise-address=127.0.0.1",
@@ -185,15 +205,18 @@ class Upstream:
             "--service-account-signing-key-file=accounts.key",
             "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
         )
+        self.start_member()
         access = Access(f"https://127.0.0.1:{api_port}", ca + ".crt", ca, admin)
         api = Api(access)
         wait_until("kube-apiserver is ready", api.is_ready, 120)
-        self.write_kubeconfig(access.url)
-        common = ["--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false", *LIFTED_LIMITS]
-        self.spawn(self.kubernetes / "kube-scheduler", *common)
+        common = ["--secure-port=0", "--leader-elect=false", *LIFTED_LIMITS]
+        scheduler = self.kubeconfig_of("kube-scheduler", access)
+        self.spawn(self.kubernetes / "kube-scheduler", f"--kubeconfig={scheduler}", *common)
         self.spawn(
             self.kubernetes / "kube-controller-manager",
+            f"--kubeconfig={self.kubeconfig_of('kube-controller-manager', access)}",
             *common,
+            *self.controller_flags,
             "--service-account-private-key-file=accounts.key",
             "--root-ca-file=ca.crt",
             "--concurrent-replicaset-syncs=20",

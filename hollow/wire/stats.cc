@@ -17,6 +17,7 @@ void Latencies::add(std::chrono::nanoseconds duration) {
 void Stats::add_error(const base::Error& error) {
     if (error.code == base::Code::kCancelled) return;
     ++errors;
+    if (error.code == base::Code::kResourceExhausted) ++rejected;
     last_error = error.message;
 }
 
@@ -29,6 +30,7 @@ std::string Stats::take_report() {
                             {"watch_events", watch_events},
                             {"received_bytes", received_bytes},
                             {"errors", errors},
+                            {"rejected", rejected},
                             {"nodes_relisted", nodes_relisted},
                             {"nodes_not_ready", nodes_not_ready},
                             {"pods_evicted", pods_evicted},

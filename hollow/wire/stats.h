@@ -35,6 +35,7 @@ struct Stats {
     std::int64_t watch_events = 0;
     std::int64_t received_bytes = 0;
     std::int64_t errors = 0;
+    std::int64_t rejected = 0;  // errors with status 429
     std::int64_t nodes_relisted = 0;
     std::int64_t nodes_not_ready = 0;
     std::int64_t pods_evicted = 0;
