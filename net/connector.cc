@@ -4,6 +4,7 @@
 
 #include <boost/asio/connect.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/local/stream_protocol.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 
@@ -49,11 +50,27 @@ class Attempt final : public ConnectAttempt,
           socket_(loop.context()),
           timer_(loop.context()) {}
 
+    void begin_unix(base::Millis timeout) {
+        using Unix = asio::local::stream_protocol;
+        start_timer(timeout);
+        std::string path = endpoint_.host;
+        if (path.starts_with('@')) path[0] = '\0';
+        if (path.size() >= sizeof(sockaddr_un::sun_path))
+            return asio::post(socket_.get_executor(),
+                              [self = shared_from_this()] { self->fail("the path is too long"); });
+        auto local = std::make_shared<Unix::socket>(socket_.get_executor());
+        local->async_connect(Unix::endpoint(path),
+                             [self = shared_from_this(), local](error_code e) {
+                                 // Transport only reads and writes the descriptor, and ignores
+                                 // failed TCP options.
+                                 if (!e && self->done_)
+                                     self->socket_.assign(tcp::v4(), local->release(), e);
+                                 self->connected(e);
+                             });
+    }
+
     void begin(base::Millis timeout) {
-        timer_.expires_after(timeout);
-        timer_.async_wait([self = shared_from_this()](const error_code& ec) {
-            if (!ec) self->fail("timed out");
-        });
+        start_timer(timeout);
         error_code ec;
         const auto address = asio::ip::make_address(endpoint_.host, ec);
         if (!ec) {
@@ -93,6 +110,13 @@ class Attempt final : public ConnectAttempt,
     void on_end(const base::Error& why) override { fail(why.message); }
 
   private:
+    void start_timer(base::Millis timeout) {
+        timer_.expires_after(timeout);
+        timer_.async_wait([self = shared_from_this()](const error_code& ec) {
+            if (!ec) self->fail("timed out");
+        });
+    }
+
     void connected(const error_code& ec) {
         if (!done_) return;
         if (ec) return fail(ec.message());
@@ -109,7 +133,8 @@ class Attempt final : public ConnectAttempt,
         release();
         if (done)
             done(not_processed(base::unavailable(
-                fmt::format("cannot connect to {}: {}", endpoint_.to_string(), why))));
+                fmt::format("cannot connect to {}: {}",
+                            endpoint_.port == 0 ? endpoint_.host : endpoint_.to_string(), why))));
     }
 
     void release() {
@@ -138,6 +163,14 @@ std::shared_ptr<ConnectAttempt> connect(
     base::UniqueFunction<void(base::Result<std::shared_ptr<Transport>>)> done) {
     auto attempt = std::make_shared<Attempt>(loop, endpoint, std::move(tls), std::move(done));
     attempt->begin(timeout);
+    return attempt;
+}
+
+std::shared_ptr<ConnectAttempt> connect_unix(
+    base::Loop& loop, const std::string& path, base::Millis timeout,
+    base::UniqueFunction<void(base::Result<std::shared_ptr<Transport>>)> done) {
+    auto attempt = std::make_shared<Attempt>(loop, Endpoint{path, 0}, nullptr, std::move(done));
+    attempt->begin_unix(timeout);
     return attempt;
 }
 

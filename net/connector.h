@@ -27,5 +27,10 @@ std::shared_ptr<ConnectAttempt> connect(
     base::Loop& loop, const Endpoint& endpoint, std::shared_ptr<TlsContext> tls,
     base::Millis timeout,
     base::UniqueFunction<void(base::Result<std::shared_ptr<Transport>>)> done);
+// The same in plaintext, to the Unix socket at `path`, or to an abstract one if it starts with '@'.
+// Separate from connect(), whose hosts may come from API objects.
+std::shared_ptr<ConnectAttempt> connect_unix(
+    base::Loop& loop, const std::string& path, base::Millis timeout,
+    base::UniqueFunction<void(base::Result<std::shared_ptr<Transport>>)> done);
 
 }  // namespace net

@@ -18,6 +18,12 @@ using std::chrono::steady_clock;
 
 namespace {
 
+constexpr std::string_view kUnixScheme = "unix:";
+
+bool is_unix_socket(const Endpoint& endpoint) {
+    return endpoint.port == 0 && endpoint.host.starts_with(kUnixScheme);
+}
+
 base::Code code_of_http(int status) {
     switch (status) {
         case 400:
@@ -308,7 +314,8 @@ void GrpcChannel::Impl::unlist(Call& call) {
 }
 
 void GrpcChannel::Impl::start(const std::shared_ptr<Call>& call) {
-    const std::string authority = options.endpoints[index].to_string();
+    const Endpoint& target = options.endpoints[index];
+    const std::string authority = is_unix_socket(target) ? "localhost" : target.to_string();
     const std::string bearer = "Bearer " + options.bearer_token;
     std::vector<nghttp2_nv> fields;
     fields.reserve(call->metadata.size() + 9);
@@ -356,12 +363,15 @@ void GrpcChannel::Impl::connect_next() {
     }
     if (tls) tls->reload_if_changed();
     std::weak_ptr<Impl> weak = weak_from_this();
-    attempt = connect(loop, options.endpoints[index], tls, options.connect_timeout,
-                      [weak](base::Result<std::shared_ptr<Transport>> result) {
-                          auto self = weak.lock();
-                          if (self && !self->closed) return self->connected(std::move(result));
-                          if (result) result.value()->abort();
-                      });
+    const auto done = [weak](base::Result<std::shared_ptr<Transport>> result) {
+        auto self = weak.lock();
+        if (self && !self->closed) return self->connected(std::move(result));
+        if (result) result.value()->abort();
+    };
+    const Endpoint& target = options.endpoints[index];
+    attempt = is_unix_socket(target) ? connect_unix(loop, target.host.substr(kUnixScheme.size()),
+                                                    options.connect_timeout, done)
+                                     : connect(loop, target, tls, options.connect_timeout, done);
 }
 
 void GrpcChannel::Impl::connected(base::Result<std::shared_ptr<Transport>> result) {
