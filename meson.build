@@ -98,6 +98,8 @@ if with_programs
   dep_re2 = dependency('re2', include_type: 'system', default_options: others)
   # libyaml follows the same rules as the Go parser that Kubernetes uses.
   dep_libyaml = dependency('yaml-0.1', include_type: 'system', default_options: others)
+  # Static: only its secretbox is used, and the package needs no further library.
+  dep_sodium = dependency('libsodium', static: true, include_type: 'system')
   dep_cli = dependency('CLI11', include_type: 'system', default_options: others)
   # The programs allocate by jemalloc; sanitizers bring their own allocator.
   dep_jemalloc = get_option('b_sanitize') == 'none' ? dependency('jemalloc', required: false, include_type: 'system') : dependency('', required: false)

@@ -1,5 +1,6 @@
 # apiserver: the Kubernetes API over kvstore::Client.
 subdir('audit')
+subdir('encryption')
 dep_absl_btree = dependency('absl_btree', static: true, include_type: 'system')
 sources = files(
   'aggregated_client.cc',
@@ -24,9 +25,10 @@ sources = files(
   'admission/claim_status.cc', 'admission/node_requests.cc', 'admission/param_access.cc', 'auth/token_file.cc', 'http/routes.cc',
   'cache/followers.cc', 'http/heartbeat_batcher.cc', 'http/request_metrics.cc', 'http/watch_stream.cc', 'operations/watch_set.cc',
   'registry/policy_update.cc', 'registry/registry.cc', 'registry/remove.cc', 'registry/versions.cc')
+sources += encryption_sources
 apiserver_lib = static_library('apiserver', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  audit_policy[1],
+  audit_policy[1], encryption_messages[1],
   cpp_pch: 'pch/apiserver_pch.h',
-  link_with: audit_proto_lib,
+  link_with: [audit_proto_lib, encryption_proto_lib, secretbox_lib],
   dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep, dep_absl_btree])
 apiserver_dep = declare_dependency(link_with: apiserver_lib, dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep, dep_absl_btree])

@@ -9,6 +9,10 @@ base_lib = static_library('base', joined ? run_command(join, sources, check: tru
   override_options: hot, dependencies: [dep_absl_time, dep_boost, dep_openssl, dep_spdlog, dep_fmt, dep_threads])
 base_dep = declare_dependency(link_with: base_lib, include_directories: inc_root,
   dependencies: [dep_boost, dep_openssl, dep_fmt, dep_threads])
+if with_programs
+  # Apart, so that users of the libraries need no libsodium.
+  secretbox_lib = static_library('secretbox', 'secretbox.cc', dependencies: [base_dep, dep_sodium])
+endif
 
 # What the headers of the libraries need (packaging/meson.build), here and in the other rooms.
 if is_installed

@@ -146,7 +146,11 @@ std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, st
         out->index_digest(*object);
         return out;
     }
-    LOG_ERROR("apiserver", "revision {}: {}", revision, undecodable_value(out->key_).message);
+    if (is_encrypted(out->bytes_))
+        LOG_WARN("apiserver", "revision {}: {}", revision,
+                 missing_key(out->key_, out->bytes_).message);
+    else
+        LOG_ERROR("apiserver", "revision {}: {}", revision, undecodable_value(out->key_).message);
     return nullptr;
 }
 

@@ -180,9 +180,25 @@ bool is_encrypted(std::string_view bytes) {
 
 base::Error undecodable_value(std::string_view key) {
     return api::internal(fmt::format(
-        "the value stored at {0} is corrupt or encrypted and cannot be decoded; an administrator "
-        "can remove it with `coxctl del {0}`",
+        "the value stored at {0} is corrupt, or encrypted with a key that is not available; if it "
+        "is corrupt, an administrator can remove it with `coxctl del {0}`",
         key));
+}
+
+base::Error missing_key(std::string_view key, std::string_view bytes) {
+    if (bytes == kRejectedPlaintext)
+        return {base::Code::kUnimplemented,
+                fmt::format("{} is not encrypted; add the provider `identity: {{}}` to "
+                            "--encryption-provider-config",
+                            key)};
+    // "k8s:enc:PROVIDER:VERSION:NAME:"
+    std::size_t end = 0;
+    for (int part = 0; part < 5; ++part)
+        end = std::max(end, bytes.substr(0, 128).find(':', end) + 1);
+    return {base::Code::kUnimplemented,
+            fmt::format("{} is encrypted with {}, and that key is missing or wrong; add it to "
+                        "--encryption-provider-config",
+                        key, bytes.substr(0, end - 1))};
 }
 
 bool is_written_by_go(const api::Message& object) {

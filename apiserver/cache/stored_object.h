@@ -18,8 +18,13 @@ namespace apiserver {
 std::unique_ptr<api::Message> decode_stored(const api::ResourceInfo& resource,
                                             std::string_view bytes);
 
-// Whether kube-apiserver encrypted the value at rest.
+// Whether the value is encrypted at rest. Above the EncryptingStore, that means that it could not
+// be decrypted.
 bool is_encrypted(std::string_view bytes);
+// Stands for a plaintext value of a resource whose providers do not include identity.
+inline constexpr std::string_view kRejectedPlaintext = "k8s:enc:rejected-plaintext";
+// The error (Unimplemented) for such a value. It names the missing provider or key.
+base::Error missing_key(std::string_view key, std::string_view bytes);
 // The InternalError for a read that meets a value that decode_stored() rejects.
 base::Error undecodable_value(std::string_view key);
 

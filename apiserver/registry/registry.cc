@@ -10,6 +10,7 @@
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/custom/converter.h"
+#include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/deletion.h"
 #include "apiserver/registry/field_managers.h"
@@ -399,6 +400,13 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
         auto* m = api::mutable_meta(object.get());
         // The last finalizer of an object that is being deleted is gone: so is the object.
         const bool gone = is_due(*object);
+        // As upstream, an unchanged update rewrites an object whose encryption is out of date.
+        if (changed->same && !gone && !context.dry_run)
+            if (auto* encrypting = encryption::EncryptingStore::of(store_)) {
+                CO_TRY(const bool stale, co_await encrypting->is_stale(key));
+                changed->same = !stale;
+                if (stale) changed->value = current->bytes();
+            }
         // A write that changes nothing is none: it makes no revision and no event.
         if (context.dry_run || (changed->same && !gone)) {
             m->set_resourceversion(std::to_string(current->revision()));

@@ -1,0 +1,229 @@
+#include "apiserver/encryption/kms_plugin.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "api/codec/wire.h"
+#include "api/names.h"
+#include "apiserver/encryption/aes.h"
+#include "apiserver/encryption/messages.pb.h"
+#include "base/bytes.h"
+#include "base/log.h"
+#include "base/metrics.h"
+#include "base/random.h"
+#include "base/sha256.h"
+
+namespace apiserver::encryption {
+namespace {
+
+using messages::EncryptedObject;
+using std::chrono::steady_clock;
+
+// Values of EncryptedObject.dek_source_type.
+constexpr int kAesGcmKey = 0;
+constexpr int kHkdfSeed = 1;
+
+constexpr std::chrono::seconds kHealthyProbeInterval{20};
+constexpr std::chrono::seconds kUnhealthyProbeInterval{3};
+constexpr std::chrono::minutes kSeedLifetime{3};
+constexpr std::size_t kMaxKeyIdBytes = 1 << 10;
+constexpr std::size_t kMaxDekSourceBytes = 1 << 10;
+constexpr std::size_t kMaxAnnotationBytes = 32 << 10;
+constexpr std::size_t kMaxCachedDekSources = 10'000;
+
+net::GrpcChannelOptions kms_channel_options(const KmsConfig& config) {
+    net::GrpcChannelOptions options;
+    options.endpoints = {{"unix:" + config.socket, 0}};
+    options.backoff_max = base::Millis(1000);
+    // A gRPC server closes connections that ping more than once in five minutes.
+    options.ping_interval = base::Millis(0);
+    return options;
+}
+
+bool is_valid_key_id(const std::string& id) {
+    return !id.empty() && id.size() <= kMaxKeyIdBytes;
+}
+
+bool is_domain_name(std::string_view name) {
+    if (name.ends_with('.')) name.remove_suffix(1);
+    return name.find('.') != name.npos && api::bad_dns1123_subdomain(name).empty();
+}
+
+// Null if kube-apiserver would accept it too.
+const char* envelope_error(const EncryptedObject& object) {
+    if (object.dek_source_type() != kAesGcmKey && object.dek_source_type() != kHkdfSeed)
+        return "the type of the DEK source is unknown";
+    if (object.dek_source().empty() || object.dek_source().size() > kMaxDekSourceBytes)
+        return "the encrypted DEK source must have 1 to 1024 bytes";
+    if (!is_valid_key_id(object.key_id())) return "the key ID must have 1 to 1024 bytes";
+    std::size_t bytes = 0;
+    for (const auto& [name, value] : object.annotations()) {
+        if (!is_domain_name(name)) return "annotation keys must be fully qualified domain names";
+        bytes += name.size() + value.size();
+    }
+    return bytes > kMaxAnnotationBytes ? "the annotations exceed 32 KiB" : nullptr;
+}
+
+std::string dek_source_id(const EncryptedObject& object) {
+    std::string id = std::to_string(object.dek_source_type());
+    api::wire::append_field(&id, 1, object.dek_source());
+    api::wire::append_field(&id, 1, object.key_id());
+    std::map<std::string_view, std::string_view> sorted;
+    for (const auto& [name, value] : object.annotations())
+        sorted.emplace(name, value);
+    for (const auto& [name, value] : sorted) {
+        api::wire::append_field(&id, 1, name);
+        api::wire::append_field(&id, 1, value);
+    }
+    return id;
+}
+
+void count_key_use(const char* direction, const std::string& provider, const std::string& key_id) {
+    base::metrics()
+        .counter("apiserver_envelope_encryption_key_id_hash_total",
+                 "Number of values that were encrypted or decrypted with a KMS key ID.",
+                 {{"key_id_hash", "sha256:" + base::hex_encode(base::sha256(key_id))},
+                  {"provider_name", provider},
+                  {"transformation_type", direction}})
+        .add();
+}
+
+void observe_kms_call(const std::string& provider, const std::string& path, std::string_view code,
+                      std::chrono::duration<double> time) {
+    std::vector<double> bounds{0.0001};
+    while (bounds.size() < 20)
+        bounds.push_back(2 * bounds.back());
+    base::metrics()
+        .histogram("apiserver_envelope_encryption_kms_operations_latency_seconds",
+                   "Duration of the calls to a KMS plugin.", std::move(bounds),
+                   {{"grpc_status_code", std::string(code)},
+                    {"method_name", path},
+                    {"provider_name", provider}})
+        .observe(time.count());
+}
+
+}  // namespace
+
+KmsPlugin::KmsPlugin(base::Loop& loop, KmsConfig config)
+    : config_(std::move(config)),
+      channel_(loop, kms_channel_options(config_)),
+      health_(failure("its status has not been checked yet")) {}
+
+base::Error KmsPlugin::failure(std::string_view why) const {
+    return base::unavailable(fmt::format("KMS provider {}: {}", config_.name, why));
+}
+
+template <class Response>
+base::Task<Response> KmsPlugin::call(const char* method, std::string request) {
+    const std::string path = std::string("/v2.KeyManagementService/") + method;
+    const auto began = steady_clock::now();
+    const auto bytes = co_await channel_.call(path, std::move(request), config_.timeout);
+    observe_kms_call(config_.name, path, bytes ? "OK" : base::code_name(bytes.error().code),
+                     steady_clock::now() - began);
+    reachable_ = bytes || (bytes.error().code != base::Code::kUnavailable &&
+                           bytes.error().code != base::Code::kDeadlineExceeded);
+    if (!bytes) {
+        next_probe_ = std::min(next_probe_, steady_clock::now() + kUnhealthyProbeInterval);
+        co_return failure(fmt::format("{} failed: {}", method, bytes.error().message));
+    }
+    Response response;
+    if (!response.ParseFromString(*bytes))
+        co_return failure(fmt::format("{} returned a malformed response", method));
+    co_return response;
+}
+
+bool KmsPlugin::is_probe_due() const {
+    return steady_clock::now() >= next_probe_;
+}
+
+base::Awaitable<void> KmsPlugin::probe() {
+    base::Status health = co_await check_status();
+    if (!health && (health_ || health_.error().message != health.error().message))
+        LOG_WARN("encryption", "{}", health.error().message);
+    health_ = std::move(health);
+    next_probe_ = steady_clock::now() + (health_ ? kHealthyProbeInterval : kUnhealthyProbeInterval);
+}
+
+base::Task<void> KmsPlugin::check_status() {
+    CO_TRY(const auto status, co_await call<messages::StatusResponse>("Status", std::string()));
+    if (status.version() != "v2" && status.version() != "v2beta1")
+        co_return failure("expected KMS API version v2, got " + status.version());
+    if (version_.empty()) version_ = status.version();
+    if (version_ != status.version())
+        co_return failure("its API version changed from " + version_ + " to " + status.version());
+    if (!is_valid_key_id(status.key_id()))
+        co_return failure("the key ID must have 1 to 1024 bytes");
+    if (status.key_id() != key_id_) CO_TRY_VOID(co_await replace_seed(status.key_id()));
+    seed_expires_ = steady_clock::now() + kSeedLifetime;
+    if (status.healthz() != "ok") co_return failure("it reports the status " + status.healthz());
+    co_return base::Status();
+}
+
+base::Task<void> KmsPlugin::replace_seed(std::string key_id) {
+    messages::EncryptRequest request;
+    request.set_plaintext(base::random_bytes(kSeedBytes));
+    request.set_uid(base::random_uuid());
+    CO_TRY(const auto response,
+           co_await call<messages::EncryptResponse>("Encrypt", request.SerializeAsString()));
+    if (response.key_id() != key_id)
+        co_return failure("Status and Encrypt report different key IDs");
+    EncryptedObject object;
+    object.set_key_id(key_id);
+    object.set_dek_source(response.ciphertext());
+    *object.mutable_annotations() = response.annotations();
+    object.set_dek_source_type(kHkdfSeed);
+    if (const char* error = envelope_error(object)) co_return failure(error);
+    key_id_ = std::move(key_id);
+    seed_ = request.plaintext();
+    envelope_ = object.SerializeAsString();
+    dek_sources_[dek_source_id(object)] = seed_;
+    co_return base::Status();
+}
+
+base::Task<std::string> KmsPlugin::encrypt(std::string context, std::string plaintext) {
+    // The first write may come before the first probe has returned.
+    if (seed_.empty() && is_probe_due()) co_await probe();
+    if (steady_clock::now() >= seed_expires_)
+        co_return health_ ? failure("its last status is too old") : health_.error();
+    count_key_use("to_storage", config_.name, key_id_);
+    std::string value;
+    api::wire::append_field(&value, EncryptedObject::kDataFieldNumber,
+                            derived_gcm_encrypt(seed_, context, plaintext));
+    value += envelope_;
+    co_return value;
+}
+
+base::Task<Decrypted> KmsPlugin::decrypt(std::string context, std::string value) {
+    EncryptedObject object;
+    if (!object.ParseFromString(value)) co_return base::data_loss("the KMS envelope is malformed");
+    if (const char* error = envelope_error(object)) co_return base::data_loss(error);
+    const bool is_seed = object.dek_source_type() == kHkdfSeed;
+    const std::string id = dek_source_id(object);
+    if (!dek_sources_.contains(id)) {
+        if (!reachable_) co_return failure("the plugin is unreachable");
+        base::metrics()
+            .counter("apiserver_storage_envelope_transformation_cache_misses_total",
+                     "Number of reads that needed a KMS plugin to decrypt their key.")
+            .add();
+        messages::DecryptRequest request;
+        request.set_ciphertext(object.dek_source());
+        request.set_uid(base::random_uuid());
+        request.set_key_id(object.key_id());
+        *request.mutable_annotations() = object.annotations();
+        CO_TRY(const auto response,
+               co_await call<messages::DecryptResponse>("Decrypt", request.SerializeAsString()));
+        if (is_seed ? response.plaintext().size() < kSeedBytes : !is_aes_key(response.plaintext()))
+            co_return failure("Decrypt returned a key of the wrong length");
+        if (dek_sources_.size() >= kMaxCachedDekSources) dek_sources_.clear();
+        dek_sources_[id] = response.plaintext();
+    }
+    count_key_use("from_storage", config_.name, object.key_id());
+    const auto open = is_seed ? derived_gcm_decrypt : gcm_decrypt;
+    Decrypted out;
+    CO_TRY(out.plaintext, open(dek_sources_.at(id), context, object.data()));
+    out.stale = !is_seed || object.key_id() != key_id_;
+    co_return out;
+}
+
+}  // namespace apiserver::encryption

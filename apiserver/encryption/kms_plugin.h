@@ -1,0 +1,64 @@
+#pragma once
+// KmsPlugin: envelope encryption with one KMS v2 plugin on a Unix socket. The plugin encrypts a
+// random seed once per key ID, and each value gets a key that is derived from that seed. So the
+// plugin is called only for health checks, and for the first use of a seed. Belongs to one loop,
+// and never blocks it. The caller keeps it alive until its coroutines have returned.
+
+#include <map>
+#include <string>
+
+#include "apiserver/encryption/config.h"
+#include "base/coro.h"
+#include "net/client.h"
+
+namespace apiserver::encryption {
+
+struct Decrypted {
+    std::string plaintext;
+    // A write would store it with another provider or key.
+    bool stale = false;
+};
+
+class KmsPlugin {
+  public:
+    KmsPlugin(base::Loop& loop, KmsConfig config);
+
+    const KmsConfig& config() const { return config_; }
+
+    // Checks the plugin's status, and replaces the seed if its key ID has changed. Sets health().
+    base::Awaitable<void> probe();
+    bool is_probe_due() const;
+    const base::Status& health() const { return health_; }
+
+    // `context` is authenticated with the value. Unavailable before the first successful probe,
+    // and from three minutes after the last one.
+    base::Task<std::string> encrypt(std::string context, std::string plaintext);
+    // DataLoss if the value is corrupt. Unavailable if the plugin does not decrypt its seed. After
+    // a call that did not reach the plugin, that is returned at once until a probe does.
+    base::Task<Decrypted> decrypt(std::string context, std::string value);
+
+  private:
+    base::Task<void> check_status();
+    base::Task<void> replace_seed(std::string key_id);
+    template <class Response>
+    base::Task<Response> call(const char* method, std::string request);
+    base::Error failure(std::string_view why) const;
+
+    KmsConfig config_;
+    net::GrpcChannel channel_;
+    base::Status health_;
+    bool reachable_ = true;
+    base::SteadyTime next_probe_{};
+    std::string version_;  // of the plugin's API; it must not change
+
+    // For writes. All are empty until a probe has succeeded.
+    std::string key_id_;
+    std::string seed_;
+    std::string envelope_;  // a serialized EncryptedObject without data
+    base::SteadyTime seed_expires_{};
+
+    // For reads: decrypted seeds and keys, by everything that the plugin was given to decrypt them.
+    std::map<std::string, std::string> dek_sources_;
+};
+
+}  // namespace apiserver::encryption

@@ -1,0 +1,181 @@
+#include "apiserver/encryption/transformer.h"
+
+#include <algorithm>
+
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/metrics.h"
+#include "base/sha256.h"
+
+namespace apiserver::encryption {
+namespace {
+
+constexpr base::Millis kReloadInterval{1000};
+
+std::string config_hash(const std::string& text) {
+    return "sha256:" + base::hex_encode(base::sha256(text));
+}
+
+void mark_config(const std::string& text, bool is_in_use) {
+    base::metrics()
+        .gauge("apiserver_encryption_config_controller_last_config_info",
+               "1 for the hash of the encryption configuration that is in use.",
+               {{"hash", config_hash(text)}})
+        .set(is_in_use ? 1 : 0);
+}
+
+void count_reload(const char* status) {
+    base::metrics()
+        .counter("apiserver_encryption_config_controller_automatic_reloads_total",
+                 "Number of attempts to reload the encryption configuration.", {{"status", status}})
+        .add();
+    base::metrics()
+        .gauge("apiserver_encryption_config_controller_automatic_reload_last_timestamp_seconds",
+               "Time of the last attempt to reload the encryption configuration.",
+               {{"status", status}})
+        .set(std::chrono::system_clock::to_time_t(std::chrono::system_clock::now()));
+}
+
+}  // namespace
+
+Transformer::Transformer(base::Loop& loop, kvstore::Client& store, Options options)
+    : loop_(loop), store_(store), options_(std::move(options)) {
+    // Until the stored keys are loaded, only plaintext can be read.
+    if (!options_.stored.key.empty()) stored_.emplace_back();
+    rebuild();
+}
+
+base::Status Transformer::open(const Transformer* sequencer) {
+    if (sequencer != nullptr) sequencer_ = sequencer;
+    if (options_.file.empty()) return {};
+    auto text = is_worker() ? base::Result<std::string>(sequencer_->file_.text)
+                            : base::read_file(options_.file);
+    if (!text) return text.error().with_context("--encryption-provider-config");
+    auto file = parse(std::move(*text));
+    if (!file) return file.error().with_context("--encryption-provider-config " + options_.file);
+    adopt(std::move(*file));
+    return {};
+}
+
+base::Result<Transformer::File> Transformer::parse(std::string text) const {
+    File out;
+    TRY(out.rules, parse_configuration(text));
+    out.text = std::move(text);
+    for (const Rule& rule : out.rules)
+        for (const ProviderConfig& provider : rule.providers) {
+            if (provider.type != ProviderConfig::Type::kKms) continue;
+            const auto old = file_.plugins.find(provider.kms.name);
+            const bool is_same =
+                old != file_.plugins.end() && old->second->config() == provider.kms;
+            out.plugins[provider.kms.name] =
+                is_same ? old->second : std::make_shared<KmsPlugin>(loop_, provider.kms);
+        }
+    return out;
+}
+
+void Transformer::adopt(File file) {
+    if (!is_worker() && !file_.text.empty()) mark_config(file_.text, false);
+    file_ = std::move(file);
+    if (!is_worker()) mark_config(file_.text, true);
+    rebuild();
+    update_health();
+}
+
+void Transformer::rebuild() {
+    providers_ = std::make_shared<const Providers>(file_.rules, stored_, file_.plugins);
+    ++generation_;
+}
+
+base::Task<bool> Transformer::reload() {
+    CO_TRY(std::string text, base::read_file(options_.file));
+    if (text == file_.text) co_return false;
+    CO_TRY(File file, parse(std::move(text)));
+    for (const auto& entry : file.plugins) {
+        const std::shared_ptr<KmsPlugin> plugin = entry.second;
+        const auto old = file_.plugins.find(entry.first);
+        if (old != file_.plugins.end() && old->second == plugin) continue;
+        co_await plugin->probe();
+        if (!plugin->health()) co_return plugin->health().error();
+    }
+    adopt(std::move(file));
+    co_return true;
+}
+
+base::Awaitable<void> Transformer::reload_for(const std::vector<Transformer*>* workers) {
+    const auto changed = co_await reload();
+    if (!changed) {
+        count_reload("failure");
+        if (std::exchange(reload_error_, changed.error().message) != changed.error().message)
+            LOG_ERROR("encryption", "cannot reload {}; the previous configuration stays in use: {}",
+                      options_.file, reload_error_);
+        co_return;
+    }
+    reload_error_.clear();
+    if (!*changed) co_return;
+    for (Transformer* worker : *workers)
+        worker->loop_.post([worker, text = file_.text] {
+            auto file = worker->parse(text);
+            CHECK(file.has_value(), "the sequencer has accepted the same text");
+            worker->adopt(std::move(*file));
+        });
+    count_reload("success");
+    LOG_INFO("encryption", "reloaded {} ({})", options_.file, config_hash(file_.text));
+}
+
+base::Awaitable<void> Transformer::run(std::vector<Transformer*> workers) {
+    if (options_.file.empty()) co_return;
+    for (;;) {
+        const std::uint64_t before = generation_;
+        if (options_.automatic_reload && !is_worker()) co_await reload_for(&workers);
+        const std::shared_ptr<const Providers> providers = providers_;
+        for (const auto& entry : providers->plugins()) {
+            if (!entry.second->is_probe_due()) continue;
+            co_await entry.second->probe();
+            if (entry.second->health()) ++generation_;
+            update_health();
+        }
+        // Wakes watchers, which then retry what they could not decrypt.
+        if (generation_ != before) store_.request_progress();
+        if (auto slept = co_await base::sleep_for(kReloadInterval); !slept) co_return;
+    }
+}
+
+void Transformer::update_health() {
+    kms_healthy_ = std::ranges::all_of(
+        file_.plugins, [](const auto& entry) { return entry.second->health().has_value(); });
+}
+
+base::Task<void> Transformer::load_stored_keys(bool serializable) {
+    etcdserverpb::RangeRequest request;
+    request.set_key(options_.stored.key);
+    request.set_serializable(serializable);
+    CO_TRY(const auto found, co_await store_.range(std::move(request)));
+    if (found.kvs().empty())
+        co_return base::unavailable(options_.stored.key + " is not in the datastore yet");
+    if (found.kvs(0).mod_revision() == stored_revision_) co_return base::Status();
+    const auto text = options_.stored.to_configuration(found.kvs(0).value());
+    if (!text)
+        co_return base::unavailable("cannot read the encryption keys in " + options_.stored.key +
+                                    ": " + text.error().message);
+    CO_TRY(auto rules, parse_configuration(*text));
+    stored_ = std::move(rules.front().providers);
+    stored_revision_ = found.kvs(0).mod_revision();
+    rebuild();
+    co_return base::Status();
+}
+
+base::Task<Decrypted> Transformer::decrypt(std::string key, std::string value) {
+    // A key is stored before its first use, so the member that returned the value has it, and no
+    // quorum is needed. The last attempt is for a client that has moved to another member.
+    for (int attempt = 0;; ++attempt) {
+        const std::shared_ptr<const Providers> providers = providers_;
+        auto out = co_await providers->decrypt(key, value);
+        const bool is_unknown = !out && out.error().code == base::Code::kNotFound;
+        if (!is_unknown || !uses_stored_keys(key) || attempt == 2) co_return out;
+        CO_TRY_VOID(co_await load_stored_keys(attempt == 0));
+    }
+}
+
+}  // namespace apiserver::encryption
