@@ -9,6 +9,7 @@
 #include "apiserver/audit/log.h"
 #include "apiserver/auth/impersonation.h"
 #include "apiserver/discovery/store_probe.h"
+#include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/http/routes.h"
 #include "apiserver/operations/reviews.h"
@@ -212,6 +213,9 @@ std::vector<ApiServer::HealthCheck> ApiServer::health_checks(bool readiness) con
         return std::string(readiness && store_->lacks_leader() ? "the datastore has no leader"
                                                                : "");
     });
+    if (const auto* keys = encryption::EncryptingStore::of(*store_);
+        keys && keys->has_health_check())
+        out.emplace_back("kms-providers", [keys] { return keys->health(); });
     if (readiness) {
         out.emplace_back("informer-sync",
                          [this] { return std::string(caches_.ready() ? "" : "not synced"); });

@@ -26,16 +26,7 @@ constexpr base::Millis kRecallTime{3000};
 constexpr base::Millis kAskProgress{20};
 constexpr base::Millis kRetryMin{50};
 constexpr base::Millis kRetryMax{2000};
-constexpr base::Millis kRetryEncrypted{30'000};
-
-base::Error encrypted_store(std::string_view key) {
-    constexpr std::string_view kAdvice =
-        " is encrypted at rest, which Coxswain does not support. Decrypt the source cluster first: "
-        "make `identity` the first provider in kube-apiserver's EncryptionConfiguration, restart "
-        "it, run `kubectl get RESOURCE -A -o json | kubectl replace -f -` for each encrypted "
-        "resource, then take and restore a new snapshot";
-    return base::Error(base::Code::kUnimplemented, fmt::format("{}{}", key, kAdvice));
-}
+constexpr base::Millis kRetryEncrypted{5000};
 
 // 0 is for subscribers without a topic.
 std::size_t topic_hash(std::string_view topic) {
@@ -315,7 +306,7 @@ base::Task<std::int64_t> CacheSet::load() {
             from = kv.key() + '\0';
             auto* cache = cache_of_key(kv.key());
             if (cache == nullptr) continue;
-            if (is_encrypted(kv.value())) co_return encrypted_store(kv.key());
+            if (is_encrypted(kv.value())) co_return missing_key(kv.key(), kv.value());
             if (const auto object = Cached::make(cache->resource(), kv.key(), kv.mod_revision(),
                                                  std::move(*kv.mutable_value())))
                 cache->load(object);

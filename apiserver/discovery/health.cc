@@ -47,6 +47,9 @@ base::Awaitable<void> respond_checks(ApiServer& server, std::shared_ptr<RequestC
                                      std::string_view which, std::string only) {
     auto& context = *request;
     auto checks = server.health_checks(which == "readyz");
+    // A restart does not repair a KMS plugin.
+    if (which == "livez")
+        std::erase_if(checks, [](const auto& c) { return c.first == "kms-providers"; });
     std::vector<std::string> excluded;
     std::string cluster;
     for (const auto& [key, value] : context.info.query) {
