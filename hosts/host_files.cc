@@ -91,6 +91,20 @@ base::Status HostFiles::write_keyring(std::string_view sealed) const {
     return base::write_file_atomic(path("keyring"), sealed, kSecret);
 }
 
+base::Result<HostFiles::ToConfiguration> HostFiles::secret_keys_reader() const {
+    TRY(const std::string key, cluster_key());
+    TRY(const Keyring own, open_keyring());
+    return ToConfiguration(
+        [key, secrets = own.secrets](std::string_view sealed) -> base::Result<std::string> {
+            const auto stored = hosts::open_keyring(sealed, key);
+            if (stored) return stored->secrets.configuration();
+            // Another cluster's keyring, as after an import, need not stop a node that does not
+            // encrypt.
+            if (secrets.mode == SecretKeys::Mode::kOff) return secrets.configuration();
+            return stored.error();
+        });
+}
+
 base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const HostIdentity& host,
                                                           const Lifetimes& lifetimes,
                                                           Clock::time_point now,

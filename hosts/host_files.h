@@ -11,6 +11,7 @@
 //   sa.key            signs the tokens of service accounts
 //   admin.kubeconfig  an administrator's, for kubectl
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -48,6 +49,11 @@ class HostFiles {
     base::Result<std::string> keyring() const;
     base::Result<Keyring> open_keyring() const;
     base::Status write_keyring(std::string_view sealed) const;
+
+    // For an API server: turns the keyring in the datastore into an EncryptionConfiguration. The
+    // function reads no file, and may be called from any thread.
+    using ToConfiguration = std::function<base::Result<std::string>(std::string_view sealed)>;
+    base::Result<ToConfiguration> secret_keys_reader() const;
 
     // Makes the other files what the keyring says: certificates only when they are due, or all with
     // `at_once`. Answers the names of those that were written.

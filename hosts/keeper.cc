@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "base/metrics.h"
 #include "hosts/join.h"
 #include "hosts/put_at.h"
 
@@ -19,7 +20,14 @@ base::Task<bool> replace(kvstore::Client* store, std::string sealed, std::int64_
     co_return done.succeeded();
 }
 
+// `coxctl secrets enable` looks for this name (kSecretKeysMetric).
+base::Gauge& secret_keys_gauge() {
+    return base::metrics().gauge("coxswain_secrets_encryption_keys",
+                                 "Number of keys for Secrets in this node's keyring.");
+}
+
 base::Status refresh_from(const Keyring& keyring, const KeeperOptions& options) {
+    secret_keys_gauge().set(std::ssize(keyring.secrets.keys));
     HostIdentity host;
     host.name = options.name;
     host.addresses = options.addresses;
@@ -54,8 +62,24 @@ base::Awaitable<void> Keeper::run() {
             keyring ? refresh_from(*keyring, options_) : base::Status(keyring.error());
         if (!done && !tasks_.stopping())
             LOG_ERROR("keys", "cannot renew this node's certificates: {}", done.error().message);
-        if (auto slept = co_await base::sleep_for(pause); !slept) co_return;
+        if (auto slept = co_await wait_for_change(pause); !slept) co_return;
     }
+}
+
+base::Task<void> Keeper::wait_for_change(base::Millis pause) {
+    constexpr base::Millis kStep{1000};
+    for (base::Millis waited{0}; waited < pause; waited += kStep) {
+        CO_TRY_VOID(co_await base::sleep_for(std::min(kStep, pause - waited)));
+        pb::RangeRequest request;
+        request.set_key(std::string(kKeyringKey));
+        request.set_serializable(true);
+        request.set_keys_only(true);
+        const auto found = co_await store_->range(std::move(request));
+        // API servers cannot write Secrets while it is missing.
+        if (found && (found->kvs().empty() || found->kvs(0).mod_revision() != seen_revision_))
+            break;
+    }
+    co_return base::Status();
 }
 
 base::Task<Keyring> Keeper::follow() {
@@ -74,16 +98,23 @@ base::Task<Keyring> Keeper::follow() {
         co_return open_keyring(own, cluster_key);
     }
     const auto& kv = stored->kvs(0);
+    seen_revision_ = kv.mod_revision();
     auto keyring = open_keyring(kv.value(), cluster_key);
     if (!keyring) co_return keyring.error().with_context("the keyring in the datastore");
-    if (kv.value() != own) CO_TRY_VOID(options_.files.write_keyring(kv.value()));
+    // If an older keyring has replaced the current one, this file may have the last copy of a key.
+    const auto local = open_keyring(own, cluster_key);
+    const bool lacks_keys = local && keyring->secrets.merge(local->secrets);
+    if (kv.value() != own && !lacks_keys) CO_TRY_VOID(options_.files.write_keyring(kv.value()));
     CO_TRY(const bool is_new, renew(&*keyring, options_.lifetimes, Clock::now()));
-    if (!is_new) co_return std::move(*keyring);
+    if (!is_new && !lacks_keys) co_return std::move(*keyring);
     CO_TRY(std::string sealed, seal_keyring(*keyring, cluster_key));
     const auto is_ours = co_await replace(store_.get(), sealed, kv.mod_revision());
     // Another member was quicker, or there is no quorum, perhaps for want of valid certificates.
     if (!is_ours || !*is_ours) co_return open_keyring(kv.value(), cluster_key);
-    LOG_INFO("keys", "updated the cluster's CAs; each earlier CA stays trusted until it expires");
+    if (lacks_keys) LOG_WARN("keys", "restored keys for Secrets that the datastore had lost");
+    if (is_new)
+        LOG_INFO("keys",
+                 "updated the cluster's CAs; each earlier CA stays trusted until it expires");
     CO_TRY_VOID(options_.files.write_keyring(sealed));
     co_return std::move(*keyring);
 }

@@ -40,9 +40,12 @@ class Keeper {
     // Brings the host's keyring and the store's together. The store may be away: then the host's
     // own will do.
     base::Task<Keyring> follow();
+    // Returns after `pause`, or soon after the keyring in the datastore has changed.
+    base::Task<void> wait_for_change(base::Millis pause);
 
     std::shared_ptr<kvstore::Client> store_;
     KeeperOptions options_;
+    std::int64_t seen_revision_ = 0;  // of the keyring that follow() has last read
     base::TaskGroup tasks_;
 };
 

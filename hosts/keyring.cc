@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/random.h"
 #include "base/seal.h"
+#include "base/secretbox.h"
 #include "base/sha256.h"
 
 namespace hosts {
@@ -48,6 +49,36 @@ std::vector<std::string> strings_of(const json::value& list) {
 
 json::array to_json(const std::vector<std::string>& list) {
     return json::array(list.begin(), list.end());
+}
+
+json::object to_json(const SecretKeys& secrets) {
+    json::array keys;
+    for (const SecretKey& key : secrets.keys)
+        keys.push_back(
+            json::object{{"name", key.name}, {"secret", base::base64_encode(key.secret)}});
+    return {{"encrypting", secrets.mode == SecretKeys::Mode::kEncrypting},
+            {"keys", std::move(keys)}};
+}
+
+// The name of the field for the cluster CAs. Earlier releases require the first one.
+const char* cluster_cas_field(bool needs_secret_keys) {
+    return needs_secret_keys ? "clusterCAs" : "masters";
+}
+
+// Throws if a field is missing or has the wrong type.
+base::Result<SecretKeys> secret_keys_of(const json::object& root) {
+    SecretKeys out;
+    if (root.contains(cluster_cas_field(true))) out.mode = SecretKeys::Mode::kDecrypting;
+    if (out.mode == SecretKeys::Mode::kOff && !root.contains("secrets")) return out;
+    for (const auto& item : root.at("secrets").at("keys").as_array()) {
+        auto secret = base::base64_decode(item.at("secret").as_string());
+        if (!secret || secret->size() != base::kSecretboxKeyBytes)
+            return base::data_loss("the keyring contains an invalid key for Secrets");
+        out.keys.push_back({std::string(item.at("name").as_string()), std::move(*secret)});
+    }
+    if (root.at("secrets").at("encrypting").as_bool() && !out.keys.empty())
+        out.mode = SecretKeys::Mode::kEncrypting;
+    return out;
 }
 
 base::Result<bool> repair_dates(Authorities* all, Clock::time_point now) {
@@ -115,11 +146,13 @@ base::Result<Keyring> make_keyring(const Lifetimes& lifetimes) {
 }
 
 base::Result<std::string> seal_keyring(const Keyring& k, std::string_view cluster_key) {
-    const json::object text{{"masters", to_json(k.masters)},
-                            {"users", to_json(k.users)},
-                            {"accounts", k.accounts},
-                            {"names", to_json(k.names)},
-                            {"settings", to_json(k.settings)}};
+    const json::object text{
+        {cluster_cas_field(k.secrets.mode != SecretKeys::Mode::kOff), to_json(k.masters)},
+        {"secrets", to_json(k.secrets)},
+        {"users", to_json(k.users)},
+        {"accounts", k.accounts},
+        {"names", to_json(k.names)},
+        {"settings", to_json(k.settings)}};
     return base::seal(cluster_key, json::serialize(text));
 }
 
@@ -128,7 +161,9 @@ base::Result<Keyring> open_keyring(std::string_view sealed, std::string_view clu
     try {
         const json::value root = json::parse(text);
         Keyring out;
-        out.masters = authorities_of(root.at("masters"));
+        TRY(out.secrets, secret_keys_of(root.as_object()));
+        out.masters =
+            authorities_of(root.at(cluster_cas_field(out.secrets.mode != SecretKeys::Mode::kOff)));
         out.users = authorities_of(root.at("users"));
         out.accounts = root.at("accounts").as_string();
         out.names = strings_of(root.at("names"));

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "hosts/secret_keys.h"
 #include "net/pki.h"
 
 namespace hosts {
@@ -38,12 +39,14 @@ struct Keyring {
     std::string accounts;               // PEM, private: signs the tokens of service accounts
     std::vector<std::string> names;     // of the API beside each master's own: host or host:port
     std::vector<std::string> settings;  // "key: value", in every master's configuration
+    SecretKeys secrets;
 };
 
 base::Result<Keyring> make_keyring(const Lifetimes& lifetimes);
 
 // Sealed with the cluster's key. InvalidArgument when it is of another, DataLoss when what was
-// sealed cannot be read.
+// sealed cannot be read. Releases without encryption at rest can open a keyring only while its
+// secrets.mode is kOff, so they can neither start with it, join, restore, nor drop its keys.
 base::Result<std::string> seal_keyring(const Keyring& keyring, std::string_view cluster_key);
 base::Result<Keyring> open_keyring(std::string_view sealed, std::string_view cluster_key);
 

@@ -1,6 +1,6 @@
 # hosts: what masters on hosts of their own have in common, and how a host becomes one. May use net/, base/ and the store's client.
 sources = files(
-  'api_names.cc', 'host_files.cc', 'join.cc', 'join_service.cc', 'keeper.cc', 'keyring.cc', 'kubeconfig.cc', 'presence.cc')
+  'api_names.cc', 'host_files.cc', 'join.cc', 'join_service.cc', 'keeper.cc', 'keyring.cc', 'kubeconfig.cc', 'presence.cc', 'secret_keys.cc')
 hosts_lib = static_library('hosts', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   dependencies: [net_dep, base_dep, dep_json, kv_proto_dep])
 hosts_dep = declare_dependency(link_with: hosts_lib, dependencies: [net_dep, base_dep, dep_json, kv_proto_dep])
@@ -10,7 +10,7 @@ sources = files(
   'lifecycle/child_process.cc', 'lifecycle/cluster.cc', 'lifecycle/config_lines.cc', 'lifecycle/daemon.cc', 'lifecycle/haproxy.cc',
   'lifecycle/host_store.cc', 'lifecycle/http_call.cc', 'lifecycle/join_host.cc', 'lifecycle/master_host.cc', 'lifecycle/node_token.cc',
   'lifecycle/own_address.cc', 'lifecycle/recovery.cc', 'lifecycle/role_channel.cc', 'lifecycle/runbook.cc', 'lifecycle/standby.cc', 'lifecycle/systemd_notify.cc',
-  'lifecycle/systemd_unit.cc', 'lifecycle/role_supervisor.cc', 'lifecycle/settings.cc', 'lifecycle/wake_clients.cc')
+  'lifecycle/systemd_unit.cc', 'lifecycle/role_supervisor.cc', 'lifecycle/secret_rotation.cc', 'lifecycle/secrets.cc', 'lifecycle/settings.cc', 'lifecycle/wake_clients.cc')
 lifecycle_lib = static_library('hosts_lifecycle', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  override_options: cold, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml])
+  link_with: secretbox_lib, override_options: cold, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml])
 lifecycle_dep = declare_dependency(link_with: lifecycle_lib, dependencies: [hosts_dep, kv_admin_dep, client_dep])

@@ -1,4 +1,4 @@
-// `coxctl token`, `certs` and `runbook`: on a master's host.
+// `coxctl token`, `certs`, `secrets` and `runbook`: on a master's host.
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>
@@ -17,6 +17,7 @@
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/node_token.h"
 #include "hosts/lifecycle/runbook.h"
+#include "hosts/lifecycle/secrets.h"
 #include "hosts/lifecycle/shell.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/host_commands.h"
@@ -293,6 +294,19 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
                      "Remove a name that --add-name or init --api-address added from all serving "
                      "certificates.")
         ->delimiter(',');
+
+    auto* secrets = app.add_subcommand("secrets", "Manage the encryption of Secrets at rest.");
+    secrets->require_subcommand(1);
+    command(*secrets, "status", "Show the current key and how the Secrets are stored.",
+            [] { return print_secrets_status(flags.directory, as_json()); });
+    command(*secrets, "enable", "Turn encryption on and encrypt the existing Secrets.",
+            [] { return run_secrets_change(flags.directory, SecretsChange::kEnable); });
+    command(*secrets, "rotate", "Create a new key and re-encrypt all Secrets with it.",
+            [] { return run_secrets_change(flags.directory, SecretsChange::kRotate); });
+    command(*secrets, "disable", "Turn encryption off and store all Secrets in plaintext.",
+            [] { return run_secrets_change(flags.directory, SecretsChange::kDisable); });
+    command(*secrets, "export", "Print the secret keys as an EncryptionConfiguration.",
+            [] { return print_secrets_configuration(flags.directory); });
 
     command(app, "runbook", "Print the disaster recovery procedures for this cluster.",
             print_runbook)

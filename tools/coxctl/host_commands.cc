@@ -75,6 +75,7 @@ base::Status write_first_host(const MasterHost& host) {
     TRY(hosts::Keyring keyring, hosts::make_keyring(host.lifetimes()));
     keyring.names = flags.api_names;
     keyring.settings = flags.settings;
+    keyring.secrets.add_key();
     return host.write(
         keyring, base::random_bytes(base::kSealKeyBytes),
         fmt::format("cluster-token: \"{}\"\ninitial-cluster: {}={}\n",
@@ -108,7 +109,7 @@ base::Status init() {
         return ready.error().with_context("init failed and was rolled back");
     }
     end_well(host);
-    say("back up {} to another host: restoring a snapshot requires it",
+    say("back up {} to another host: restoring a snapshot and its Secrets requires it",
         host.files().path("cluster.key"));
     if (flags.masters < 2) return {};
     TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
@@ -167,7 +168,8 @@ base::Status leave() {
     std::error_code missing;
     if (const std::string snapshots = host.state() + "/snapshots";
         !std::filesystem::is_empty(snapshots, missing) && !missing)
-        say("its snapshots remain in {}, and contain all Secrets unencrypted", snapshots);
+        say("its snapshots remain in {}; any taken without encryption hold Secrets in plaintext",
+            snapshots);
     return {};
 }
 

@@ -1,0 +1,128 @@
+#include "hosts/lifecycle/secrets.h"
+
+#include <fmt/format.h>
+
+#include <boost/json.hpp>
+#include <future>
+
+#include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/http_call.h"
+#include "hosts/lifecycle/progress.h"
+#include "kvstore/proto/rpc.pb.h"
+
+namespace tools {
+namespace {
+
+// Blocking calls that share one connection.
+class StoreConnection {
+  public:
+    explicit StoreConnection(const Target& target) {
+        loop_.start();
+        loop_.run_and_wait([&] { channel_.emplace(loop_, target.channel()); });
+    }
+    ~StoreConnection() {
+        loop_.run_and_wait([this] { channel_.reset(); });
+    }
+    StoreConnection(const StoreConnection&) = delete;
+    StoreConnection& operator=(const StoreConnection&) = delete;
+
+    base::Result<std::string> call(const char* path, const std::string& request) {
+        std::promise<base::Result<std::string>> promise;
+        auto response = promise.get_future();
+        loop_.run_and_wait([&] {
+            channel_->call_async(path, request, base::Millis(15'000), {},
+                                 [done = std::move(promise)](base::Result<std::string> r) mutable {
+                                     done.set_value(std::move(r));
+                                 });
+        });
+        return response.get();
+    }
+
+  private:
+    base::Loop loop_{"secrets"};
+    std::optional<net::GrpcChannel> channel_;
+};
+
+// An earlier release would report encrypted Secrets as absent. Standbys count too.
+base::Status check_members_support_encryption(const Target& store) {
+    TRY(const auto list, members_of(store));
+    for (const auto& member : list.members()) {
+        const std::string name =
+            member.name().empty() ? fmt::format("{:x}", member.id()) : member.name();
+        base::Result<net::Response> page = base::unavailable("it has not started");
+        if (!member.clienturls().empty())
+            page = http_call(member.clienturls(0) + "/metrics", store.tls, store.timeout);
+        if (page && page->status != 200) page = base::unavailable(std::string(page->text()));
+        if (!page)
+            return base::unavailable(fmt::format(
+                "cannot check that member {} supports encryption at rest ({}); start or remove it",
+                name, page.error().message));
+        if (page->text().find(hosts::kSecretKeysMetric) == std::string_view::npos)
+            return base::Error(
+                base::Code::kFailedPrecondition,
+                "member " + name + " runs a release without encryption at rest; upgrade it first");
+    }
+    return {};
+}
+
+base::Result<SecretsCluster> open_secrets_cluster(const std::string& directory) {
+    TRY(const MasterHost host, MasterHost::open(directory));
+    if (host.is_standby())
+        return base::invalid_argument(
+            "this host is a standby; run the command on a control-plane node");
+    TRY(const Target store, host_target(host));
+    SecretsCluster cluster;
+    TRY(cluster.cluster_key, host.files().cluster_key());
+    cluster.call = [connection = std::make_shared<StoreConnection>(store)](
+                       const char* path, const std::string& request) {
+        return connection->call(path, request);
+    };
+    cluster.check_members = [store] { return check_members_support_encryption(store); };
+    cluster.report = [](const std::string& line) { say("{}", line); };
+    return cluster;
+}
+
+}  // namespace
+
+base::Status run_secrets_change(const std::string& directory, SecretsChange change) {
+    TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+    TRY_VOID(change_secrets(cluster, change));
+    if (change == SecretsChange::kDisable)
+        say("done: the cluster's keys encrypt no Secret");
+    else
+        say("done: take a new snapshot, because earlier ones hold Secrets as they were stored "
+            "then");
+    return {};
+}
+
+base::Status print_secrets_status(const std::string& directory, bool json) {
+    using Mode = hosts::SecretKeys::Mode;
+    TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+    TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
+    TRY(const auto counts, count_secrets(cluster));
+    const bool encrypts = keys.mode == Mode::kEncrypting;
+    const char* state = keys.mode == Mode::kOff ? "disabled" : "disabling";
+    if (encrypts) state = "enabled";
+    const std::string key = encrypts ? keys.keys.front().name : "";
+    if (json) {
+        const boost::json::object status{
+            {"encryption", state}, {"key", key}, {"secrets", boost::json::value_from(counts)}};
+        fmt::print("{}\n", boost::json::serialize(status));
+        return {};
+    }
+    fmt::print("encryption: {}\n", state);
+    if (encrypts) fmt::print("key: {}\n", key);
+    fmt::print("{:<36} {:>8}\n", "STORED AS", "SECRETS");
+    for (const auto& [storage, count] : counts)
+        fmt::print("{:<36} {:>8}\n", storage, count);
+    return {};
+}
+
+base::Status print_secrets_configuration(const std::string& directory) {
+    TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
+    TRY(const hosts::SecretKeys keys, read_secret_keys(cluster));
+    fmt::print("{}", keys.configuration());
+    return {};
+}
+
+}  // namespace tools
