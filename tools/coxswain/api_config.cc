@@ -82,6 +82,7 @@ void add_flags(CLI::App& app, ApiConfig& c) {
          "otherwise one less than the number of cores, at most 16.")
         ->check(CLI::Range(0, 256));
     add_audit_flags(app, c.audit);
+    add_encryption_flags(app, c.encryption);
     toggle(app, "anonymous-auth", c.anonymous,
            "Treat requests without credentials as system:anonymous. If false, they are rejected.");
     flag(app, "enable-admission-plugins", c.enabled_admission,
@@ -99,6 +100,13 @@ void add_flags(CLI::App& app, ApiConfig& c) {
          "older than one interval. 0 disables them.");
     add_kubelet_flags(app, c);
     add_token_flags(app, c);
+}
+
+void add_encryption_flags(CLI::App& app, apiserver::encryption::Options& encryption) {
+    flag(app, "encryption-provider-config", encryption.file,
+         "EncryptionConfiguration file that selects the resources to encrypt at rest, and how.");
+    toggle(app, "encryption-provider-config-automatic-reload", encryption.automatic_reload,
+           "Reload --encryption-provider-config when it changes.");
 }
 
 void add_audit_flags(CLI::App& app, apiserver::audit::Options& audit) {

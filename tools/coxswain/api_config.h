@@ -6,6 +6,7 @@
 
 #include "api/address_range.h"
 #include "apiserver/audit/options.h"
+#include "apiserver/encryption/options.h"
 #include "base/result.h"
 
 namespace CLI {
@@ -22,6 +23,7 @@ struct ApiConfig {
     bool anonymous = true;
     unsigned workers = 0;  // 0: by the number of cores
     apiserver::audit::Options audit;
+    apiserver::encryption::Options encryption;
     // Who it is to kubelets; the names are kube-apiserver's.
     std::string kubelet_certificate;  // as to all other servers when empty
     std::string kubelet_key;
@@ -44,6 +46,7 @@ struct ApiConfig {
 void add_flags(CLI::App& app, ApiConfig& config);
 // Those that begin with --audit-, by kube-apiserver's names.
 void add_audit_flags(CLI::App& app, apiserver::audit::Options& audit);
+void add_encryption_flags(CLI::App& app, apiserver::encryption::Options& encryption);
 // InvalidArgument names the flag.
 base::Status check(const ApiConfig& config, bool insecure);
 

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "api/codec/scalars.h"
+#include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/server.h"
 #include "base/blocking.h"
 #include "base/file.h"
@@ -18,6 +19,8 @@
 namespace tools {
 
 namespace {
+
+using apiserver::encryption::EncryptingStore;
 
 constexpr base::Millis kDrain{2000};
 constexpr base::Millis kPatience{1000};
@@ -147,6 +150,7 @@ struct ApiLoop {
             base::parse_duration("--etcd-compaction-interval", config.api.compaction_interval));
         if (interval > interval.zero() && sequencer == nullptr)
             tasks.spawn("compaction", kvstore::compact_history(store, interval));
+        TRY_VOID(encrypt_store(sequencer));
         auto options = common;
         if (!config.host_dir.empty()) {
             TRY_VOID(admit_hosts(&options));
@@ -157,18 +161,35 @@ struct ApiLoop {
             roles = std::make_unique<RoleListener>(*server, store,
                                                    sequencer ? sequencer->roles.get() : nullptr);
         if (sequencer == nullptr) return {};
+        if (encrypting) encrypting->start(tasks);
         TRY_VOID(server->start());
         return roles ? roles->http().open() : base::Status();
+    }
+
+    base::Status encrypt_store(const ApiLoop* sequencer) {
+        auto options = config.api.encryption;
+        if (!config.host_dir.empty()) {
+            options.stored.key = hosts::kKeyringKey;
+            TRY(options.stored.to_configuration, host_files(config).secret_keys_reader());
+        }
+        if (!options.is_set()) return {};
+        TRY(store, EncryptingStore::open(loop, store, options,
+                                         sequencer ? sequencer->encrypting : nullptr));
+        encrypting = EncryptingStore::of(*store);
+        return {};
     }
 
     // Of the sequencer.
     base::Status start(std::list<ApiLoop>& workers) {
         std::vector<apiserver::ApiServer*> servers;
         std::vector<net::Server*> role_servers;
+        std::vector<EncryptingStore*> stores;
         for (ApiLoop& worker : workers) {
+            stores.push_back(worker.encrypting);
             servers.push_back(worker.server.get());
             if (roles) role_servers.push_back(&worker.roles->http());
         }
+        if (encrypting) encrypting->start(tasks, stores);
         TRY(const auto port, server->start(std::move(servers)));
         LOG_INFO("api", "serving the Kubernetes API on {}{}:{}",
                  config.insecure ? "http://" : "https://", server->options().http.address, port);
@@ -216,6 +237,7 @@ struct ApiLoop {
     base::TaskGroup tasks;
     base::Timer patience;
     std::shared_ptr<kvstore::Client> store;
+    EncryptingStore* encrypting = nullptr;  // `store`, if it encrypts
     std::unique_ptr<hosts::JoinService> joins;
     std::unique_ptr<apiserver::ApiServer> server;
     std::unique_ptr<RoleListener> roles;

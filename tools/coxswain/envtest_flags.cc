@@ -150,6 +150,7 @@ void add_kube_apiserver_flags(CLI::App& app, Config& c, KubeApiserverFlags& f) {
     flag(app, "token-auth-file", c.api.token_file,
          "Static token file, with lines of the form token,user,uid,\"group1,group2\".");
     add_audit_flags(app, c.api.audit);
+    add_encryption_flags(app, c.api.encryption);
     toggle(app, "anonymous-auth", c.api.anonymous,
            "Treat requests without credentials as system:anonymous. If false, they are rejected.");
     flag(app, "authorization-mode", f.authorization_modes,
