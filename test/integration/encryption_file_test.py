@@ -1,0 +1,172 @@
+#!/usr/bin/env python3
+"""--encryption-provider-config on an API server with two workers: reloads, stale objects, missing keys, and a KMS
+plugin that fails."""
+
+import base64
+import json
+import os
+import pathlib
+import urllib.error
+import urllib.request
+
+from fake_kms import FakeKms
+from harness import COXSWAIN, Failure, contains, equal, eventually, free_port, main, run
+from stores import Store, root, spawn
+
+SECRETS = "/api/v1/namespaces/default/secrets"
+IDENTITY = {"identity": {}}
+KMS = {"kms": {"apiVersion": "v2", "name": "fake", "endpoint": f"unix://{root}/kms.sock", "timeout": "500ms"}}
+store = Store("store").start()
+
+
+def aes(*names):
+    return {"aesgcm": {"keys": [{"name": n, "secret": base64.b64encode(n.encode() * 16).decode()} for n in names]}}
+
+
+class Api:
+    def __init__(self, name):
+        self.name, self.port, self.process = name, free_port(), None
+        self.file = pathlib.Path(root, name + ".yaml")
+        self.command = [COXSWAIN, "apiserver", "--insecure", "--store", store.client, "--api-workers", 2]
+        self.command += ["--listen-api", f"127.0.0.1:{self.port}", "--encryption-provider-config", self.file]
+        self.command += ["--encryption-provider-config-automatic-reload"]
+
+    def configure(self, *providers):
+        rules = [{"resources": ["secrets"], "providers": providers}]
+        text = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration", "resources": rules}
+        self.file.with_suffix(".new").write_text(json.dumps(text))
+        os.replace(self.file.with_suffix(".new"), self.file)
+
+    def reload(self, *providers):
+        before = self.log().count("reloaded")
+        self.configure(*providers)
+        eventually("the reload", lambda: self.log().count("reloaded") > before)
+
+    def start(self):
+        if self.process:
+            self.process.terminate()
+            equal(self.process.wait(30), 0)
+        self.process = spawn(self.command, self.name + ".log")
+
+    def wait(self, path, status=200):
+        eventually(f"{path} returns {status}", lambda: self.send("GET", path)[0] == status)
+
+    def log(self):
+        return pathlib.Path(root, self.name + ".log").read_text()
+
+    def send(self, method, path, body=None):
+        url, data = f"http://127.0.0.1:{self.port}{path}", body and json.dumps(body).encode()
+        request = urllib.request.Request(url, data, {"Content-Type": "application/json"}, method=method)
+        try:
+            with urllib.request.urlopen(request, timeout=30) as response:
+                return response.status, response.read().decode()
+        except urllib.error.HTTPError as e:
+            return e.code, e.read().decode()
+        except OSError as e:
+            raise Failure(str(e)) from e
+
+    def create(self, name):
+        status, text = self.send("POST", SECRETS, {"metadata": {"name": name}, "stringData": {"k": "canary"}})
+        equal(status, 201, text)
+
+    def replace(self, name):
+        """An unchanged update. Returns whether it was written."""
+        before = json.loads(self.send("GET", f"{SECRETS}/{name}")[1])
+        equal(before["data"], {"k": "Y2FuYXJ5"})
+        after = json.loads(self.send("PUT", f"{SECRETS}/{name}", before)[1])
+        return after["metadata"]["resourceVersion"] != before["metadata"]["resourceVersion"]
+
+
+a, b = Api("a"), Api("b")
+
+
+def stored(key):
+    found = json.loads(store.etcdctl("get", key if "/" in key else f"/registry/secrets/default/{key}", "-w", "json"))
+    return base64.b64decode(found["kvs"][0]["value"]).decode("latin-1")
+
+
+def an_invalid_file_stops_the_start():
+    store.ready()
+    a.configure({"aesgcm": {"keys": [{"name": "k", "secret": "c2hvcnQ="}]}})
+    code, out = run(*a.command, check=False)
+    equal(code, 1)
+    contains(out, 'keys[0].secret: Invalid value: "REDACTED": secret is not of the expected length, got 5')
+
+
+def an_unchanged_update_rewrites_only_a_stale_object():
+    a.configure(IDENTITY)
+    a.start()
+    a.wait("/readyz")
+    a.create("one")
+    contains(stored("one"), "canary")
+    a.reload(aes("k1"), IDENTITY)
+    equal([a.replace("one"), a.replace("one")], [True, False])
+    contains(stored("one"), "k8s:enc:aesgcm:v1:k1:")
+    eventually("the front-proxy CA is rewritten", lambda: "PRIVATE KEY" not in stored("/coxswain/front-proxy"))
+    contains(a.send("GET", "/metrics")[1], 'transformation_type="to_storage",transformer_prefix="k8s:enc:aesgcm:v1:"')
+
+
+def a_missing_key_keeps_the_server_unready():
+    b.configure(aes("k2"), IDENTITY)
+    b.start()
+    eventually("the error", lambda: "default/one is encrypted with k8s:enc:aesgcm:v1:k1," in b.log())
+    equal(b.send("GET", "/readyz")[0], 500)
+    b.configure(aes("k1"), IDENTITY)
+    b.start()
+    b.wait("/readyz")
+
+
+def a_value_with_an_unknown_key_is_an_error_until_the_key_arrives():
+    a.reload(aes("k2", "k1"))
+    a.create("two")
+    equal([b.send(method, path)[0] for method, path in (("GET", SECRETS), ("DELETE", SECRETS + "/two"))], [500, 500])
+    b.reload(aes("k1", "k2"))
+    b.wait(SECRETS + "/two")
+
+
+def a_file_with_an_unreachable_plugin_is_not_loaded():
+    global kms
+    a.configure(KMS, aes("k2", "k1"))
+    eventually("the error", lambda: "the previous configuration stays in use: KMS provider fake" in a.log())
+    equal(a.replace("two"), False)
+    kms = FakeKms(f"{root}/kms.sock")
+    eventually("the rewrite", lambda: a.replace("two"))
+    contains(stored("two"), "k8s:enc:kms:v2:fake:")
+
+
+def a_new_key_id_makes_objects_stale():
+    kms.key_id = b"kek-2"
+    b.configure(KMS, aes("k2", "k1"))
+    b.start()
+    b.wait("/readyz")
+    eventually("the rewrite", lambda: b.replace("two"))
+    contains(stored("two"), "kek-2")
+
+
+def a_hanging_plugin_affects_only_the_values_that_need_it():
+    a.start()
+    a.wait("/readyz")
+    seeds = 'Service/Encrypt",provider_name="fake"} 3'
+    eventually("each loop has its seed", lambda: seeds in a.send("GET", "/metrics")[1])
+    kms.hangs = True
+    a.create("three")
+    equal(b.send("GET", SECRETS + "/three")[0], 500)
+    equal(b.send("GET", SECRETS + "/two")[0], 200)
+    b.wait("/readyz/kms-providers", 500)
+    equal([b.send("GET", path)[0] for path in ("/healthz", "/livez", "/api/v1/configmaps")], [500, 200, 200])
+    kms.hangs = False
+    b.wait(SECRETS + "/three")
+    b.wait("/readyz")
+
+
+main(
+    [
+        an_invalid_file_stops_the_start,
+        an_unchanged_update_rewrites_only_a_stale_object,
+        a_missing_key_keeps_the_server_unready,
+        a_value_with_an_unknown_key_is_an_error_until_the_key_arrives,
+        a_file_with_an_unreachable_plugin_is_not_loaded,
+        a_new_key_id_makes_objects_stale,
+        a_hanging_plugin_affects_only_the_values_that_need_it,
+    ]
+)

@@ -1,0 +1,67 @@
+"""A KMS v2 plugin with just enough HTTP/2 and protobuf for one client. It only inverts bits."""
+
+import contextlib
+import socket
+import struct
+import threading
+
+DATA, HEADERS, SETTINGS = 0, 1, 4
+END_STREAM, END_HEADERS = 1, 4
+
+
+def frame(kind, flags, stream, payload=b""):
+    return len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload
+
+
+def header(name, value):
+    return b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value
+
+
+def message(*values):
+    """Fields 1, 2, ..., each shorter than 128 bytes."""
+    return b"".join(bytes([number << 3 | 2, len(value)]) + value for number, value in enumerate(values, 1))
+
+
+def fields(data):
+    out = {}
+    while data:
+        out[data[0] >> 3], data = data[2 : 2 + data[1]], data[2 + data[1] :]
+    return out
+
+
+class FakeKms:
+    def __init__(self, path):
+        self.key_id = b"kek-1"
+        self.hangs = False
+        self.listener = socket.socket(socket.AF_UNIX)
+        self.listener.bind(path)
+        self.listener.listen()
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        while True:
+            threading.Thread(target=self.serve, args=(self.listener.accept()[0],), daemon=True).start()
+
+    def respond(self, request):
+        """The fields tell the methods apart: Status has none, and only Decrypt has a key ID."""
+        if not request:
+            return message(b"v2", b"ok", self.key_id)
+        inverted = bytes(byte ^ 0xFF for byte in request[1])
+        return message(inverted) if 3 in request else message(inverted, self.key_id)
+
+    def serve(self, connection):
+        with connection, connection.makefile("rb") as reader, contextlib.suppress(OSError):
+            reader.read(24)
+            connection.sendall(frame(SETTINGS, 0, 0) + frame(SETTINGS, 1, 0))
+            while head := reader.read(9):
+                kind, _, stream = struct.unpack(">BBI", head[3:])
+                payload = reader.read(int.from_bytes(head[:3], "big"))
+                if kind != DATA or not payload or self.hangs:
+                    continue
+                body = self.respond(fields(payload[5:]))
+                headers = header(b":status", b"200") + header(b"content-type", b"application/grpc")
+                connection.sendall(
+                    frame(HEADERS, END_HEADERS, stream, headers)
+                    + frame(DATA, 0, stream, struct.pack(">BI", 0, len(body)) + body)
+                    + frame(HEADERS, END_HEADERS | END_STREAM, stream, header(b"grpc-status", b"0"))
+                )
