@@ -122,6 +122,7 @@ class HttpClient {
 };
 
 struct GrpcChannelOptions {
+    // An endpoint with the host "unix:PATH" or "unix:@NAME" and port 0 is a plaintext Unix socket.
     std::vector<Endpoint> endpoints;  // at least one; the next is tried when one fails
     std::optional<ClientTls> tls;
     std::string bearer_token;

@@ -124,7 +124,7 @@ class CacheSet {
 
     base::Loop& loop() { return loop_; }
     // Starts the feed: loads everything, then watches; after trouble it loads again. The caches
-    // do not become ready while the store holds values that kube-apiserver has encrypted.
+    // do not become ready while the store holds values that cannot be decrypted.
     // `followers` get every change in order, on their own loops, until stop() has returned.
     void start(std::vector<CacheSet*> followers = {});
     base::Awaitable<void> stop();

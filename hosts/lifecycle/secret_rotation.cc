@@ -235,7 +235,7 @@ base::Status change_secrets(const SecretsCluster& cluster, SecretsChange change)
                            "Secrets are not being encrypted; run coxctl secrets enable");
     if (mode == SecretsMode::kOff && change == SecretsChange::kDisable) return {};
     if (mode == SecretsMode::kOff) TRY_VOID(cluster.check_members());
-    const auto done = apply_change(&rotation, cluster, change);
+    auto done = apply_change(&rotation, cluster, change);
     if (done) return done;
     return base::Error(done.error().code,
                        done.error().message + ". The change is incomplete; run the command again");
