@@ -1,6 +1,7 @@
 #include "hosts/presence.h"
 
 #include "base/log.h"
+#include "kvstore/drained.h"
 
 namespace hosts {
 
@@ -38,14 +39,17 @@ void Presence::start() {
 base::Awaitable<void> Presence::run() {
     while (!tasks_.stopping()) {
         base::Status done;
-        if (lease_ != 0) {
+        // A drained member cannot renew its Leases. Its absence lets others take them over at once.
+        if (const auto status = co_await store_->status(); status && kvstore::is_drained(*status))
+            done = base::unavailable(kvstore::kDrained);
+        if (done && lease_ != 0) {
             const auto kept = co_await store_->lease_keep_alive(lease_);
             // It ended: this master was held up for longer.
             const bool is_over =
                 kept ? kept->ttl() <= 0 : kept.error().code == base::Code::kNotFound;
             if (is_over) lease_ = 0;
         }
-        if (lease_ == 0) done = co_await appear();
+        if (done && lease_ == 0) done = co_await appear();
         if (done && present_) std::exchange(present_, nullptr)();
         if (!done) LOG_DEBUG("presence", "{}", done.error().message);
         if (auto slept = co_await base::sleep_for(kRenewEvery); !slept) co_return;

@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include "base/log.h"
+#include "kvstore/drained.h"
 #include "kvstore/node_calls.h"
+#include "raft/core/core.h"
 
 namespace kvstore {
 
@@ -25,6 +27,7 @@ pb::StatusResponse Node::status() const {
     out.set_raftappliedindex(replica_.applied_index().value());
     out.set_islearner(replica_.is_learner());
     if (replica_.leader() == raft::kNobody) out.add_errors("etcdserver: no leader");
+    if (replica_.core().dispensable()) out.add_errors(kDrained);
     pb::AlarmResponse alarms;
     machine_.alarms().list(0, pb::NONE, &alarms);
     for (const auto& a : alarms.alarms())

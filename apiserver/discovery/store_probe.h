@@ -43,6 +43,7 @@ class StoreProbe {
     std::atomic<base::SteadyTime> own_waits_since_ = kNever;
     std::atomic<base::SteadyTime>& waits_since_;
     bool asking_ = false;
+    bool is_drained_ = false;
 };
 
 }  // namespace apiserver

@@ -122,6 +122,7 @@ void Replica::Impl::on_tick() {
     if (!started || stopping) return;
     ++ticks;
     tell_time();
+    core->set_low_space(storage_full || scarce);
     core->tick();
     const base::Millis t = now();
     expire(t);

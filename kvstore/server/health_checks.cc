@@ -1,4 +1,6 @@
 #include "kvstore/server/health_checks.h"
+#include "kvstore/drained.h"
+#include "raft/core/core.h"
 
 #include <algorithm>
 #include <vector>
@@ -138,6 +140,11 @@ base::Awaitable<net::Response> answer_health(Node* node, std::string path, std::
     bool good = true;
     if (node->leaving() && asked.probe->type == std::string_view("readyz")) {
         report = "[-]shutdown failed: " + std::string(kLeaving) + "\n";
+        good = false;
+    }
+    if (node->replica().core().dispensable() && asked.probe->type == std::string_view("readyz") &&
+        asked.check.empty() && !contains(excluded, "disk")) {
+        report += "[-]disk failed: " + std::string(kDrained) + "\n";
         good = false;
     }
     for (const char* name : asked.probe->checks) {

@@ -127,6 +127,7 @@ struct Counters {
     std::uint64_t reads = 0;
     std::uint64_t lease_reads = 0;  // of these, answered under the lease
     std::uint64_t priority_transfers = 0;
+    std::uint64_t space_transfers = 0;
     std::uint64_t repairs = 0;        // damage made good by the others
     std::uint64_t early_commits = 0;  // committed by others before the own disk had it
 };
@@ -150,6 +151,8 @@ class Core {
     void applied(Index index);
     // While true, effects have no committed entries: the driver is still applying earlier ones.
     void hold_committed(bool hold) { hold_committed_ = hold; }
+    // While true, this member's disk is full or nearly so (raft/core/space.cc).
+    void set_low_space(bool low) { low_space_ = low; }
     // A batch of proposals. On a follower it is forwarded, together with the current term: only the
     // leader of that term may append it. So once an entry of a later term is applied and the batch
     // was not, it never will be, and may be proposed again. `context` names it in Rejected.
@@ -160,7 +163,7 @@ class Core {
     // Answered by a Read with the same context; not at all when the leader changes or messages are
     // lost, so ask again after a while. kNotLeader: no leader is known.
     Reject read_index(std::uint64_t context);
-    // kNobody: to the most up-to-date voter.
+    // kNobody: to the most up-to-date voter, if possible one that has space.
     Reject transfer(NodeId target);
     // Messages to `peer` were lost, or its connection is gone.
     void unreachable(NodeId peer);
@@ -191,6 +194,8 @@ class Core {
     // before, has lost everything: somebody emptied its directory.
     // After Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018).
     bool repairing() const { return damaged_in_.has_value(); }
+    // This member is low on space, and a leader has recently seen a quorum that is not.
+    bool dispensable() const { return low_space_ && now_ < dispensable_until_; }
     // The leader's first entry of its own term.
     Index term_start() const { return lead_.term_start; }
     const Counters& counters() const { return counters_; }
@@ -249,7 +254,8 @@ class Core {
         std::uint32_t transfer_elapsed = 0;
         NodeId preferred;  // to lead instead, and since when
         std::uint64_t preferred_since = 0;
-        Index commit_before;  // at the last look
+        Index commit_before;               // at the last look
+        std::uint64_t next_hand_over = 0;  // for lack of space: not before this tick
     };
 
     // core.cc
@@ -328,6 +334,11 @@ class Core {
     void check_priority();
     NodeId preferred_leader() const;
 
+    // space.cc
+    bool quorum_has_space() const;
+    void note_dispensable();
+    void check_space();
+
     // membership.cc
     void handle_propose(const Message& m);
     void handle_propose_config(const Message& m);
@@ -368,6 +379,9 @@ class Core {
     // What outlives a leadership: see priority.cc.
     std::uint64_t patience_ = 0;
     std::uint64_t gave_away_at_ = 0;
+
+    bool low_space_ = false;
+    std::uint64_t dispensable_until_ = 0;  // a tick
 
     Leadership lead_;
 

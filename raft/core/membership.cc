@@ -204,14 +204,15 @@ void Core::config_committed() {
 
 NodeId Core::best_successor() const {
     NodeId best = kNobody;
-    Index best_match;
+    std::pair<bool, Index> best_rank;
     for (const Peer& peer : config().peers) {
         if (!config().stays_voter(peer.id) || peer.id == options_.id) continue;
         const Progress& p = lead_.progress.at(peer.id);
         if (!p.alive()) continue;
-        if (best == kNobody || p.match > best_match) {
+        const std::pair rank(!p.low_space.value_or(false), p.match);
+        if (best == kNobody || rank > best_rank) {
             best = peer.id;
-            best_match = p.match;
+            best_rank = rank;
         }
     }
     return best;

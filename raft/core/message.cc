@@ -76,6 +76,7 @@ std::string to_string(const Message& m) {
     if (m.force) add(" force");
     if (m.context != 0) add(fmt::format(" context {}", m.context));
     if (m.lease) add(" lease");
+    if (m.low_space) add(" low-space");
     if (m.priority != 0) add(fmt::format(" priority {}", m.priority));
     if (m.hint_node != kNobody) add(fmt::format(" node {}", m.hint_node));
     if (m.reason != Reject::kNone) add(fmt::format(" reason {}", static_cast<int>(m.reason)));

@@ -20,10 +20,12 @@ enum class MessageType : std::uint8_t {
     // index: the last entry that matches and is durable. reject: index is what was refused, and
     // hint/log_term a position up to which the logs may agree.
     kAppendResponse,
-    kHeartbeat,  // commit (never past what the receiver has acknowledged), context
+    // commit (never past what the receiver has acknowledged), context. low_space: the receiver is
+    // low on space, and a quorum is not.
+    kHeartbeat,
     // context, echoed: confirms the leader for reads up to it. lease: the sender helps nobody to
     // depose the leader for a while. priority: the sender's. reject: it has no vote for now
-    // (Core::repairing).
+    // (Core::repairing). low_space: the sender is.
     kHeartbeatResponse,
     kCommit,  // commit; needs no answer
     // Requests of followers to the leader.
@@ -54,6 +56,7 @@ struct Message {
     bool reject = false;
     bool force = false;
     bool lease = false;
+    bool low_space = false;
     bool has_run = false;  // the receiver, as its sender's membership says (Peer::started)
     std::uint32_t priority = 0;
     Reject reason = Reject::kNone;

@@ -31,7 +31,8 @@ NodeId Core::preferred_leader() const {
         const Progress& p = lead_.progress.at(peer.id);
         const bool follows =
             p.state == Progress::State::kReplicate && p.match >= lead_.commit_before;
-        if (!p.alive() || !follows || p.priority <= highest) continue;
+        if (!p.alive() || !follows || p.low_space.value_or(false) || p.priority <= highest)
+            continue;
         highest = p.priority;
         best = peer.id;
     }

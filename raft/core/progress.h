@@ -56,6 +56,7 @@ struct Progress {
     bool was_active = false;        // in the period before that
     bool leaving = false;           // removed by an entry that is not committed yet
     std::optional<bool> repairing;  // it has no vote for now; unknown until it has said so
+    std::optional<bool> low_space;  // likewise unknown at first
     std::uint64_t read_ack = 0;
     std::uint64_t lease_ack = 0;  // the newest round that came back with a promise
     std::uint32_t priority = 0;

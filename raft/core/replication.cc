@@ -32,6 +32,7 @@ void Core::tick_leader() {
     }
     // Not with the heartbeats: while reads ask for rounds of them, none is due by the clock.
     if (now_ % options_.heartbeat_ticks == 0) {
+        check_space();
         check_priority();
         promote_joining();
     }
@@ -134,6 +135,7 @@ void Core::broadcast_heartbeat() {
         Message m = make(MessageType::kHeartbeat, id);
         m.commit = std::min(p.match, log_.commit());
         m.context = lead_.read_sequence;
+        m.low_space = p.low_space.value_or(false) && quorum_has_space();
         p.sent_commit = std::max(p.sent_commit, m.commit);
         send(std::move(m));
     }
@@ -230,6 +232,8 @@ void Core::handle_heartbeat(const Message& m) {
     Message answer = make(MessageType::kHeartbeatResponse, m.from);
     answer.context = m.context;
     answer.priority = options_.priority;
+    answer.low_space = low_space_;
+    if (m.low_space) note_dispensable();
     answer.reject = repairing();
     promise(&answer);
     send(std::move(answer));
@@ -323,6 +327,7 @@ void Core::handle_heartbeat_response(const Message& m) {
     p.active = true;
     p.probe_sent = false;
     p.priority = m.priority;
+    p.low_space = m.low_space;
     p.repairing = m.reject;
     if (m.context > lead_.read_sequence) return malformed();
     if (m.lease && m.context > p.lease_ack) {

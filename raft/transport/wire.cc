@@ -109,7 +109,7 @@ bool decode_entry(std::string_view in, Entry* out) {
 bool set_field(const Field& f, Message* m) {
     const bool fixed = f.number == 2 || f.number == 3 || f.number == 9 || f.number == 10;
     const bool bytes = f.number == 14 || f.number == 15;
-    if (f.number > 18) return true;  // a newer member's
+    if (f.number > 19) return true;  // a newer member's
     if (f.wire != (fixed ? kFixed64 : bytes ? kBytes : kVarint)) return false;
     const std::uint64_t v = f.number_value;
     switch (f.number) {
@@ -169,6 +169,9 @@ bool set_field(const Field& f, Message* m) {
         case 18:
             m->has_run = v != 0;
             break;
+        case 19:
+            m->low_space = v != 0;
+            break;
         default:
             break;
     }
@@ -206,6 +209,7 @@ void append_message(std::string* out, const Message& m) {
     put_varint(out, 16, m.lease ? 1 : 0);
     put_varint(out, 17, m.priority);
     put_varint(out, 18, m.has_run ? 1 : 0);
+    put_varint(out, 19, m.low_space ? 1 : 0);
 }
 
 std::string encode_message(const Message& message) {

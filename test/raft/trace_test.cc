@@ -16,6 +16,7 @@
 //   read N CONTEXT
 //   transfer N TARGET
 //   change N KIND ID [KIND ID…] add-voter, add-learner, promote, remove; several in one step
+//   low-space N | has-space N   what the disk of N reports
 //   restart N                   with what was durable
 //   damage N KEEP               restart, with the first KEEP entries only and knowing of the loss
 //   lose N KEEP                 the same, not knowing of it: the disk lied
@@ -256,6 +257,8 @@ class Group {
             finish_writes(id, node);
         } else if (command == "isolate" || command == "rejoin") {
             node.isolated = command == "isolate";
+        } else if (command == "low-space" || command == "has-space") {
+            core.set_low_space(command == "low-space");
         } else if (command == "propose") {
             in >> word;
             answer(core.propose(std::make_shared<const std::string>(word), ++context_));
@@ -454,9 +457,9 @@ class Group {
             if (c.config().joint()) members += " before";
             for (const Peer& p : c.config().outgoing)
                 members += fmt::format(" {}", p.id);
-            say("{}: {} term {} leader {} commit {} log{} members{}{}", id, role_name(c.role()),
+            say("{}: {} term {} leader {} commit {} log{} members{}{}{}", id, role_name(c.role()),
                 c.term(), c.leader(), c.log().commit(), terms, members,
-                c.repairing() ? " repairing" : "");
+                c.repairing() ? " repairing" : "", c.dispensable() ? " dispensable" : "");
         }
     }
 

@@ -27,6 +27,7 @@ Message random_message(base::Random& random) {
     m.reject = random.chance(1, 2);
     m.force = random.chance(1, 2);
     m.lease = random.chance(1, 2);
+    m.low_space = random.chance(1, 2);
     m.has_run = random.chance(1, 2);
     m.priority = static_cast<std::uint32_t>(sometimes(random.next() >> 32U));
     m.reason = static_cast<Reject>(random.below(static_cast<std::uint64_t>(kLastReject) + 1));
@@ -56,6 +57,7 @@ TEST(Wire, MessagesAreProtobuf) {
         EXPECT_EQ(generated.index(), m.index.value());
         EXPECT_EQ(generated.context(), m.context);
         EXPECT_EQ(generated.lease(), m.lease);
+        EXPECT_EQ(generated.low_space(), m.low_space);
         EXPECT_EQ(generated.has_run(), m.has_run);
         EXPECT_EQ(generated.priority(), m.priority);
         EXPECT_EQ(generated.reason(), static_cast<std::uint32_t>(m.reason));

@@ -96,6 +96,7 @@ void Cluster::collect(Host& host) {
     World::cover("linearizable reads", c.reads);
     World::cover("linearizable reads under a lease", c.lease_reads);
     World::cover("transfers by priority", c.priority_transfers);
+    World::cover("transfers for lack of space", c.space_transfers);
     World::cover("entries applied before the own disk had them", c.early_commits);
     if (host.replica().core().log().base().index > raft::Index(0)) World::cover("logs compacted");
     const kvstore::ReplicaCounters& r = host.replica().counters();

@@ -34,7 +34,7 @@ USERS = {
 PURE = ["raft/core", "kvstore/auth", "kvstore/core", "kvstore/mvcc"]
 PURE_ALLOWED = {"raft/core": {"raft/core", "base"}, "kvstore/auth": {"kvstore", "base"}, "kvstore/core": {"kvstore", "base"}, "kvstore/mvcc": {"kvstore", "base"}}
 # All of kvstore/ that is on a client's side.
-CLIENT_SIDE = {"kvstore/client.h", "kvstore/errors.h", "kvstore/remote_client.h", "kvstore/mvcc/event.h", "kvstore/mvcc/record.h", "kvstore/proto/rpc.pb.h"}
+CLIENT_SIDE = {"kvstore/client.h", "kvstore/drained.h", "kvstore/errors.h", "kvstore/remote_client.h", "kvstore/mvcc/event.h", "kvstore/mvcc/record.h", "kvstore/proto/rpc.pb.h"}
 BANNED_IN_PURE = re.compile(r"system_clock|steady_clock|random_device|\brand\(|sleep_for|std::thread|std::mutex|boost/asio")
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 
