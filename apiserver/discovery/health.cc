@@ -8,6 +8,7 @@
 #include "apiserver/discovery/store_probe.h"
 #include "apiserver/server.h"
 #include "base/metrics.h"
+#include "kvstore/drained.h"
 
 namespace apiserver {
 namespace {
@@ -32,6 +33,7 @@ base::Awaitable<std::string> store_trouble(ApiServer& server, std::string cluste
             fmt::format("{:x}", status->header().cluster_id()) != cluster)
             co_return fmt::format("cluster ID mismatch: this server belongs to cluster {:x}",
                                   status->header().cluster_id());
+        if (status && kvstore::is_drained(*status)) co_return kvstore::kDrained;
         if (status && status->leader() != 0) break;
         if (std::chrono::steady_clock::now() > until)
             co_return status ? "the datastore has no leader" : status.error().message;

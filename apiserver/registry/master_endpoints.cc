@@ -10,6 +10,7 @@
 #include "api/proto/core_v1_service.pb.h"
 #include "api/proto/discovery_v1.pb.h"
 #include "api/status.h"
+#include "kvstore/drained.h"
 
 namespace apiserver {
 
@@ -172,6 +173,9 @@ base::Task<void> MasterEndpoints::write(std::vector<Master> masters) {
 }
 
 base::Task<void> MasterEndpoints::publish() {
+    // The lease of a drained member expires, and the other servers remove its address.
+    CO_TRY(const auto status, co_await registry_.store().status());
+    if (kvstore::is_drained(status)) co_return base::Status();
     CO_TRY_VOID(co_await renew());
     CO_TRY(auto masters, co_await living());
     co_return co_await write(std::move(masters));
