@@ -24,12 +24,14 @@ def parse():
     flags = argparse.ArgumentParser(prog="tools/dev chaos", description=__doc__)
     flags.add_argument("--seed", type=int, default=random.randrange(1 << 30), help="the order of faults and how long they last")
     flags.add_argument("--rounds", type=int, default=1, help="how often each fault happens")
-    flags.add_argument("--minutes", type=float, default=0, help="rounds until so much time is over")
+    flags.add_argument("--minutes", type=float, default=0, help="soak: a light load and faults for so long, during which memory must stay flat")
     flags.add_argument("--faults", default="", help="FAULT, ROLE or ROLE:FAULT, with commas between them; default: all")
-    flags.add_argument("--clients", type=int, default=8)
+    flags.add_argument("--clients", type=int, help="default: 8, or 2 with --minutes")
     flags.add_argument("--out", type=pathlib.Path, default=SOURCE / "build/chaos", help="what the clients saw, logs, timeline.svg")
     flags.add_argument("--list", action="store_true", help="what can happen to whom")
-    return flags.parse_args()
+    options = flags.parse_args()
+    options.clients = options.clients or (2 if options.minutes else 8)
+    return options
 
 
 def chosen(words):
@@ -59,6 +61,8 @@ def plan(options):
         chance.shuffle(turn)
         for role, name in turn:
             seconds = chance.uniform(*faults.ALL[name].seconds)
+            if options.minutes and time.monotonic() > begin + options.minutes * 60:
+                return
             if name not in cannot:
                 yield role, name, seconds
 
@@ -68,7 +72,7 @@ class Load:
         for old in options.out.glob("*.jsonl"):
             old.unlink()
         command = [sys.executable, pathlib.Path(__file__).with_name("load.py"), "--kubeconfig", cluster.kubeconfig, "--out", options.out, "--seed", options.seed,
-                   "--clients", options.clients]
+                   "--clients", options.clients, *(["--soak"] if options.minutes else [])]
         self.host = cluster.clients
         self.process = self.host.start(*command, stdout=subprocess.PIPE, text=True)
         if self.process.stdout.readline() != "running\n":
@@ -79,7 +83,7 @@ class Load:
         self.process.wait(60)
 
 
-def suffer(cluster, options):
+def suffer(cluster, options, soak):
     """One fault after the other, a row each; and what is wrong with where the floating address was. Ctrl-C ends it: what there is will be judged."""
     import faults
     from report import Row
@@ -97,6 +101,9 @@ def suffer(cluster, options):
     try:
         for role, name, seconds in plan(options):
             host = None if role == "masters" else getattr(cluster, role)()
+            if soak and soak.spares(host, name):
+                time.sleep(SETTLE)
+                continue
             print(f"# {time.monotonic() - rows[0].began:6.1f} s  {role}{f' ({host.name})' if host else ''}: {name}, {seconds:.1f} s", flush=True)
             row(role, name, host.name if host else "", lambda: faults.ALL[name].run(cluster, host, seconds))
             if role == "balancer" and name in faults.MOVES_ADDRESS and cluster.balancer() is host:
@@ -140,11 +147,14 @@ def measure(options):
     from cluster import Cluster
     from judgement import Judgement
     from report import table, timeline
+    from soak import Soak
     began = time.monotonic()
     cluster = Cluster()
     print(f"# a cluster on {len(hosts.Host.all)} hosts after {time.monotonic() - began:.1f} s; seed {options.seed}", flush=True)
+    soak = Soak(cluster) if options.minutes else None
     load = Load(cluster, options)
-    rows, stayed = suffer(cluster, options)
+    rows, stayed = suffer(cluster, options, soak)
+    memory = soak.finish(options.out) if soak else {}
     load.stop()
     final, wrong = final_contents(cluster)
     judgement = Judgement(options.out, final)
@@ -155,7 +165,7 @@ def measure(options):
     for error, count in collections.Counter(e for row in rows for e in row.errors).most_common(10):
         print(f"# {count} times: {error[:160]}")
     (options.out / "timeline.svg").write_text(timeline(rows, judgement))
-    for what, found in {"contents of the masters": wrong, "floating address": stayed, **judgement.all()}.items():
+    for what, found in {"contents of the masters": wrong, "floating address": stayed, **judgement.all(), **memory}.items():
         print(f"{'WRONG' if found else 'good '}  {what}" + "".join(f"\n       {line}" for line in found[:10]))
         wrong = wrong or found
     return 1 if wrong else 0

@@ -139,11 +139,15 @@ def cannot():
 
 @fault("its disk is full", (8, 10), ("leader", "follower"))
 def full_disk(cluster, host, seconds):
+    # Filling the whole disk would take seconds, so it shrinks first.
     filler = host.disk / "filler"
     disk = os.statvfs(host.disk)
-    subprocess.run(["fallocate", "-l", str(disk.f_bavail * disk.f_frsize), filler], check=False, capture_output=True)
+    run("mount", "-o", f"remount,size={(disk.f_blocks - disk.f_bavail) * disk.f_frsize + (16 << 20)}", host.disk)
+    left = os.statvfs(host.disk).f_bavail * disk.f_frsize
+    subprocess.run(["fallocate", "-l", str(left), filler], check=False, capture_output=True)
     time.sleep(seconds)
     filler.unlink()
+    run("mount", "-o", f"remount,size={disk.f_blocks * disk.f_frsize}", host.disk)
 
 
 @fault("stopped in order, and started again", (1, 2), ON_MASTERS + ON_BALANCERS)

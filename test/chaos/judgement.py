@@ -36,12 +36,14 @@ class Judgement:
         """Acknowledged writes, with the reason why each counts as lost."""
         seen = {(e["revision"], e["name"]): e["value"] for name, r in self.watches.items() if "configmaps" in name for e in r if "value" in e}
         out = []
+        # If a deletion does not find its key, the history is not linearizable.
+        deleted = {o["key"] for o in self.operations if o["op"] == "delete"}
         for o in self.operations:
             if "returned_us" not in o or "revision" not in o or "value" not in o:
                 continue
             if seen.get((o["revision"], o["key"])) != o["value"]:
                 out.append((o, "no watcher was told of it"))
-            elif o["key"].startswith("own-"):
+            elif o["key"].startswith("own-") and o["key"] not in deleted:
                 out += [(o, f"{name} does not have it") for name, values in self.final.items() if values.get(o["key"]) != o["value"]]
         return out
 

@@ -2,6 +2,7 @@
 """Clients that go on whatever happens, and write down all that they asked and saw, a file each: those of single keys (ConfigMaps), those who watch, one who rolls a
 Deployment out again and again, one who makes and removes Services. Until SIGTERM."""
 import argparse
+import collections
 import json
 import pathlib
 import random
@@ -16,6 +17,8 @@ MAPS = f"{NAMESPACE}/configmaps"
 DEPLOYMENT = "/apis/apps/v1/namespaces/chaos/deployments"
 REPLICAS, SURGE = 4, 1
 KEY_SECONDS = 10  # then others are written: each unknown outcome makes a key harder to judge
+SOAK_SLOWDOWN = 4
+SOAK_KEYS = 100  # that a client keeps in a soak: it deletes older ones, so that the stored data does not grow
 stopped = threading.Event()
 
 
@@ -29,6 +32,10 @@ class Client:
     def __init__(self, options, credentials, name):
         self.api, self.name, self.random = Api(credentials), name, random.Random(f"{options.seed} {name}")
         self.out = open(options.out / f"{name}.jsonl", "w", buffering=1 << 16)
+        self.soak = options.soak
+
+    def pause(self, seconds):
+        stopped.wait(seconds * (SOAK_SLOWDOWN if self.soak else 1))
 
     def note(self, **record):
         self.out.write(json.dumps(record) + "\n")
@@ -61,9 +68,16 @@ class Keys(Client):
     def __init__(self, options, credentials, number):
         super().__init__(options, credentials, f"client-{number}")
         self.process, self.known, self.made = number, {}, 0
+        self.used = collections.OrderedDict()
+
+    def note(self, **record):
+        super().note(**record)
+        self.used[record["key"]] = None
 
     def turn(self):
-        stopped.wait(self.random.uniform(0.02, 0.06))
+        self.pause(self.random.uniform(0.02, 0.06))
+        if self.soak and len(self.used) > SOAK_KEYS:
+            return self.delete_oldest()
         if self.random.random() < 0.2:
             return self.create_own()
         key = f"k{int(time.monotonic()) // KEY_SECONDS}-{self.random.randrange(4)}"
@@ -72,6 +86,17 @@ class Keys(Client):
         if not answered:
             self.process += 1000  # what it asked may still happen
         self.note(**record)
+        return answered
+
+    def delete_oldest(self):
+        key = next(iter(self.used))
+        record = {"process": self.process, "key": key}
+        answered = self.delete(record, key)
+        self.note(**record)
+        if answered:
+            del self.used[key], self.known[key]
+        else:
+            self.process += 1000
         return answered
 
     def value(self, record):
@@ -144,7 +169,7 @@ class Keys(Client):
 
 class Rollouts(Client):
     def turn(self):
-        stopped.wait(1.5)
+        self.pause(1.5)
         record = {}
         template = {"metadata": {"annotations": {"turn": str(now_us())}}}
         status, _ = self.ask(record, "PATCH", f"{DEPLOYMENT}/web", {"spec": {"template": template}}, "application/merge-patch+json")
@@ -160,7 +185,7 @@ class Services(Client):
         self.there = []
 
     def turn(self):
-        stopped.wait(0.3)
+        self.pause(0.3)
         name, record = f"s{now_us()}", {}
         status, _ = self.ask(record, "POST", f"{NAMESPACE}/services", {"metadata": {"name": name}, "spec": {"ports": [{"port": 80}]}})
         self.note(**record)
@@ -170,6 +195,14 @@ class Services(Client):
             status, _ = self.ask(record, "DELETE", f"{NAMESPACE}/services/{self.there.pop(0)}")
             self.note(**record)
         return status
+
+
+class Janitor(Client):
+    """Events last an hour, so they would pile up throughout a soak."""
+
+    def turn(self):
+        stopped.wait(20)
+        return self.ask({}, "DELETE", f"{NAMESPACE}/events")[0]
 
 
 def owner(o):
@@ -229,12 +262,12 @@ class Watcher(Client):
             self.note(type="BROKEN", at_us=now_us(), error=str(e))
 
 
-def prepare(api):
+def prepare(api, namespace="chaos"):
     labels = {"app": "web"}
     pod = {"metadata": {"labels": labels}, "spec": {"terminationGracePeriodSeconds": 0, "containers": [{"name": "c", "image": "nginx"}]}}
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": SURGE, "maxUnavailable": 1}}
     spec = {"replicas": REPLICAS, "selector": {"matchLabels": labels}, "template": pod, "strategy": strategy, "revisionHistoryLimit": 2}
-    for path, body in (("/api/v1/namespaces", {"metadata": {"name": "chaos"}}), (DEPLOYMENT, {"metadata": {"name": "web"}, "spec": spec})):
+    for path, body in (("/api/v1/namespaces", {"metadata": {"name": namespace}}), (DEPLOYMENT.replace("chaos", namespace), {"metadata": {"name": "web"}, "spec": spec})):
         status, found = api.ask("POST", path, body)
         if status != 201:
             raise SystemExit(f"{path}: {status} {found}")
@@ -246,11 +279,13 @@ def main():
     flags.add_argument("--out", type=pathlib.Path, required=True)
     flags.add_argument("--seed", required=True)
     flags.add_argument("--clients", type=int, default=8)
+    flags.add_argument("--soak", action="store_true", help="a light load that stores no more as time goes on")
     options = flags.parse_args()
     credentials = Credentials(options.kubeconfig)
     prepare(Api(credentials))
     clients = [Keys(options, credentials, i) for i in range(options.clients)]
     clients += [Rollouts(options, credentials, "rollouts"), Services(options, credentials, "services")]
+    clients += [Janitor(options, credentials, "janitor")] if options.soak else []
     clients += [Watcher(options, credentials, what, i) for what in WATCHED for i in range(3 if what == "configmaps" else 1)]
     signal.signal(signal.SIGTERM, lambda *_: stopped.set())
     for client in clients:
