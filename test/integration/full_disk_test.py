@@ -63,6 +63,7 @@ def a_member_with_a_full_disk_gives_up_clients_and_leadership():
     c.coxctl("move-leader", name)
     fill(name)
     eventually("its checks fail", lambda: checks(name) == [500, 503, 503])
+    equal(c.coxctl("status").count("warning=this member's disk is full"), 1, "warnings")
     eventually("others lead", lambda: all(found := leaders()) and name not in found)
     eventually("six writes in a row succeed", lambda: [create(os.urandom(8).hex()) for _ in range(6)])
     c.kubectl("create", "namespace", "later")

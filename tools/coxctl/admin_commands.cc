@@ -9,6 +9,7 @@
 #include <set>
 
 #include "base/blocking.h"
+#include "hosts/lifecycle/member_warning.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"
@@ -82,6 +83,7 @@ base::Status print_status() {
                 one, "/etcdserverpb.Cluster/MemberList", pb::MemberListRequest()))
             for (const auto& m : list->members())
                 if (m.id() == s.header().member_id()) row["name"] = m.name();
+        if (const auto warning = member_warning(one, s); !warning.empty()) row["warning"] = warning;
         return row;
     }));
     if (clusters.size() <= 1) return {};

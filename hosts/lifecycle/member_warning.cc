@@ -1,0 +1,26 @@
+#include "hosts/lifecycle/member_warning.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "hosts/lifecycle/http_call.h"
+#include "kvstore/drained.h"
+
+namespace tools {
+
+std::string member_warning(const Target& member, const etcdserverpb::StatusResponse& status) {
+    CHECK(member.endpoints.size() == 1);
+    std::vector<std::string_view> warnings;
+    if (kvstore::is_drained(status)) warnings.emplace_back(kvstore::kDrained);
+    const auto metrics = http_call(fmt::format("{}://{}/metrics", member.tls ? "https" : "http",
+                                               member.endpoints[0].to_string()),
+                                   member.tls, member.timeout);
+    if (metrics &&
+        metrics->text().find("\ncoxswain_memory_stored_pressure 1\n") != std::string_view::npos)
+        warnings.emplace_back(
+            "the stored objects approach the memory limit: raise --memory-limit, or delete "
+            "objects");
+    return fmt::format("{}", fmt::join(warnings, "; "));
+}
+
+}  // namespace tools
