@@ -21,6 +21,7 @@ ALLOWED = {
     "controllers": {"controllers", "kinds", "client", "schema", "api", "base"},
     "scheduler": {"scheduler", "client", "schema", "api", "net", "base"},
     "hollow": {"hollow", "scheduler", "client", "schema", "api", "net", "base"},
+    "top": {"top", "client", "net", "base"},
 }
 ALLOWED["tools"] = {"tools", *ALLOWED}
 # Folders that only these others may include.

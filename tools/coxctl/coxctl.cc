@@ -37,6 +37,7 @@ int main(int argc, char** argv) {
     tools::add_admin_commands(app, &exit_code);
     tools::add_snapshot_commands(app, &exit_code);
     tools::add_import_command(app, &exit_code);
+    tools::add_top_command(app, &exit_code);
     tools::add_explain_command(app, &exit_code);
     if (argc == 3 && std::string_view(argv[1]) == "__unit") {
         // To be installed with the programs, which are in that directory.

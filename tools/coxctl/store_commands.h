@@ -17,5 +17,6 @@ void add_admin_commands(CLI::App& app, int* exit_code);
 // snapshot save, status, restore
 void add_snapshot_commands(CLI::App& app, int* exit_code);
 void add_import_command(CLI::App& app, int* exit_code);
+void add_top_command(CLI::App& app, int* exit_code);
 
 }  // namespace tools

@@ -1,0 +1,56 @@
+// coxctl top: its flags, and which kubeconfig it uses.
+
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+
+#include "hosts/lifecycle/master_host.h"
+#include "tools/coxctl/store_client.h"
+#include "tools/coxctl/store_commands.h"
+#include "top/top.h"
+
+namespace tools {
+
+void add_top_command(CLI::App& app, int* exit_code) {
+    static top::Options options;
+    static std::string cluster, host = kHostDirectory, sort = "load";
+    const auto run = [] {
+        const std::string admin = (cluster.empty() ? host : cluster) + "/admin.kubeconfig";
+        const bool is_node =
+            std::getenv("KUBECONFIG") == nullptr && ::access(admin.c_str(), R_OK) == 0;
+        if (options.kubeconfig.empty() && (is_node || !cluster.empty())) options.kubeconfig = admin;
+        for (const auto& choice : top::kSortChoices)
+            if (sort == choice.name) options.view.sort = choice.key;
+        options.as_json = as_json();
+        return top::run(options);
+    };
+    auto* command =
+        file_command(app, exit_code, "top",
+                     "Show the API servers, and the users and resources that load them.", run);
+    auto* kubeconfig = command->add_option(
+        "--kubeconfig", options.kubeconfig,
+        "Path of the kubeconfig. Default: $KUBECONFIG, the one in --host-dir, or ~/.kube/config.");
+    command
+        ->add_option("--cluster", cluster,
+                     "Use the kubeconfig of the local cluster in this directory.")
+        ->excludes(kubeconfig);
+    command->add_option("--host-dir", host, "Configuration directory of this control-plane node.")
+        ->envname("COXSWAIN_HOST_DIR")
+        ->capture_default_str();
+    std::vector<std::string> keys;
+    keys.reserve(top::kSortChoices.size());
+    for (const auto& choice : top::kSortChoices)
+        keys.emplace_back(choice.name);
+    command->add_option("--sort", sort, "Order of the rows. load combines CPU, memory and 429s.")
+        ->check(CLI::IsMember(keys))
+        ->capture_default_str();
+    command->add_flag("--resources", options.view.shows_resources, "Show resources, not users.");
+    command->add_option("--interval-ms", options.interval_ms, "Refresh interval, in milliseconds.")
+        ->check(CLI::Range(100, 3'600'000))
+        ->capture_default_str();
+    command->add_option("--timeout-ms", options.timeout_ms, "Request timeout, in milliseconds.")
+        ->check(CLI::Range(1, 3'600'000))
+        ->capture_default_str();
+}
+
+}  // namespace tools
