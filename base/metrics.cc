@@ -4,11 +4,13 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <charconv>
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
 #include <map>
 #include <mutex>
+#include <set>
 
 #include "base/check.h"
 
@@ -28,13 +30,36 @@ std::string escape(std::string_view text) {
     return out;
 }
 
-std::string label_text(const Labels& labels, std::string_view extra = {}) {
+std::string label_text(const Labels& labels) {
     std::string out;
     for (const auto& [name, value] : labels)
         out += fmt::format("{}{}=\"{}\"", out.empty() ? "" : ",", name, escape(value));
-    if (!extra.empty()) out += fmt::format("{}{}", out.empty() ? "" : ",", extra);
     return out.empty() ? out : "{" + out + "}";
 }
+
+// As Go's client prints it, because rules select buckets by this text.
+std::string bound_text(double bound) {
+    if (bound < 1e6) return fmt::format("{}", bound);
+    char text[32];
+    return {text,
+            std::to_chars(text, text + sizeof text, bound, std::chars_format::scientific).ptr};
+}
+
+// `labels` is a label_text(), and `bounds` has the text of each bucket's bound.
+void render_histogram(std::string_view name, std::string_view labels, const Histogram& histogram,
+                      const std::vector<std::string>& bounds, std::string* out) {
+    const std::string start = labels.empty() ? fmt::format("{}_bucket{{le=\"", name)
+                                             : fmt::format("{}_bucket{},le=\"", name,
+                                                           labels.substr(0, labels.size() - 1));
+    std::uint64_t total = 0;
+    for (std::size_t i = 0; i < bounds.size(); ++i) {
+        total += histogram.bucket(i);
+        out->append(start).append(bounds[i]).append("\"} ").append(std::to_string(total)) += '\n';
+    }
+    *out += fmt::format("{0}_sum{1} {2}\n{0}_count{1} {3}\n", name, labels, histogram.sum(), total);
+}
+
+thread_local Registry* t_component_metrics = nullptr;
 
 // What /proc says first (all of it) and second (the resident part), in bytes.
 std::pair<double, double> memory() {
@@ -82,9 +107,33 @@ void Histogram::observe(double v) {
     sum_.fetch_add(v, std::memory_order_relaxed);
 }
 
+std::vector<double> exponential_bounds(double first, double factor, int count) {
+    std::vector<double> out;
+    for (double bound = first; count-- > 0; bound *= factor)
+        out.push_back(bound);
+    return out;
+}
+
+struct LabelLimit::Impl {
+    std::size_t max_values = 0;
+    std::mutex mutex;
+    std::set<std::string, std::less<>> values;
+};
+
+LabelLimit::LabelLimit(std::size_t max_values) : impl_(std::make_unique<Impl>()) {
+    impl_->max_values = max_values;
+}
+LabelLimit::~LabelLimit() = default;
+
+bool LabelLimit::admits(std::string_view value) {
+    const std::lock_guard lock(impl_->mutex);
+    if (impl_->values.size() < impl_->max_values) impl_->values.emplace(value);
+    return impl_->values.contains(value);
+}
+
+// Families and series are never removed, so pointers to them stay valid without the lock.
 struct Registry::Impl {
     struct Series {
-        Labels labels;
         std::unique_ptr<Counter> counter;
         std::unique_ptr<Gauge> gauge;
         std::unique_ptr<Histogram> histogram;
@@ -104,13 +153,12 @@ struct Registry::Impl {
             family.help = help;
         }
         CHECK(family.type == type, "metric {} is a {} and a {}", name, family.type, type);
-        auto& s = family.series[label_text(labels)];
-        s.labels = std::move(labels);
-        return s;
+        return family.series[label_text(labels)];
     }
 
     mutable std::mutex mutex;
     std::map<std::string, Family> families;
+    std::string appendix;
 };
 
 Registry::Registry() : impl_(std::make_unique<Impl>()) {}
@@ -150,51 +198,92 @@ void Registry::counter_callback(std::string_view name, std::string_view help,
     impl_->series(name, help, "counter", std::move(labels)).read = std::move(read);
 }
 
-std::string Registry::render() const {
-    std::lock_guard lock(impl_->mutex);
-    std::string out;
-    for (const auto& [name, family] : impl_->families) {
-        out += fmt::format("# HELP {} {}\n# TYPE {} {}\n", name, family.help, name, family.type);
-        for (const auto& [text, s] : family.series) {
-            if (s.read) out += fmt::format("{}{} {}\n", name, text, s.read());
-            if (s.counter) out += fmt::format("{}{} {}\n", name, text, s.counter->value());
-            if (s.gauge) out += fmt::format("{}{} {}\n", name, text, s.gauge->value());
-            if (!s.histogram) continue;
-            std::uint64_t total = 0;
-            for (std::size_t i = 0; i <= s.histogram->bounds().size(); ++i) {
-                total += s.histogram->bucket(i);
-                const bool last = i == s.histogram->bounds().size();
-                const std::string le = last ? "+Inf" : fmt::format("{}", s.histogram->bounds()[i]);
-                out += fmt::format("{}_bucket{} {}\n", name,
-                                   label_text(s.labels, "le=\"" + le + "\""), total);
-            }
-            out += fmt::format("{}_sum{} {}\n{}_count{} {}\n", name, text, s.histogram->sum(), name,
-                               text, total);
-        }
+void Registry::set_appendix(std::string text) {
+    const std::lock_guard lock(impl_->mutex);
+    impl_->appendix = std::move(text);
+}
+
+std::string Registry::render(std::string_view prefix) const {
+    struct Row {
+        std::string_view name;
+        const Impl::Family* family;
+        std::string_view labels;
+        const Counter* counter;
+        const Gauge* gauge;
+        const Histogram* histogram;
+        std::function<double()> read;
+    };
+    std::vector<Row> rows;
+    std::string appendix;
+    {
+        const std::lock_guard lock(impl_->mutex);
+        for (const auto& [name, family] : impl_->families)
+            if (name.starts_with(prefix))
+                for (const auto& [labels, s] : family.series)
+                    rows.push_back({name, &family, labels, s.counter.get(), s.gauge.get(),
+                                    s.histogram.get(), s.read});
+        appendix = impl_->appendix;
     }
+    std::string out;
+    const Impl::Family* family = nullptr;
+    std::vector<double> bounds;
+    std::vector<std::string> bound_texts{"+Inf"};
+    for (const Row& row : rows) {
+        if (std::exchange(family, row.family) != row.family)
+            out += fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", row.name, family->help,
+                               family->type);
+        if (row.read) out += fmt::format("{}{} {}\n", row.name, row.labels, row.read());
+        if (row.counter)
+            out += fmt::format("{}{} {}\n", row.name, row.labels, row.counter->value());
+        if (row.gauge) out += fmt::format("{}{} {}\n", row.name, row.labels, row.gauge->value());
+        if (row.histogram == nullptr) continue;
+        if (bounds != row.histogram->bounds()) {
+            bounds = row.histogram->bounds();
+            bound_texts.assign(bounds.size() + 1, "+Inf");
+            std::ranges::transform(bounds, bound_texts.begin(), bound_text);
+        }
+        render_histogram(row.name, row.labels, *row.histogram, bound_texts, &out);
+    }
+    out += appendix;
     return out;
+}
+
+double process_start_time() {
+    static const double kStart =
+        std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
+    return kStart;
+}
+
+void add_process_metrics(Registry* registry) {
+    registry->gauge_callback("process_resident_memory_bytes", "Resident memory size in bytes.",
+                             [] { return memory().second; });
+    registry->gauge_callback("process_virtual_memory_bytes", "Virtual memory size in bytes.",
+                             [] { return memory().first; });
+    registry->counter_callback("process_cpu_seconds_total",
+                               "Total user and system CPU time, in seconds.", cpu_seconds);
+    registry->gauge_callback("process_open_fds", "Number of open file descriptors.", open_fds);
+    registry->gauge_callback("process_max_fds", "Maximum number of open file descriptors.",
+                             max_fds);
+    registry->gauge_callback("process_start_time_seconds",
+                             "Start time of the process, as Unix time in seconds.",
+                             [start = process_start_time()] { return start; });
 }
 
 Registry& metrics() {
     static Registry* registry = [] {
         auto* r = new Registry;
-        const auto start =
-            std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch())
-                .count();
-        r->gauge_callback("process_resident_memory_bytes", "Resident memory size in bytes.",
-                          [] { return memory().second; });
-        r->gauge_callback("process_virtual_memory_bytes", "Virtual memory size in bytes.",
-                          [] { return memory().first; });
-        r->counter_callback("process_cpu_seconds_total",
-                            "Total user and system CPU time, in seconds.", cpu_seconds);
-        r->gauge_callback("process_open_fds", "Number of open file descriptors.", open_fds);
-        r->gauge_callback("process_max_fds", "Maximum number of open file descriptors.", max_fds);
-        r->gauge_callback("process_start_time_seconds",
-                          "Start time of the process, as Unix time in seconds.",
-                          [start] { return start; });
+        add_process_metrics(r);
         return r;
     }();
     return *registry;
+}
+
+Registry& component_metrics() {
+    return t_component_metrics != nullptr ? *t_component_metrics : metrics();
+}
+
+void set_component_metrics(Registry* registry) {
+    t_component_metrics = registry;
 }
 
 }  // namespace base

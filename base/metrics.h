@@ -4,6 +4,7 @@
 // from any thread.
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <initializer_list>
@@ -41,6 +42,9 @@ class Histogram {
   public:
     explicit Histogram(std::vector<double> bounds);
     void observe(double v);
+    void observe(std::chrono::nanoseconds time) {
+        observe(std::chrono::duration<double>(time).count());
+    }
     const std::vector<double>& bounds() const { return bounds_; }
     std::uint64_t bucket(std::size_t i) const { return counts_[i].load(std::memory_order_relaxed); }
     double sum() const { return sum_.load(std::memory_order_relaxed); }
@@ -49,6 +53,29 @@ class Histogram {
     std::vector<double> bounds_;
     std::vector<std::atomic<std::uint64_t>> counts_;  // one more than bounds_
     std::atomic<double> sum_{0};
+};
+
+// `count` bucket bounds, each `factor` times the one before.
+std::vector<double> exponential_bounds(double first, double factor, int count);
+
+// Bounds the series of a label whose values clients choose. Any thread; it takes a lock, so callers
+// cache the series.
+class LabelLimit {
+  public:
+    static constexpr std::string_view kOverflow = "other";
+
+    explicit LabelLimit(std::size_t max_values);
+    ~LabelLimit();
+    // True for the first `max_values` different values, whenever they recur.
+    bool admits(std::string_view value);
+    // `value` if it is admitted, otherwise kOverflow.
+    std::string bounded(std::string_view value) {
+        return std::string(admits(value) ? value : kOverflow);
+    }
+
+  private:
+    struct Impl;
+    std::unique_ptr<Impl> impl_;
 };
 
 using Labels = std::vector<std::pair<std::string, std::string>>;
@@ -70,8 +97,12 @@ class Registry {
     void counter_callback(std::string_view name, std::string_view help,
                           std::function<double()> read, Labels labels = {});
 
-    // The whole page.
-    std::string render() const;
+    // Sets rendered families of another registry, whose names this one lacks, to end the page.
+    void set_appendix(std::string text);
+
+    // The families whose names start with `prefix`, and the appendix. Other threads can create
+    // series meanwhile.
+    std::string render(std::string_view prefix = {}) const;
 
   private:
     struct Impl;
@@ -81,5 +112,15 @@ class Registry {
 // The process's registry, with process_resident_memory_bytes, process_virtual_memory_bytes,
 // process_cpu_seconds_total, process_open_fds, process_max_fds and process_start_time_seconds.
 Registry& metrics();
+// Adds those six to another registry.
+void add_process_metrics(Registry* registry);
+// As Unix time in seconds.
+double process_start_time();
+
+// The registry of the component that runs on this thread: metrics() unless another one was set. The
+// scheduler and the controllers have their own, also when they share the API server's process.
+Registry& component_metrics();
+// `registry` outlives this thread's use of it.
+void set_component_metrics(Registry* registry);
 
 }  // namespace base

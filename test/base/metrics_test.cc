@@ -22,6 +22,23 @@ TEST(Metrics, RendersTheTextFormat) {
         "requests_total{path=\"/a\\\"b\"} 3\n");
 }
 
+TEST(Metrics, BucketBoundsArePrintedAsByGo) {
+    Registry registry;
+    registry.histogram("size", "Size.", {1e-8, 100000, 2592000}, {{"a", "b"}});
+    EXPECT_TRUE(registry.render().ends_with(
+        "size_bucket{a=\"b\",le=\"1e-08\"} 0\nsize_bucket{a=\"b\",le=\"100000\"} 0\n"
+        "size_bucket{a=\"b\",le=\"2.592e+06\"} 0\nsize_bucket{a=\"b\",le=\"+Inf\"} 0\n"
+        "size_sum{a=\"b\"} 0\nsize_count{a=\"b\"} 0\n"));
+}
+
+TEST(Metrics, ALabelLimitKeepsItsFirstValues) {
+    LabelLimit limit(2);
+    for (const char* value : {"a", "b", "a"})
+        EXPECT_EQ(limit.bounded(value), value);
+    EXPECT_EQ(limit.bounded("c"), "other");
+    EXPECT_EQ(limit.bounded("b"), "b");
+}
+
 TEST(Metrics, WhatIsCountedElsewhereIsShownAsItIsNow) {
     Registry registry;
     double seconds = 1;
