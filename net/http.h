@@ -59,6 +59,7 @@ struct PeerIdentity {
     std::vector<std::string> ip_addresses;   // subjectAltName IP, in text form
     std::string fingerprint_sha256;          // of the DER certificate, lower-case hex
     bool verified = false;                   // its chain leads to our client CA
+    std::int64_t not_after = 0;              // when it expires, as Unix time in seconds
 };
 
 // "a=b&c=%20d" → {{"a","b"},{"c"," d"}}, in order; '+' is a space. A bad escape stays as it is.

@@ -93,9 +93,13 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
     virtual void interrupt(base::Error why) = 0;
     // The server is shutting down: long-running streams should end soon.
     virtual bool draining() const = 0;
+    // Body bytes handed to respond() and write().
+    std::size_t response_bytes() const { return response_bytes_; }
 
   protected:
     Exchange() = default;
+
+    std::size_t response_bytes_ = 0;
 };
 
 // What a server does with requests. The functions run on the loop.

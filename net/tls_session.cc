@@ -73,6 +73,8 @@ PeerIdentity identity_of(X509* certificate) {
                 id.ip_addresses.emplace_back(out);
         }
     }
+    if (std::tm expiry{}; ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &expiry) == 1)
+        id.not_after = timegm(&expiry);
     unsigned char digest[EVP_MAX_MD_SIZE];
     unsigned size = 0;
     if (X509_digest(certificate, EVP_sha256(), digest, &size) == 1)
