@@ -3,11 +3,16 @@
 #include "api/status.h"
 #include "base/activity.h"
 #include "base/log.h"
+#include "client/workqueue_metrics.h"
 
 namespace api {
 
 Controller::Controller(std::string name, base::Loop& loop, int workers)
-    : loop_(loop), tasks_(loop), name_(std::move(name)), workers_(workers), queue_(loop) {}
+    : loop_(loop),
+      tasks_(loop),
+      name_(std::move(name)),
+      workers_(workers),
+      queue_(loop, {.name = queue_name_of(name_)}) {}
 
 Controller::~Controller() = default;
 

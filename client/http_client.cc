@@ -9,6 +9,7 @@
 #include "api/proto/custom.pb.h"
 #include "api/status.h"
 #include "base/activity.h"
+#include "client/client_metrics.h"
 #include "client/query.h"
 
 namespace api {
@@ -203,19 +204,28 @@ class HttpWatch final : public WatchStream {
 class DirectTransport final : public HttpTransport {
   public:
     DirectTransport(base::Loop& loop, net::ClientOptions options, Credentials credentials)
-        : client_(loop, std::move(options)), credentials_(std::move(credentials)) {}
+        : metrics_(options.endpoint.to_string()),
+          client_(loop, std::move(options)),
+          credentials_(std::move(credentials)) {}
 
     base::Task<net::Response> send(net::Request request, base::Millis deadline) override {
         const base::ActivityPause pause;
         CO_TRY_VOID(co_await add_credentials(&request));
+        const std::string method = request.method;
+        const auto began = std::chrono::steady_clock::now();
         auto response = co_await client_.send(std::move(request), deadline);
+        metrics_.observe(method, response ? response->status : 0,
+                         std::chrono::steady_clock::now() - began);
         if (response) note_status(response->status);
         co_return response;
     }
     base::Task<std::shared_ptr<net::ResponseStream>> open(net::Request request,
                                                           base::Millis deadline) override {
         CO_TRY_VOID(co_await add_credentials(&request));
+        const auto began = std::chrono::steady_clock::now();
         auto stream = co_await client_.open(std::move(request), deadline);
+        metrics_.observe("GET", stream ? (*stream)->status() : 0,
+                         std::chrono::steady_clock::now() - began);
         if (stream) note_status((*stream)->status());
         co_return stream;
     }
@@ -234,6 +244,7 @@ class DirectTransport final : public HttpTransport {
         if (status == 401 && credentials_.tokens != nullptr) credentials_.tokens->reset();
     }
 
+    ClientMetrics metrics_;
     net::HttpClient client_;
     Credentials credentials_;
 };

@@ -3,6 +3,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "base/log.h"
+#include "base/metrics.h"
 #include "base/random.h"
 
 namespace api {
@@ -28,6 +29,13 @@ bool is_present(const Ptr<coordination::Lease>& lease) {
            annotation(*lease, kPresent) == term_of(*lease);
 }
 
+void report_leading(const std::string& lease, bool is_leading) {
+    base::component_metrics()
+        .gauge("leader_election_master_status",
+               "1 while this process holds the Lease, otherwise 0.", {{"name", lease}})
+        .set(is_leading ? 1 : 0);
+}
+
 }  // namespace
 
 LeaderElector::LeaderElector(base::Loop& loop, std::shared_ptr<Client> client,
@@ -45,6 +53,7 @@ LeaderElector::LeaderElector(base::Loop& loop, std::shared_ptr<Client> client,
 LeaderElector::~LeaderElector() = default;
 
 void LeaderElector::start() {
+    report_leading(options_.name, false);
     tasks_.spawn("leader election of " + options_.name, run());
 }
 
@@ -52,6 +61,7 @@ base::Awaitable<void> LeaderElector::stop() {
     const bool held = leading_;
     watchdog_.cancel();
     leading_ = false;
+    report_leading(options_.name, false);
     // A hand-over that has begun is left to end by itself.
     while (handing_over_)
         (void)co_await base::sleep_for(base::Millis(2));
@@ -123,6 +133,7 @@ base::Millis LeaderElector::retry_delay() {
 
 void LeaderElector::became_leader() {
     leading_ = true;
+    report_leading(options_.name, true);
     LOG_INFO("election", "{} became the leader of {}", options_.identity, options_.name);
     client_->write_in(term());
     started_();
@@ -137,6 +148,7 @@ LeaseTerm LeaderElector::term() const {
 void LeaderElector::lose(std::string_view why) {
     if (!leading_) return;
     leading_ = false;
+    report_leading(options_.name, false);
     handing_over_ = true;
     watchdog_.cancel();
     LOG_WARN("election", "{} is no longer the leader of {}: {}", options_.identity, options_.name,

@@ -2,17 +2,26 @@
 
 #include <algorithm>
 
+#include "client/workqueue_metrics.h"
+
 namespace api {
 
 WorkQueue::WorkQueue(base::Loop& loop, WorkQueueOptions options)
-    : options_(options), timer_(loop) {}
+    : options_(std::move(options)), timer_(loop) {
+    if (!options_.name.empty())
+        metrics_ = std::make_unique<WorkQueueMetrics>(loop, options_.name, &processing_);
+}
 
 WorkQueue::~WorkQueue() {
     shut_down();
 }
 
 void WorkQueue::add(const std::string& key) {
-    if (shut_down_ || !dirty_.insert(key).second) return;
+    if (shut_down_) return;
+    const auto [entry, is_new] = dirty_.try_emplace(key);
+    if (!is_new) return;
+    entry->second = std::chrono::steady_clock::now();
+    if (metrics_) metrics_->added();
     if (processing_.count(key) != 0) return;
     order_.push_back(key);
     wake_one();
@@ -39,6 +48,7 @@ void WorkQueue::add_after(const std::string& key, base::Millis delay) {
 void WorkQueue::add_rate_limited(const std::string& key) {
     add_after(key, backoff(key));
     ++failures_[key];
+    if (metrics_) metrics_->retried();
 }
 
 void WorkQueue::forget(const std::string& key) {
@@ -74,13 +84,18 @@ base::Awaitable<std::optional<std::string>> WorkQueue::get() {
     if (shut_down_) co_return std::nullopt;
     std::string key = std::move(order_.front());
     order_.pop_front();
-    dirty_.erase(key);
-    processing_.insert(key);
+    auto entry = dirty_.extract(key);
+    CHECK(!entry.empty(), "a queued key is dirty");
+    const auto now = std::chrono::steady_clock::now();
+    if (metrics_) metrics_->started(now - entry.mapped());
+    entry.mapped() = now;
+    processing_.insert(std::move(entry));
     co_return key;
 }
 
 void WorkQueue::done(const std::string& key) {
-    processing_.erase(key);
+    if (const auto entry = processing_.extract(key); entry && metrics_)
+        metrics_->finished(std::chrono::steady_clock::now() - entry.mapped());
     if (shut_down_ || dirty_.count(key) == 0) return;
     order_.push_back(key);
     wake_one();
@@ -90,6 +105,7 @@ void WorkQueue::shut_down() {
     shut_down_ = true;
     timer_.cancel();
     order_.clear();
+    if (metrics_) metrics_->dropped(dirty_.size());
     dirty_.clear();
     due_.clear();
     by_time_.clear();

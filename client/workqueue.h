@@ -6,6 +6,7 @@
 
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <queue>
 #include <string>
@@ -20,7 +21,11 @@ namespace api {
 struct WorkQueueOptions {
     base::Millis first_backoff{5};
     base::Millis max_backoff{1000 * 1000};
+    // Its label in the workqueue_* metrics of base::component_metrics(). Empty: it has none.
+    std::string name = {};
 };
+
+class WorkQueueMetrics;
 
 class WorkQueue {
   public:
@@ -58,8 +63,10 @@ class WorkQueue {
     WorkQueueOptions options_;
     base::Timer timer_;
     std::deque<std::string> order_;
-    std::unordered_set<std::string> dirty_;
-    std::unordered_set<std::string> processing_;
+    // Both with the time since when the key is in them.
+    std::unordered_map<std::string, base::SteadyTime> dirty_;
+    std::unordered_map<std::string, base::SteadyTime> processing_;
+    std::unique_ptr<WorkQueueMetrics> metrics_;  // null without a name
     std::unordered_map<std::string, int> failures_;
     std::unordered_map<std::string, base::SteadyTime> due_;
     std::multimap<base::SteadyTime, std::string> by_time_;

@@ -1,0 +1,190 @@
+#include "client/diagnostics/pages.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <boost/algorithm/string.hpp>
+#include <boost/json.hpp>
+
+#include "api/codec/yaml.h"
+#include "api/scheme.h"
+#include "base/log_format.h"
+
+namespace api {
+namespace {
+
+#ifdef __clang__
+constexpr const char* kCompilerName = "clang";
+#else
+constexpr const char* kCompilerName = "gcc";
+#endif
+
+std::map<std::string, std::string>& process_flags() {
+    static auto* flags = new std::map<std::string, std::string>;
+    return *flags;
+}
+
+// Flags that name a file with a secret are shown, since they hold only its path.
+bool is_secret_flag(std::string_view name, std::string_view value) {
+    constexpr std::string_view kEndings[] = {"token", "password", "secret", "join-user"};
+    const bool has_url_credentials =
+        value.find("://") < value.rfind('@') && value.rfind('@') != value.npos;
+    return has_url_credentials ||
+           std::ranges::any_of(kEndings, [&](auto ending) { return name.ends_with(ending); });
+}
+
+std::vector<std::string> split_trimmed(std::string_view text, char separator) {
+    std::vector<std::string> out;
+    boost::split(out, text, [&](char c) { return c == separator; });
+    for (auto& part : out)
+        boost::trim(part);
+    return out;
+}
+
+struct ZPage {
+    std::string_view component;
+    const char* kind;  // "Statusz" or "Flagz"
+    std::string text;
+    boost::json::object fields;
+};
+
+DiagnosticPage negotiate_z_page(ZPage page, std::string_view accept) {
+    for (const auto& range : split_trimmed(accept, ',')) {
+        const auto parts = split_trimmed(range, ';');
+        const std::string& type = parts.front();
+        if (type.empty() || type == "*/*" || type == "text/*" || type == "text/plain")
+            return {200, fmt::format("\n{} {}\nWarning: This page is for debugging. Its format may "
+                                     "change, so programs should request JSON.\n\n{}",
+                                     page.component, boost::to_lower_copy(std::string(page.kind)),
+                                     page.text)};
+        const auto has = [&](const std::string& part) {
+            return std::ranges::count(parts, part) > 0;
+        };
+        const std::string version = has("v=v1beta1") ? "v1beta1" : "v1alpha1";
+        if ((type != "application/json" && type != "application/yaml") || !has("g=config.k8s.io") ||
+            !has("v=" + version) || !has(std::string("as=") + page.kind))
+            continue;
+        page.fields["kind"] = page.kind;
+        page.fields["apiVersion"] = "config.k8s.io/" + version;
+        page.fields["metadata"] = boost::json::object{{"name", std::string(page.component)}};
+        return {
+            200,
+            type == "application/json" ? boost::json::serialize(page.fields) : to_yaml(page.fields),
+            type};
+    }
+    return {406,
+            fmt::format("accept text/plain, or application/json;g=config.k8s.io;v=v1beta1;as={}\n",
+                        page.kind)};
+}
+
+}  // namespace
+
+void HealthReport::add(const std::string& check, bool passed) {
+    lines_ += passed ? fmt::format("[+]{} ok\n", check)
+                     : fmt::format("[-]{} failed: reason withheld\n", check);
+    failed_ = failed_ || !passed;
+    slis_
+        ->gauge("kubernetes_healthcheck",
+                "Last result of a health check: 1 if it passed, otherwise 0. On /metrics/slis.",
+                {{"name", check}, {"type", kind_}})
+        .set(passed ? 1 : 0);
+    slis_
+        ->counter("kubernetes_healthchecks_total",
+                  "Number of health checks, by result. On /metrics/slis.",
+                  {{"name", check}, {"status", passed ? "success" : "error"}, {"type", kind_}})
+        .add();
+}
+
+void HealthReport::exclude(const std::string& check) {
+    lines_ += fmt::format("[+]{} excluded: ok\n", check);
+}
+
+DiagnosticPage HealthReport::page(bool verbose) const {
+    if (lines_.empty()) return {404, "404 page not found\n"};
+    if (failed_) return {500, lines_ + kind_ + " check failed\n"};
+    return {200, verbose ? lines_ + kind_ + " check passed\n" : "ok"};
+}
+
+bool is_log_healthy() {
+    return base::log_stall_time() < std::chrono::minutes(2);
+}
+
+DiagnosticPage slis_page(const base::Registry& slis) {
+    base::Registry process;
+    base::add_process_metrics(&process);
+    return {200, slis.render() + process.render("process_start_time"), kMetricsContentType};
+}
+
+std::map<std::string, std::string> build_info(const std::string& version) {
+    const auto dot = version.find('.');
+    return {{"major", version.substr(1, dot - 1)},
+            {"minor", version.substr(dot + 1, version.find('.', dot + 1) - dot - 1)},
+            {"gitVersion", version + "+coxswain"},
+            {"gitCommit", ""},
+            {"gitTreeState", "clean"},
+            {"buildDate", "1970-01-01T00:00:00Z"},
+            {"goVersion", "none"},
+            {"compiler", kCompilerName},
+            {"platform", "linux/amd64"}};
+}
+
+void add_build_info(const std::string& version, base::Registry* registry) {
+    auto info = build_info(version);
+    registry
+        ->gauge("kubernetes_build_info", "Always 1. The labels are the fields of /version.",
+                {{"build_date", info["buildDate"]},
+                 {"compiler", info["compiler"]},
+                 {"git_commit", info["gitCommit"]},
+                 {"git_tree_state", info["gitTreeState"]},
+                 {"git_version", info["gitVersion"]},
+                 {"go_version", info["goVersion"]},
+                 {"major", info["major"]},
+                 {"minor", info["minor"]},
+                 {"platform", info["platform"]}})
+        .set(1);
+}
+
+void set_process_flags(std::map<std::string, std::string> flags) {
+    for (auto& [name, value] : flags)
+        if (!value.empty() && is_secret_flag(name, value)) value = "CLASSIFIED";
+    process_flags() = std::move(flags);
+}
+
+DiagnosticPage statusz_page(std::string_view component, std::string_view accept) {
+    const auto start = static_cast<std::time_t>(base::process_start_time());
+    const std::int64_t uptime = std::max<std::int64_t>(0, std::time(nullptr) - start);
+    const std::string started = fmt::format("{:%FT%TZ}", fmt::gmtime(start));
+    auto info = build_info(kKubernetesVersion);
+    const std::string binary = info["gitVersion"].substr(1);
+    const std::string emulated = info["major"] + "." + info["minor"];
+    const std::vector<std::string> paths{"/flagz",  "/healthz", "/livez",  "/metrics",
+                                         "/readyz", "/statusz", "/version"};
+    return negotiate_z_page(
+        {component,
+         "Statusz",
+         fmt::format("Started: {}\nUp: {} hr {:02} min {:02} sec\nGo version: {}\n"
+                     "Binary version: {}\nEmulation version: {}\nPaths: {}\n",
+                     started, uptime / 3600, uptime / 60 % 60, uptime % 60, info["goVersion"],
+                     binary, emulated, fmt::join(paths, " ")),
+         {{"startTime", started},
+          {"uptimeSeconds", uptime},
+          {"goVersion", info["goVersion"]},
+          {"binaryVersion", binary},
+          {"emulationVersion", emulated},
+          {"paths", boost::json::value_from(paths)}}},
+        accept);
+}
+
+DiagnosticPage flagz_page(std::string_view component, std::string_view accept) {
+    ZPage page{component, "Flagz", "", {}};
+    auto& flags = page.fields["flags"].emplace_object();
+    for (const auto& [name, value] : process_flags()) {
+        page.text += fmt::format("{}={}\n", name, value);
+        flags[name] = value;
+    }
+    return negotiate_z_page(std::move(page), accept);
+}
+
+}  // namespace api
