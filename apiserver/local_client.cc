@@ -16,6 +16,7 @@
 #include "apiserver/server.h"
 #include "base/calls.h"
 #include "base/log.h"
+#include "client/client_metrics.h"
 
 namespace apiserver {
 
@@ -184,6 +185,10 @@ class LocalClient final : public api::Client {
     // resource comes from the caller's own table: there it is this server's.
     template <class T, class Call>
     base::Task<T> run(const api::ResourceInfo& resource, AccessRequest request, Call call) {
+        const std::string verb = request.verb;
+        const std::string subresource = request.subresource;
+        const RequestMetrics::Call counted{&resource, verb, subresource, !request.name.empty(),
+                                           !request.namespace_name.empty()};
         auto make = [this, asked = &resource, request = std::move(request), write = context(),
                      call = std::move(call)]() -> base::Task<T> {
             if (auto allowed = server_.authorizer().check(write.user, request); !allowed)
@@ -194,7 +199,15 @@ class LocalClient final : public api::Client {
             return known == nullptr ? refuse<T>(api::no_such_path()) : call(known, write);
         };
         if (gave_up_) co_return base::cancelled("the caller cancelled the request");
-        co_return co_await on_api_loop<T>(&server_.loop(), std::move(make), &calls_);
+        const auto began = std::chrono::steady_clock::now();
+        auto result = co_await on_api_loop<T>(&server_.loop(), std::move(make), &calls_);
+        if (gave_up_) co_return result;
+        const auto latency = std::chrono::steady_clock::now() - began;
+        const int status = !result            ? api::http_status(result.error())
+                           : verb == "create" ? 201
+                                              : 200;
+        client_metrics_.observe(server_metrics_.observe(counted, status, latency), status, latency);
+        co_return result;
     }
     template <class T>
     static base::Task<T> refuse(base::Error error) {
@@ -323,6 +336,8 @@ class LocalClient final : public api::Client {
     base::Calls calls_;
     std::shared_ptr<api::Client> aggregated_;
     std::optional<api::LeaseTerm> term_;
+    RequestMetrics server_metrics_;
+    api::ClientMetrics client_metrics_{"in-process"};
     bool gave_up_ = false;
 };
 

@@ -10,7 +10,7 @@ sources = files(
   'admission/plugins.cc', 'admission/pod_certificates.cc', 'admission/pod_security.cc', 'admission/policies.cc', 'admission/policy.cc',
   'admission/policy_bindings.cc', 'admission/priority.cc', 'admission/quotas.cc', 'admission/resize.cc', 'admission/review.cc', 'admission/seen_as.cc',
   'admission/service_account.cc', 'admission/service_address.cc', 'admission/service_ips.cc', 'admission/service_ports.cc', 'admission/service_range.cc',
-  'admission/service_index.cc', 'admission/service_repair.cc',
+  'admission/service_index.cc', 'admission/service_repair.cc', 'admission/admission_metrics.cc', 'discovery/metrics_page.cc', 'http/request_series.cc',
   'admission/webhook.cc', 'admission/webhook_calls.cc', 'admission/webhooks.cc', 'admission/write.cc', 'audit/log.cc', 'audit/log_file.cc', 'audit/policy.cc',
   'audit/trail.cc', 'auth/authentication.cc', 'auth/authorizer.cc', 'auth/grants.cc', 'auth/impersonation.cc', 'auth/node_authorizer.cc', 'auth/rbac.cc',
   'auth/service_account_tokens.cc', 'auth/user.cc', 'cache/cached.cc', 'cache/object_cache.cc', 'cache/recent_events.cc', 'cache/stored_object.cc',

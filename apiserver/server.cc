@@ -8,8 +8,8 @@
 #include "apiserver/admission/service_repair.h"
 #include "apiserver/audit/log.h"
 #include "apiserver/auth/impersonation.h"
+#include "apiserver/discovery/metrics_page.h"
 #include "apiserver/discovery/store_probe.h"
-#include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/http/routes.h"
 #include "apiserver/operations/reviews.h"
@@ -91,6 +91,7 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
                                                    options_.advertise_port);
     tasks_.spawn("bootstrap", bootstrap());
     tasks_.spawn("endpoints", keep_endpoints());
+    tasks_.spawn("storage size", report_storage_size(registry_, tasks_));
     tasks_.spawn("service repair", repair_services(registry_, tasks_));
     return port;
 }
@@ -205,29 +206,6 @@ void ApiServer::end_watches(const CustomResourceDefinition& of) {
     });
 }
 
-std::vector<ApiServer::HealthCheck> ApiServer::health_checks(bool readiness) const {
-    std::vector<HealthCheck> out{{"ping", [] { return std::string(); }}};
-    out.emplace_back("etcd", [this, readiness] {
-        if (!caches_.ready())
-            return std::string("the caches have not been loaded from the datastore");
-        return std::string(readiness && store_->lacks_leader() ? "the datastore has no leader"
-                                                               : "");
-    });
-    if (const auto* keys = encryption::EncryptingStore::of(*store_);
-        keys && keys->has_health_check())
-        out.emplace_back("kms-providers", [keys] { return keys->health(); });
-    if (readiness) {
-        out.emplace_back("informer-sync",
-                         [this] { return std::string(caches_.ready() ? "" : "not synced"); });
-        out.emplace_back("poststarthook/bootstrap",
-                         [this] { return std::string(all_bootstrapped() ? "" : "not finished"); });
-        out.emplace_back("shutdown", [this] {
-            return std::string(stopping_ || leaving_ ? "process is shutting down" : "");
-        });
-    }
-    return out;
-}
-
 base::Awaitable<void> ApiServer::serve_outside_api(std::shared_ptr<net::Exchange> exchange) {
     std::shared_ptr<audit::Trail> trail;
     const User anonymous{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
@@ -328,6 +306,7 @@ base::Task<void> ApiServer::dispatch_resource(std::shared_ptr<RequestContext> co
     if (!resource.namespaced) context->info.namespace_.clear();
     if (auto warning = rules.deprecation(resource); !warning.empty())
         context->warnings.push_back(std::move(warning));
+    request_metrics_.begin(*context);
     const Forms forms{rules.facts().protobuf, !is_review(resource)};
     CO_TRY(context->accepted, negotiate(context->exchange->header("accept"), forms));
     if (info.verb == "create" && is_review(resource))

@@ -183,8 +183,8 @@ base::Task<bool> serve_discovery(ApiServer& server, std::shared_ptr<RequestConte
 // /.well-known/openid-configuration and /openid/v1/jwks; false when `path` is another, or there is
 // nothing to tell.
 bool serve_openid(ApiServer& server, RequestContext& context);
-// /healthz, /livez, /readyz (with ?verbose, ?exclude= and sub-paths), /version, /metrics; false
-// when `path` is another.
+// /healthz, /livez, /readyz (with ?verbose, ?exclude= and sub-paths), /version, /metrics,
+// /metrics/slis, /statusz and /flagz; false when `path` is another.
 base::Awaitable<bool> serve_health(ApiServer& server, std::shared_ptr<RequestContext> context);
 
 }  // namespace apiserver

@@ -7,6 +7,7 @@
 
 #include "api/proto/core_v1_service.pb.h"
 #include "api/status.h"
+#include "apiserver/admission/admission_metrics.h"
 #include "apiserver/admission/mutating_policies.h"
 #include "apiserver/admission/plugin.h"
 #include "apiserver/admission/policies.h"
@@ -63,8 +64,24 @@ bool is_control_plane_write(const AdmittedWrite& write, const User& user) {
             kBootstrapped.contains(resource.qualified()));
 }
 
+struct Admission::Latencies {
+    using Of = AdmissionLatency::Of;
+    static constexpr auto kMutating = AdmissionPhase::kMutating;
+    static constexpr auto kValidating = AdmissionPhase::kValidating;
+
+    AdmissionLatency mutating{Of::kStep, kMutating};
+    AdmissionLatency validating{Of::kStep, kValidating};
+    AdmissionLatency mutating_policies{Of::kController, kMutating, "MutatingAdmissionPolicy"};
+    AdmissionLatency mutating_webhooks{Of::kController, kMutating, "MutatingAdmissionWebhook"};
+    AdmissionLatency validating_policies{Of::kController, kValidating, "ValidatingAdmissionPolicy"};
+    AdmissionLatency validating_webhooks{Of::kController, kValidating,
+                                         "ValidatingAdmissionWebhook"};
+    std::vector<AdmissionLatency> plugins;  // in the order of all_plugins()
+};
+
 Admission::Admission(Registry& registry)
     : registry_(registry),
+      latencies_(std::make_unique<Latencies>()),
       services_(std::make_unique<ServiceIndex>(registry.caches())),
       webhooks_(std::make_unique<Webhooks>(registry)),
       mutating_policies_(std::make_unique<MutatingPolicies>(registry)),
@@ -72,8 +89,12 @@ Admission::Admission(Registry& registry)
     for (const auto& resource : api::all_resources())
         if (resource.group == "admissionregistration.k8s.io")
             configurations_.insert(&registry.caches().of(resource));
-    for (const Plugin& plugin : all_plugins())
+    for (const Plugin& plugin : all_plugins()) {
         if (plugin.is_optional) disabled_.emplace(plugin.name);
+        latencies_->plugins.emplace_back(
+            AdmissionLatency::Of::kController,
+            plugin.at_end ? AdmissionPhase::kValidating : AdmissionPhase::kMutating, plugin.name);
+    }
 }
 
 Admission::~Admission() = default;
@@ -133,10 +154,15 @@ base::Task<void> Admission::ask_plugins(const api::ResourceInfo& resource,
     const Admitting admitting{registry_, resource, write, context};
     for (const Plugin* plugin : plugins_for(admitting.subject())) {
         if (plugin->at_end != at_end || !plugin->looks_at(write)) continue;
+        const auto began = std::chrono::steady_clock::now();
+        base::Status admitted;
         if (plugin->admit != nullptr)
-            CO_TRY_VOID(plugin->admit(admitting));
+            admitted = plugin->admit(admitting);
         else
-            CO_TRY_VOID(co_await plugin->admit_later(admitting));
+            admitted = co_await plugin->admit_later(admitting);
+        const auto index = static_cast<std::size_t>(plugin - all_plugins().data());
+        if (!plugin->name.empty()) latencies_->plugins[index].observe(write, !admitted, began);
+        if (!admitted) co_return admitted;
     }
     co_return base::Status();
 }
@@ -169,11 +195,17 @@ base::Task<bool> Admission::mutate(AdmittedWrite write, Rounds* rounds,
                                    const WriteContext& context) {
     bool again = false;
     if (enabled("MutatingAdmissionPolicy")) {
-        CO_TRY(again, co_await mutating_policies_->mutate(write, &rounds->of_policies, context));
+        const auto began = std::chrono::steady_clock::now();
+        auto mutated = co_await mutating_policies_->mutate(write, &rounds->of_policies, context);
+        latencies_->mutating_policies.observe(write, !mutated, began);
+        CO_TRY(again, std::move(mutated));
     }
     if (enabled("MutatingAdmissionWebhook")) {
+        const auto began = std::chrono::steady_clock::now();
         const WebhookStopwatch stopwatch(context);
-        CO_TRY(const bool more, co_await webhooks_->mutate(write, &rounds->of_webhooks, context));
+        auto mutated = co_await webhooks_->mutate(write, &rounds->of_webhooks, context);
+        latencies_->mutating_webhooks.observe(write, !mutated, began);
+        CO_TRY(const bool more, std::move(mutated));
         again = again || more;
     }
     co_return again;
@@ -181,6 +213,14 @@ base::Task<bool> Admission::mutate(AdmittedWrite write, Rounds* rounds,
 
 base::Task<void> Admission::admit(const api::ResourceInfo& resource, AdmittedWrite write,
                                   const WriteContext& context) {
+    const auto began = std::chrono::steady_clock::now();
+    auto admitted = co_await run_mutating(resource, write, context);
+    latencies_->mutating.observe(write, !admitted, began);
+    co_return admitted;
+}
+
+base::Task<void> Admission::run_mutating(const api::ResourceInfo& resource,
+                                         const AdmittedWrite& write, const WriteContext& context) {
     Rounds rounds;
     for (bool again = true; again;) {
         CO_TRY_VOID(co_await ask_plugins(resource, write, context, false));
@@ -202,6 +242,15 @@ base::Task<Reserved> Admission::reserve(const AdmittedWrite& write, const WriteC
 
 base::Task<void> Admission::confirm(const api::ResourceInfo& resource, AdmittedWrite write,
                                     const WriteContext& context) {
+    const auto began = std::chrono::steady_clock::now();
+    auto confirmed = co_await run_validating(resource, write, context);
+    latencies_->validating.observe(write, !confirmed, began);
+    co_return confirmed;
+}
+
+base::Task<void> Admission::run_validating(const api::ResourceInfo& resource,
+                                           const AdmittedWrite& write,
+                                           const WriteContext& context) {
     if (is_configured() && !is_control_plane_write(write, context.user)) {
         CO_TRY_VOID(co_await ask_others(write, context));
         // Webhooks take time, in which the namespace may have been deleted and emptied.
@@ -215,12 +264,18 @@ base::Task<void> Admission::confirm(const api::ResourceInfo& resource, AdmittedW
 }
 
 base::Task<void> Admission::ask_others(AdmittedWrite write, const WriteContext& context) {
-    if (enabled("ValidatingAdmissionPolicy"))
-        CO_TRY_VOID(co_await policies_->judge(write, context));
+    if (enabled("ValidatingAdmissionPolicy")) {
+        const auto began = std::chrono::steady_clock::now();
+        auto judged = co_await policies_->judge(write, context);
+        latencies_->validating_policies.observe(write, !judged, began);
+        if (!judged) co_return judged;
+    }
+    if (!enabled("ValidatingAdmissionWebhook")) co_return base::Status();
+    const auto began = std::chrono::steady_clock::now();
     const WebhookStopwatch stopwatch(context);
-    if (enabled("ValidatingAdmissionWebhook"))
-        CO_TRY_VOID(co_await webhooks_->validate(std::move(write), context));
-    co_return base::Status();
+    auto validated = co_await webhooks_->validate(write, context);
+    latencies_->validating_webhooks.observe(write, !validated, began);
+    co_return validated;
 }
 
 base::Task<void> Admission::admit_request(AdmittedWrite request, const WriteContext& context) {

@@ -60,6 +60,10 @@ class Admission {
     ServiceIndex& services() { return *services_; }
 
   private:
+    base::Task<void> run_mutating(const api::ResourceInfo& resource, const AdmittedWrite& write,
+                                  const WriteContext& context);
+    base::Task<void> run_validating(const api::ResourceInfo& resource, const AdmittedWrite& write,
+                                    const WriteContext& context);
     base::Task<void> ask_plugins(const api::ResourceInfo& resource, const AdmittedWrite& write,
                                  const WriteContext& context, bool at_end);
     // One round of mutating policies and webhooks. Returns whether another round is needed.
@@ -73,7 +77,10 @@ class Admission {
     // Those that are on and look at its type, in order.
     const std::vector<const Plugin*>& plugins_for(const api::Message& object);
 
+    struct Latencies;
+
     Registry& registry_;
+    std::unique_ptr<Latencies> latencies_;
     std::set<std::string, std::less<>> disabled_;
     std::unordered_map<const google::protobuf::Descriptor*, std::vector<const Plugin*>>
         plugins_by_type_;

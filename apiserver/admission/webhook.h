@@ -1,9 +1,11 @@
 #pragma once
 // Webhook: an entry of a Mutating- or ValidatingWebhookConfiguration, read once. Pure.
 
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "apiserver/admission/admission_metrics.h"
 #include "apiserver/admission/webhook_calls.h"
 #include "apiserver/admission/write.h"
 #include "base/loop.h"
@@ -23,6 +25,7 @@ struct Webhook {
     // What the audit log knows it by: its configuration's name, and its place among all webhooks.
     std::string configuration = {};
     std::size_t index = 0;
+    mutable std::optional<AdmissionLatency> latency = std::nullopt;  // from its first call on
 };
 
 Webhook read_webhook(const api::admissionregistration::MutatingWebhook& from);

@@ -59,13 +59,14 @@ std::shared_ptr<net::HttpClient> WebhookCalls::client_of(const WebhookServer& se
 }
 
 base::Task<std::string> WebhookCalls::post(WebhookServer server, std::string body,
-                                           base::Millis timeout) {
+                                           base::Millis timeout, net::Headers headers) {
     CO_TRY(const Target target, find(server));
     const std::string query =
         fmt::format("{}timeout={}s", target.path.find('?') == std::string::npos ? "?" : "&",
                     std::chrono::duration_cast<std::chrono::seconds>(timeout).count());
     net::Request out;
     out.method = "POST";
+    out.headers = std::move(headers);
     out.target = target.path + query;
     out.headers.add("content-type", "application/json");
     out.headers.add("accept", "application/json");

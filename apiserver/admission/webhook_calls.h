@@ -40,7 +40,8 @@ class WebhookCalls {
         : caches_(caches), user_agent_(std::move(user_agent)) {}
 
     // What the server answers to this JSON. An error says in upstream's words what went wrong.
-    base::Task<std::string> post(WebhookServer server, std::string body, base::Millis timeout);
+    base::Task<std::string> post(WebhookServer server, std::string body, base::Millis timeout,
+                                 net::Headers headers);
 
   private:
     struct Target {

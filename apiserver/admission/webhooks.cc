@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/random.h"
 #include "client/batch.h"
+#include "net/server.h"
 
 namespace apiserver {
 
@@ -55,6 +56,40 @@ void audit_call(const Webhook& webhook, const Webhooks::Round* round, const json
 
 base::Error failed(const Webhook& webhook, const std::string& why) {
     return api::internal(fmt::format("failed calling webhook \"{}\": {}", webhook.name, why));
+}
+
+// The request's W3C trace context, unless its traceparent is malformed.
+net::Headers trace_headers(const WriteContext& context) {
+    constexpr std::string_view kShape = "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx";
+    constexpr std::size_t kMaxStateBytes = 8192;
+    if (context.exchange == nullptr) return {};
+    const std::string_view parent = context.exchange->header("traceparent");
+    const auto fits = [](char c, char shape) {
+        return shape == '-' ? c == '-' : (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
+    };
+    if (!std::ranges::equal(parent, kShape, fits)) return {};
+    net::Headers out{{"traceparent", parent}};
+    const std::string_view state = context.exchange->header("tracestate");
+    if (!state.empty() && state.size() <= kMaxStateBytes) out.add("tracestate", state);
+    return out;
+}
+
+void record_call(const Webhook& webhook, AdmissionPhase phase, const AdmittedWrite& write,
+                 const base::Result<Verdict>& verdict, base::SteadyTime began,
+                 const WriteContext& context) {
+    // Deleting a collection calls a webhook for each object.
+    constexpr std::size_t kMaxRecordedCalls = 64;
+    if (!webhook.latency)
+        webhook.latency.emplace(AdmissionLatency::Of::kWebhook, phase, webhook.name);
+    const bool rejected = verdict ? verdict->refusal.has_value() : !webhook.ignores_failure;
+    const auto latency = webhook.latency->observe(write, rejected, began);
+    if (rejected)
+        count_webhook_rejection(webhook.name, phase, write,
+                                verdict ? api::http_status(*verdict->refusal) : 0);
+    else if (!verdict)
+        count_webhook_fail_open(webhook.name, phase);
+    if (context.webhook_calls != nullptr && context.webhook_calls->size() < kMaxRecordedCalls)
+        context.webhook_calls->emplace_back(webhook.name, latency);
 }
 
 // Whether the object is another one now.
@@ -123,7 +158,13 @@ base::Task<std::optional<Verdict>> Webhooks::ask(std::shared_ptr<const Webhook> 
     if (!shown) {
         error = shown.error();
     } else {
-        auto verdict = co_await call(webhook, review_request(write, **shown, context));
+        const auto began = std::chrono::steady_clock::now();
+        net::Headers headers = trace_headers(context);
+        auto verdict =
+            co_await call(webhook, review_request(write, **shown, context), std::move(headers));
+        record_call(*webhook,
+                    round != nullptr ? AdmissionPhase::kMutating : AdmissionPhase::kValidating,
+                    write, verdict, began, context);
         if (verdict) co_return std::move(*verdict);
         error = verdict.error();
         audit_call(*webhook, round, nullptr, false, context.trail);
@@ -199,7 +240,8 @@ base::Task<void> Webhooks::validate(AdmittedWrite write, const WriteContext& con
     co_return base::Status();
 }
 
-base::Task<Verdict> Webhooks::call(std::shared_ptr<const Webhook> webhook, json::object request) {
+base::Task<Verdict> Webhooks::call(std::shared_ptr<const Webhook> webhook, json::object request,
+                                   net::Headers headers) {
     if (webhook->review_version.empty())
         co_return base::internal_error("none of its admissionReviewVersions is supported");
     const std::string uid = base::random_uuid();
@@ -208,7 +250,8 @@ base::Task<Verdict> Webhooks::call(std::shared_ptr<const Webhook> webhook, json:
         api::json_text(json::object{{"kind", "AdmissionReview"},
                                     {"apiVersion", "admission.k8s.io/" + webhook->review_version},
                                     {"request", std::move(request)}});
-    const auto answer = co_await calls_.post(webhook->server, std::move(body), webhook->timeout);
+    const auto answer = co_await calls_.post(webhook->server, std::move(body), webhook->timeout,
+                                             std::move(headers));
     if (!answer)
         co_return base::internal_error("failed to call webhook: " + answer.error().message);
     co_return read_review(*answer, webhook->name, webhook->review_version, uid);

@@ -54,7 +54,8 @@ class Webhooks {
                                            const WriteContext& context);
     base::Task<void> validate_one(std::shared_ptr<const Webhook> webhook, AdmittedWrite write,
                                   const WriteContext& context);
-    base::Task<Verdict> call(std::shared_ptr<const Webhook> webhook, boost::json::object request);
+    base::Task<Verdict> call(std::shared_ptr<const Webhook> webhook, boost::json::object request,
+                             net::Headers headers);
 
     Registry& registry_;
     WebhookCalls calls_;

@@ -30,8 +30,10 @@ base::Task<std::vector<api::ObjectPtr>> Converter::ask(std::vector<Versioned> ob
     const std::string review = *version;
     const std::string uid = base::random_uuid();
     std::string request = conversion_request(objects, to, review, uid);
+    // No trace context, as upstream: one conversion serves many requests.
+    const net::Headers headers;
     const auto answer = co_await calls_.post(WebhookServer::from(webhook.clientconfig()),
-                                             std::move(request), kPatience);
+                                             std::move(request), kPatience, headers);
     if (!answer)
         co_return base::internal_error(
             "conversion webhook for " + objects.front().resource->api_version() +

@@ -5,19 +5,44 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "apiserver/discovery/metrics_page.h"
 #include "apiserver/discovery/store_probe.h"
+#include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/server.h"
-#include "base/metrics.h"
+#include "client/diagnostics/pages.h"
 #include "kvstore/drained.h"
 
 namespace apiserver {
 namespace {
 
-#ifdef __clang__
-constexpr const char* kCompiler = "clang";
-#else
-constexpr const char* kCompiler = "gcc";
-#endif
+// kube-apiserver's post-start hooks whose work is done here once the caches are loaded: they feed
+// admission, the CRD and APIService controllers, and the repair of Service IPs, which start then.
+constexpr const char* kHooksOfCaches[] = {"start-apiserver-admission-initializer",
+                                          "generic-apiserver-start-informers",
+                                          "storage-readiness",
+                                          "start-apiextensions-informers",
+                                          "start-apiextensions-controllers",
+                                          "crd-informer-synced",
+                                          "start-service-ip-repair-controllers",
+                                          "start-kube-aggregator-informers",
+                                          "apiservice-registration-controller",
+                                          "apiservice-status-local-available-controller",
+                                          "apiservice-status-remote-available-controller",
+                                          "apiservice-openapi-controller"};
+// Those whose work is a step of bootstrap_cluster().
+constexpr const char* kHooksOfBootstrap[] = {
+    "start-system-namespaces-controller", "rbac/bootstrap-roles",
+    "scheduling/bootstrap-system-priority-classes", "bootstrap-controller",
+    "start-cluster-authentication-info-controller"};
+
+base::Registry& health_slis() {
+    static auto* registry = new base::Registry;
+    return *registry;
+}
+
+void respond_page(RequestContext& context, api::DiagnosticPage page) {
+    respond_json(context, page.status, std::move(page.body), page.content_type);
+}
 
 // What keeps the store from answering; "". A change of leader is waited out, as clients do: it is
 // no reason to send them elsewhere. Without one for longer, they would wait for nothing. `cluster`:
@@ -58,32 +83,19 @@ base::Awaitable<void> respond_checks(ApiServer& server, std::shared_ptr<RequestC
         if (key == "exclude") excluded.push_back(value);
         if (key == "cluster") cluster = value;
     }
-    if (!only.empty()) {
-        std::erase_if(checks, [&](const auto& c) { return c.first != only; });
-        if (checks.empty())
-            co_return respond_json(context, 404, "404 page not found\n",
-                                   "text/plain; charset=utf-8");
-    }
-    std::string lines;
-    std::string failed;
+    api::HealthReport report(which, &health_slis());
     for (const auto& [name, check] : checks) {
+        if (!only.empty() && name != only) continue;
         if (std::find(excluded.begin(), excluded.end(), name) != excluded.end()) {
-            lines += fmt::format("[+]{} excluded: ok\n", name);
+            report.exclude(name);
             continue;
         }
         std::string wrong = check();
         if (which == "readyz" && name == "etcd" && wrong.empty())
             wrong = co_await store_trouble(server, cluster);
-        lines += wrong.empty() ? fmt::format("[+]{} ok\n", name)
-                               : fmt::format("[-]{} failed: reason withheld\n", name);
-        if (!wrong.empty()) failed += (failed.empty() ? "" : ",") + name;
+        report.add(name, wrong.empty());
     }
-    if (!failed.empty())
-        co_return respond_json(context, 500, lines + std::string(which) + " check failed\n",
-                               "text/plain; charset=utf-8");
-    const bool verbose = context.info.flag("verbose");
-    respond_json(context, 200, verbose ? lines + std::string(which) + " check passed\n" : "ok",
-                 "text/plain; charset=utf-8");
+    respond_page(context, report.page(context.info.flag("verbose")));
 }
 
 // For load balancers, which ask several times a second and take whoever does not answer at once for
@@ -108,6 +120,41 @@ void respond_to_balancer(ApiServer& server, RequestContext& context) {
 
 }  // namespace
 
+std::vector<ApiServer::HealthCheck> ApiServer::health_checks(bool readiness) const {
+    std::vector<HealthCheck> out{{"ping", [] { return std::string(); }}};
+    out.emplace_back("log",
+                     [] { return std::string(api::is_log_healthy() ? "" : "stderr is blocked"); });
+    out.emplace_back("etcd", [this, readiness] {
+        if (!caches_.ready())
+            return std::string("the caches have not been loaded from the datastore");
+        return std::string(readiness && store_->lacks_leader() ? "the datastore has no leader"
+                                                               : "");
+    });
+    if (const auto* keys = encryption::EncryptingStore::of(*store_);
+        keys && keys->has_health_check())
+        out.emplace_back("kms-providers", [keys] { return keys->health(); });
+    // A hook that has finished stays so, also while the caches are loaded again.
+    const auto loaded = [this] {
+        return std::string(bootstrapped_ || caches_.ready() ? "" : "not finished");
+    };
+    const auto bootstrapped = [this] {
+        return std::string(all_bootstrapped() ? "" : "not finished");
+    };
+    for (const char* hook : kHooksOfCaches)
+        out.emplace_back(std::string("poststarthook/") + hook, loaded);
+    for (const char* hook : kHooksOfBootstrap)
+        out.emplace_back(std::string("poststarthook/") + hook, bootstrapped);
+    if (readiness) {
+        out.emplace_back("informer-sync",
+                         [this] { return std::string(caches_.ready() ? "" : "not synced"); });
+        out.emplace_back("poststarthook/bootstrap", bootstrapped);
+        out.emplace_back("shutdown", [this] {
+            return std::string(stopping_ || leaving_ ? "process is shutting down" : "");
+        });
+    }
+    return out;
+}
+
 base::Awaitable<bool> serve_health(ApiServer& server, std::shared_ptr<RequestContext> request) {
     auto& context = *request;
     const std::string& path = context.info.path;
@@ -122,27 +169,24 @@ base::Awaitable<bool> serve_health(ApiServer& server, std::shared_ptr<RequestCon
         co_await respond_checks(server, request, which, std::move(only));
         co_return true;
     }
+    const std::string_view accept = context.exchange->header("accept");
     if (path == "/metrics") {
-        respond_json(context, 200, base::metrics().render(), "text/plain; version=0.0.4");
-        co_return true;
+        CHECK(context.workers != nullptr);
+        std::string text = co_await render_metrics(server, *context.workers);
+        respond_json(context, 200, std::move(text), api::kMetricsContentType);
+    } else if (path == "/metrics/slis") {
+        respond_page(context, api::slis_page(health_slis()));
+    } else if (path == "/statusz") {
+        respond_page(context, api::statusz_page("kube-apiserver", accept));
+    } else if (path == "/flagz") {
+        respond_page(context, api::flagz_page("kube-apiserver", accept));
+    } else if (path == "/version" || path == "/version/") {
+        const auto info = boost::json::value_from(api::build_info(server.options().version));
+        respond_json(context, 200, boost::json::serialize(info));
+    } else {
+        co_return false;
     }
-    if (path == "/version" || path == "/version/") {
-        const std::string& version = server.options().version;
-        const auto dot = version.find('.');
-        boost::json::object out{
-            {"major", version.substr(1, dot - 1)},
-            {"minor", version.substr(dot + 1, version.find('.', dot + 1) - dot - 1)},
-            {"gitVersion", version + "+coxswain"},
-            {"gitCommit", ""},
-            {"gitTreeState", "clean"},
-            {"buildDate", "1970-01-01T00:00:00Z"},
-            {"goVersion", "none"},
-            {"compiler", kCompiler},
-            {"platform", "linux/amd64"}};
-        respond_json(context, 200, boost::json::serialize(out));
-        co_return true;
-    }
-    co_return false;
+    co_return true;
 }
 
 }  // namespace apiserver

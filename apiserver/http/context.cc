@@ -26,6 +26,8 @@ WriteContext RequestContext::write_context() {
     out.warnings = &warnings;
     out.trail = trail.get();
     out.webhook_time = &webhook_time;
+    out.webhook_calls = &webhook_calls;
+    out.exchange = exchange.get();
     out.term = api::LeaseTerm::parse(exchange->header(api::LeaseTerm::kHeader));
     return out;
 }

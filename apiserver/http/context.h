@@ -11,6 +11,7 @@
 #include "apiserver/auth/user.h"
 #include "apiserver/http/negotiate.h"
 #include "apiserver/http/request_info.h"
+#include "apiserver/http/request_metrics.h"
 #include "apiserver/registry/registry.h"
 #include "base/loop.h"
 #include "kinds/table.h"
@@ -30,6 +31,11 @@ struct RequestContext {
     base::WorkerPool* workers = nullptr;          // for what would hold the API loop up
     std::shared_ptr<audit::Trail> trail;          // null when it is in no audit log
     std::chrono::nanoseconds webhook_time{0};     // spent waiting for admission webhooks
+    std::chrono::nanoseconds queue_time{0};
+    // The name and duration of its first admission webhook calls.
+    std::vector<std::pair<std::string, std::chrono::nanoseconds>> webhook_calls;
+    std::shared_ptr<LongRunningRequest> long_running;  // null unless it is a watch or a stream
+    bool is_proxied = false;                           // to an aggregated API server
 
     WriteContext write_context();
 };

@@ -1,34 +1,70 @@
 #pragma once
-// RequestMetrics: counts and times the requests of one API loop in the process's metrics. Only what
-// the resource table knows becomes a label, so a client cannot create series.
+// RequestMetrics: counts and times the requests of one loop in the process's metrics, with
+// upstream's names and labels. As upstream, it counts only requests that reach a handler: not those
+// that fail authentication or authorization, name an unknown path, or go to an aggregated API
+// server.
+//
+// Clients cannot create unbounded series. Labels come from fixed sets and from the resource table,
+// and custom resources beyond kMaxCustomResources share the label "other".
 
 #include <chrono>
-#include <map>
+#include <memory>
 #include <string_view>
-#include <tuple>
+#include <utility>
 
 #include "api/scheme.h"
-#include "base/metrics.h"
+
+namespace base {
+class Gauge;
+class Histogram;
+}  // namespace base
 
 namespace apiserver {
 
 struct RequestContext;
 
-class RequestMetrics {
+// A watch or a stream that is open. It is timed when this is destroyed.
+class LongRunningRequest {
   public:
-    // A watch is counted when it has started, and is not timed.
-    void observe(const RequestContext& context, std::chrono::duration<double> latency);
+    LongRunningRequest(base::Gauge* open, base::Histogram* duration);
+    ~LongRunningRequest();
+    LongRunningRequest(const LongRunningRequest&) = delete;
+    LongRunningRequest& operator=(const LongRunningRequest&) = delete;
 
   private:
-    base::Counter& counter_of(const RequestContext& context);
-    base::Histogram& sli_of(const RequestContext& context);
+    base::Gauge* open_;
+    base::Histogram* duration_;
+    std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
+};
 
-    // By resource, verb and status code.
-    std::map<std::tuple<const api::ResourceInfo*, std::string_view, int>, base::Counter*> counters_;
-    // By resource, verb, scope and subresource.
-    std::map<std::tuple<const api::ResourceInfo*, std::string_view, std::string_view, std::string>,
-             base::Histogram*>
-        slis_;
+class RequestMetrics {
+  public:
+    // Each served version counts as one.
+    static constexpr std::size_t kMaxCustomResources = 1000;
+
+    RequestMetrics();
+    ~RequestMetrics();
+
+    // Call it once `context.resource` is known, and `context.warnings` has only its deprecation.
+    // Sets `context.long_running` for a watch or a stream.
+    void begin(RequestContext& context);
+    // Call it when the handler has returned. So a watch is counted when it has started.
+    void observe(const RequestContext& context, std::chrono::duration<double> latency);
+
+    // A call of the in-process client.
+    struct Call {
+        const api::ResourceInfo* resource;
+        std::string_view verb;  // as in authorization
+        std::string_view subresource;
+        bool has_name;
+        bool has_namespace;
+    };
+    // Returns the call's HTTP method.
+    std::string_view observe(const Call& call, int status, std::chrono::nanoseconds latency);
+
+  private:
+    struct Cache;
+    std::unique_ptr<Cache> cache_;
 };
 
 }  // namespace apiserver

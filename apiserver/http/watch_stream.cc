@@ -40,6 +40,7 @@ class WatchResponse {
         : set_(set),
           sink_(std::move(sink)),
           trail_(std::move(context.trail)),
+          long_running_(std::move(context.long_running)),
           is_protobuf_(context.accepted.format == Format::kProtobuf) {
         if (context.accepted.as == "Table")
             table_ = std::make_unique<kinds::TableOptions>(table_options(context));
@@ -160,6 +161,7 @@ class WatchResponse {
     WatchSet& set_;
     WatchSink sink_;
     std::shared_ptr<audit::Trail> trail_;
+    std::shared_ptr<LongRunningRequest> long_running_;
     std::shared_ptr<CacheWatch> watch_;
     std::unique_ptr<kinds::TableOptions> table_;  // null unless the client wants a table
     bool is_protobuf_;

@@ -14,6 +14,7 @@
 #include "apiserver/http/handlers.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/pass_on.h"
+#include "base/metrics.h"
 #include "net/websocket.h"
 
 namespace apiserver {
@@ -50,6 +51,15 @@ std::string url_of(const APIService& service, std::string_view path) {
 
 std::string path_of(const APIService& service) {
     return "/apis/" + service.spec().group() + "/" + service.spec().version();
+}
+
+void count_outage(const std::string& name, const std::string& reason) {
+    static auto* names = new base::LabelLimit(200);
+    base::metrics()
+        .counter("aggregator_unavailable_apiservice_total",
+                 "Number of times that this server marked an Available APIService as unavailable.",
+                 {{"name", names->bounded(name)}, {"reason", reason}})
+        .add();
 }
 
 }  // namespace
@@ -262,6 +272,8 @@ base::Task<void> ApiServices::write(api::Ptr<APIService> service, Availability n
     };
     CO_TRY_VOID(co_await registry_.update(resource(), "", service->metadata().name(), "status",
                                           std::move(update), WriteContext::own()));
+    if (is_available(*service) && now.status != "True")
+        count_outage(service->metadata().name(), now.reason);
     co_return base::Status();
 }
 
@@ -297,6 +309,7 @@ base::Task<net::Response> ApiServices::fetch(api::Ptr<APIService> service, std::
 base::Task<void> ApiServices::pass_on(std::shared_ptr<RequestContext> context,
                                       api::Ptr<APIService> service, std::string target) {
     auto exchange = context->exchange;
+    context->is_proxied = true;
     auto client = is_available(*service) ? client_of(*service)
                                          : base::unavailable("the APIService is not Available");
     if (!client) {

@@ -18,6 +18,10 @@
 #include "client/client.h"
 #include "kvstore/client.h"
 
+namespace net {
+class Exchange;
+}
+
 namespace apiserver {
 
 class Admission;
@@ -43,6 +47,10 @@ struct WriteContext {
     audit::Trail* trail = nullptr;
     // The time spent in admission webhooks is added to this, unless it is null.
     std::chrono::nanoseconds* webhook_time = nullptr;
+    // Each admission webhook call is appended to this, unless it is null.
+    std::vector<std::pair<std::string, std::chrono::nanoseconds>>* webhook_calls = nullptr;
+    // The HTTP request, whose trace context webhooks get. Null if there is none.
+    const net::Exchange* exchange = nullptr;
 
     // Of what the API server writes by itself.
     static WriteContext own();

@@ -1,0 +1,101 @@
+#include "apiserver/discovery/metrics_page.h"
+
+#include <fmt/format.h>
+
+#include <map>
+#include <set>
+
+#include "apiserver/proxy/availability.h"
+#include "apiserver/server.h"
+#include "base/metrics.h"
+#include "client/diagnostics/pages.h"
+
+namespace apiserver {
+namespace {
+
+// The series of objects that can be deleted are made anew for each scrape.
+struct CacheCensus {
+    std::map<std::pair<std::string, std::string>, std::size_t> objects;  // by group and resource
+    std::map<std::string, bool> available;                               // by APIService name
+};
+
+CacheCensus take_census(ApiServer& server) {
+    CacheCensus out;
+    CacheSet& caches = server.caches();
+    auto resources = server.definitions().all();
+    for (const auto& resource : api::all_resources())
+        resources.push_back(&resource);
+    for (const auto* resource : resources) {
+        // Upstream has a local APIService for each of these.
+        out.available[fmt::format("{}.{}", resource->version, resource->group)] = true;
+        if (!resource->storage_prefix.empty())
+            out.objects[{std::string(resource->group), std::string(resource->plural)}] =
+                caches.of(*resource).objects().size();
+    }
+    // They are the core group's Events in another form.
+    out.objects.erase({"events.k8s.io", "events"});
+    for (const auto& [key, cached] : caches.of(api::resource_of<APIService>()).objects()) {
+        const auto service = api::as<APIService>(cached->object());
+        out.available[service->metadata().name()] = is_available(*service);
+    }
+    return out;
+}
+
+std::string render_census(const CacheCensus& census, const std::string& version) {
+    base::Registry registry;
+    api::add_build_info(version, &registry);
+    for (const auto& [name, count] : census.objects) {
+        const auto& [group, resource] = name;
+        registry
+            .gauge("apiserver_resource_objects", "Number of stored objects.",
+                   {{"group", group}, {"resource", resource}})
+            .set(static_cast<std::int64_t>(count));
+        registry
+            .gauge(
+                "apiserver_storage_objects",
+                "Number of stored objects. Upstream deprecates it for apiserver_resource_objects.",
+                {{"resource", group.empty() ? resource : fmt::format("{}.{}", resource, group)}})
+            .set(static_cast<std::int64_t>(count));
+    }
+    for (const auto& [name, available] : census.available)
+        registry
+            .gauge("aggregator_unavailable_apiservice",
+                   "1 for a group version whose APIService is not Available, otherwise 0.",
+                   {{"name", name}})
+            .set(available ? 0 : 1);
+    return registry.render();
+}
+
+}  // namespace
+
+base::Awaitable<std::string> render_metrics(ApiServer& server, base::WorkerPool& pool) {
+    const CacheCensus census = take_census(server);
+    const std::string version = server.options().version;
+    // The task owns copies, since it outlives this coroutine if the loop stops first.
+    auto start = [&](base::UniqueFunction<void(std::string)> resolve) {
+        pool.submit([census, version, done = std::move(resolve)]() mutable {
+            done(base::metrics().render() + render_census(census, version));
+        });
+    };
+    co_return co_await base::suspend<std::string>(start);
+}
+
+base::Awaitable<void> report_storage_size(Registry& registry, const base::TaskGroup& tasks) {
+    while (!tasks.stopping()) {
+        const bool is_ready = registry.caches().ready();
+        if (is_ready) {
+            const auto status = co_await registry.store().status();
+            if (status)
+                base::metrics()
+                    .gauge("apiserver_storage_size_bytes",
+                           "Size of the datastore's database in bytes.",
+                           {{"storage_cluster_id", "etcd-0"}})
+                    .set(status->dbsize());
+        }
+        if (tasks.stopping()) co_return;
+        const auto slept = co_await base::sleep_for(base::Millis(is_ready ? 15'000 : 100));
+        if (!slept) co_return;
+    }
+}
+
+}  // namespace apiserver

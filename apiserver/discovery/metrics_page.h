@@ -1,0 +1,21 @@
+#pragma once
+// The API server's /metrics. API loop.
+
+#include <string>
+
+#include "apiserver/registry/registry.h"
+#include "base/coro.h"
+
+namespace apiserver {
+
+class ApiServer;
+
+// The process's metrics, and those that describe the objects in the caches. The text is formatted
+// on `pool`, so the loop only counts.
+base::Awaitable<std::string> render_metrics(ApiServer& server, base::WorkerPool& pool);
+
+// Keeps apiserver_storage_size_bytes current until `tasks` stops, so that a scrape never waits for
+// the datastore.
+base::Awaitable<void> report_storage_size(Registry& registry, const base::TaskGroup& tasks);
+
+}  // namespace apiserver
