@@ -16,7 +16,7 @@ sources = files(
   'workloads/autoscaler.cc', 'workloads/autoscaler_limits.cc', 'workloads/autoscaler_metrics.cc', 'workloads/autoscaler_usage.cc',
   'workloads/cron_plan.cc', 'workloads/cronjob.cc', 'workloads/daemon_plan.cc', 'workloads/daemonset.cc', 'workloads/deployment.cc',
   'workloads/deployment_status.cc', 'workloads/disruption.cc', 'workloads/expectations.cc', 'workloads/job.cc', 'workloads/job_orphans.cc',
-  'workloads/job_plan.cc', 'workloads/job_pods.cc', 'workloads/job_status.cc', 'workloads/metrics_api.cc', 'workloads/owned_pods.cc',
+  'workloads/job_metrics.cc', 'workloads/job_plan.cc', 'workloads/job_pods.cc', 'workloads/job_status.cc', 'workloads/metrics_api.cc', 'workloads/owned_pods.cc',
   'workloads/owner_scale.cc', 'workloads/pods_to_delete.cc', 'workloads/replicas.cc', 'workloads/replicaset.cc', 'workloads/revisions.cc',
   'workloads/rollout.cc', 'workloads/scale_targets.cc', 'workloads/stateful_plan.cc', 'workloads/statefulset.cc',
   'workloads/ttl_after_finished.cc')

@@ -26,6 +26,23 @@ bool may_matter(const api::core::Pod& before, const api::core::Pod& now) {
            !api::same(before.spec(), now.spec());
 }
 
+constexpr const char* kAttemptFailed = "ScheduleAttemptFailure";
+
+// Changes of storage and of devices are not told apart by resource, as they are upstream.
+const char* event_of_change(Change::Kind kind) {
+    constexpr std::pair<Change::Kind, const char*> kEvents[] = {
+        {Change::kNodeAdded, "NodeAdd"},
+        {Change::kNodeChanged, "NodeUpdate"},
+        {Change::kNodeRemoved, "NodeDelete"},
+        {Change::kPodPlaced, "AssignedPodAdd"},
+        {Change::kPodChanged, "AssignedPodUpdate"},
+        {Change::kPodRemoved, "AssignedPodDelete"},
+        {Change::kDevices, "DeviceChange"}};
+    for (const auto& [known, event] : kEvents)
+        if (known == kind) return event;
+    return "StorageChange";
+}
+
 }  // namespace
 
 std::chrono::milliseconds Queue::backoff_of(int attempts) const {
@@ -77,7 +94,8 @@ bool Queue::missed_change(const Entry& entry) const {
     });
 }
 
-void Queue::activate(const std::string& key, Entry* entry) {
+void Queue::activate(const std::string& key, Entry* entry, const char* event) {
+    if (options_.on_enter) options_.on_enter(SubQueue::kActive, event);
     entry->place = Place::kActive;
     entry->priority = entry->pod->priority;
     entry->order = next_order_++;
@@ -85,10 +103,11 @@ void Queue::activate(const std::string& key, Entry* entry) {
 }
 
 // To the active ones, or first through what is left of its backoff. It is in no place now.
-void Queue::release(const std::string& key, Entry* entry, Time now) {
+void Queue::release(const std::string& key, Entry* entry, Time now, const char* event) {
     const int attempts = entry->errors > 0 ? entry->errors : entry->refusals;
     entry->due = entry->failed_at + backoff_of(attempts);
-    if (attempts == 0 || entry->due <= now) return activate(key, entry);
+    if (attempts == 0 || entry->due <= now) return activate(key, entry, event);
+    if (options_.on_enter) options_.on_enter(SubQueue::kBackoff, event);
     entry->place = entry->errors > 0 ? Place::kErrors : Place::kBackoff;
     (entry->errors > 0 ? errors_ : backoff_).insert({entry->due, key});
 }
@@ -99,13 +118,14 @@ void Queue::set(PodInfoPtr pod, Time now) {
     if (it == pods_.end()) {
         Entry& entry = pods_[key];
         entry.pod = std::move(pod);
-        return activate(key, &entry);
+        entry.history.queued = now;
+        return activate(key, &entry, "UnscheduledPodAdd");
     }
     Entry& entry = it->second;
     const bool matters = may_matter(*entry.pod->pod, *pod->pod);
     entry.pod = std::move(pod);
     entry.changed = entry.changed || matters;
-    if (matters) retry(key, now);
+    if (matters) retry(key, now, "UnscheduledPodUpdate");
 }
 
 void Queue::remove(const std::string& key) {
@@ -120,11 +140,11 @@ void Queue::advance(Time now) {
         while (!places->empty() && places->begin()->first <= now) {
             const std::string key = places->begin()->second;
             places->erase(places->begin());
-            activate(key, &pods_.at(key));
+            activate(key, &pods_.at(key), "BackoffComplete");
         }
     while (!unschedulable_.empty() && unschedulable_.begin()->first + options_.flush <= now) {
         const std::string key = unschedulable_.begin()->second;
-        retry(key, now);
+        retry(key, now, "UnschedulableTimeout");
     }
 }
 
@@ -142,6 +162,8 @@ PodInfoPtr Queue::pop(Time now) {
     entry.place = Place::kUnderWay;
     entry.popped = changes_;
     entry.changed = false;
+    ++entry.history.attempts;
+    last_popped_ = entry.history;
     ++under_way_;
     return entry.pod;
 }
@@ -157,7 +179,8 @@ void Queue::refused(const std::string& key, const std::set<const Plugin*>& by, T
     entry.failed_at = now;
     entry.refused_by = by;
     if (by.empty()) entry.refused_by.insert(nullptr);
-    if (missed_change(entry)) return release(key, &entry, now);
+    if (missed_change(entry)) return release(key, &entry, now, kAttemptFailed);
+    if (options_.on_enter) options_.on_enter(SubQueue::kUnschedulable, kAttemptFailed);
     entry.place = Place::kUnschedulable;
     unschedulable_.insert({now, key});
     for (const auto* plugin : entry.refused_by)
@@ -170,14 +193,14 @@ void Queue::failed(const std::string& key, Time now) {
     --under_way_;
     ++it->second.errors;
     it->second.failed_at = now;
-    release(key, &it->second, now);
+    release(key, &it->second, now, kAttemptFailed);
 }
 
-void Queue::retry(const std::string& key, Time now) {
+void Queue::retry(const std::string& key, Time now, const char* event) {
     const auto it = pods_.find(key);
     if (it == pods_.end() || it->second.place != Place::kUnschedulable) return;
     take_out(key, it->second);
-    release(key, &it->second, now);
+    release(key, &it->second, now, event);
 }
 
 void Queue::wake(const Change& change, const Cluster& cluster, Time now) {
@@ -190,7 +213,7 @@ void Queue::wake(const Change& change, const Cluster& cluster, Time now) {
                 woken.insert(key);
     }
     for (const auto& key : woken)
-        retry(key, now);
+        retry(key, now, event_of_change(change.kind));
 }
 
 std::optional<Queue::Time> Queue::next_due() const {

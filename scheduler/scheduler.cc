@@ -11,6 +11,7 @@
 #include "client/events.h"
 #include "scheduler/binder.h"
 #include "scheduler/framework.h"
+#include "scheduler/metrics.h"
 #include "scheduler/view.h"
 #include "scheduler/volume_writer.h"
 
@@ -31,8 +32,9 @@ api::EventRecorderOptions recorder_options(const std::string& name) {
     return out;
 }
 
-QueueOptions queue_options(const SchedulerOptions& options) {
+QueueOptions queue_options(const SchedulerOptions& options, SchedulerMetrics* metrics) {
     QueueOptions out;
+    out.on_enter = std::bind_front(&SchedulerMetrics::entered, metrics);
     out.first_backoff = options.configuration.first_backoff;
     out.max_backoff = options.configuration.max_backoff;
     out.flush = options.flush;
@@ -65,14 +67,16 @@ std::string cut(std::string message) {
 class Term {
   public:
     Term(base::Loop& loop, const std::shared_ptr<api::Client>& client,
-         const SchedulerOptions& options)
+         const SchedulerOptions& options, SchedulerMetrics* metrics)
         : loop_(loop),
           options_(options),
+          metrics_(*metrics),
+          metrics_timer_(loop),
           informers_(loop, client),
           tasks_(loop),
           timer_(loop),
           extenders_(loop, options.configuration.extenders),
-          queue_(queue_options(options)),
+          queue_(queue_options(options, metrics)),
           view_(&informers_, &queue_, trim_options(options),
                 {[this](const Pod& pod) { return profile_of(pod) != nullptr; }, [this] { wake(); },
                  [this](const std::string& key) { told_.erase(key); }}),
@@ -90,11 +94,15 @@ class Term {
             profile->events.start();
         informers_.start();
         tasks_.spawn("scheduling", run());
+        metrics_timer_.every(base::Millis(1000),
+                             [this] { metrics_.set_pending(queue_, view_.gated()); });
     }
 
     base::Awaitable<void> stop() {
         stopping_ = true;
         timer_.cancel();
+        metrics_timer_.cancel();
+        metrics_.clear_pending();
         extenders_.close();
         wake();
         co_await tasks_.stop();
@@ -107,10 +115,21 @@ class Term {
     struct Running {
         Running(base::Loop& loop, const std::shared_ptr<api::Client>& client,
                 const Profile& profile)
-            : framework(profile), events(loop, client, recorder_options(profile.name)) {}
+            : framework(profile),
+              events(loop, client, recorder_options(profile.name)),
+              metrics(profile.name),
+              preempts(!profile.post_filters.empty()) {}
         Framework framework;
         api::EventRecorder events;
+        ProfileMetrics metrics;
+        bool preempts;
     };
+    struct Attempt {
+        Queue::Time began;
+        Queue::History history;
+    };
+    using Point = ProfileMetrics::Point;
+    using AttemptResult = ProfileMetrics::Result;
     struct Told {
         std::string message;
         Queue::Time at{};
@@ -144,16 +163,18 @@ class Term {
         LOG_INFO("scheduler", "scheduler started with {} nodes", view_.cluster().nodes().size());
         while (!stopping_) {
             PodInfoPtr pod;
-            if (writes_ < options_.parallel_writes) pod = queue_.pop(steady_now());
+            const auto now = steady_now();
+            if (writes_ < options_.parallel_writes) pod = queue_.pop(now);
             if (pod == nullptr) {
                 co_await wait_for_work();
                 continue;
             }
+            const Attempt attempt{now, queue_.last_popped()};
             if (const base::Activity activity("scheduling Pod ", pod->key);
                 extenders_.care_for(*pod))
-                co_await schedule_with_extenders(pod);
+                co_await schedule_with_extenders(pod, attempt);
             else
-                conclude(pod, framework_of(pod).schedule(*pod, view_.cluster(), &random_));
+                conclude(pod, choose_node(*pod, attempt), attempt);
             // Let the loop take in what has changed.
             co_await boost::asio::post(loop_.context(), boost::asio::use_awaitable);
         }
@@ -161,12 +182,29 @@ class Term {
 
     Framework& framework_of(const PodInfoPtr& pod) { return profile_of(*pod->pod)->framework; }
 
-    base::Awaitable<void> schedule_with_extenders(PodInfoPtr pod) {
+    // Framework::schedule(), with its halves timed.
+    Outcome choose_node(const PodInfo& pod, const Attempt& attempt) {
+        auto& profile = *profile_of(*pod.pod);
+        Sifted sifted = profile.framework.sift(pod, view_.cluster());
+        const auto filtered = steady_now();
+        profile.metrics.point_ended(Point::kFilter, true, filtered - attempt.began);
+        Outcome outcome = profile.framework.decide(std::move(sifted), {}, &random_);
+        if (outcome.feasible > 1)
+            profile.metrics.point_ended(Point::kScore, true, steady_now() - filtered);
+        if (outcome.feasible == 0)
+            profile.metrics.point_ended(Point::kPostFilter, !outcome.preemption.node.empty(),
+                                        steady_now() - filtered);
+        return outcome;
+    }
+
+    base::Awaitable<void> schedule_with_extenders(PodInfoPtr pod, Attempt attempt) {
         const auto outcome =
             co_await extenders_.schedule(&framework_of(pod), pod, &view_.cluster(), &random_);
         // It may be gone, or have got a node, by now.
         if (stopping_ || !queue_.is_under_way(pod->key)) co_return;
-        if (outcome) co_return conclude(pod, *outcome);
+        if (outcome) co_return conclude(pod, *outcome, attempt);
+        profile_of(*pod->pod)->metrics.attempt_ended(AttemptResult::kError,
+                                                     steady_now() - attempt.began);
         queue_.failed(pod->key, steady_now());
         tell_error(pod, outcome.error().message);
     }
@@ -177,8 +215,10 @@ class Term {
         write("report", report(pod, std::move(wait)));
     }
 
-    void conclude(const PodInfoPtr& pod, const Outcome& outcome) {
+    void conclude(const PodInfoPtr& pod, const Outcome& outcome, const Attempt& attempt) {
         auto& profile = *profile_of(*pod->pod);
+        const auto elapsed = steady_now() - attempt.began;
+        metrics_.node_chosen(elapsed);
         if (!outcome.node.empty()) {
             view_.cluster().assume(pod, outcome.node);
             // If room was reserved for it on another node, other pods may use that room.
@@ -188,9 +228,12 @@ class Term {
                 if (allocation) view_.cluster().devices().assume(api::key_of(*claim), *allocation);
             Binding binding{pod, outcome.node, outcome.devices};
             write("bind", bind(std::move(binding), outcome.volumes,
-                               volumes_.assume(outcome.volumes, outcome.node)));
+                               volumes_.assume(outcome.volumes, outcome.node), attempt));
             return;
         }
+        profile.metrics.attempt_ended(AttemptResult::kUnschedulable, elapsed);
+        if (profile.preempts && !view_.cluster().nodes().empty())
+            metrics_.preemption_attempted(outcome.preemption.victims.size());
         if (outcome.is_passing)
             return queue_.refused(pod->key, outcome.refused_by, steady_now(),
                                   Queue::Attempt::kDoesNotCount);
@@ -265,22 +308,32 @@ class Term {
     }
 
     base::Awaitable<void> bind(Binding binding, VolumePlan volumes,
-                               std::vector<VolumeWriter::Write> writes) {
+                               std::vector<VolumeWriter::Write> writes, Attempt attempt) {
+        auto& metrics = profile_of(*binding.pod->pod)->metrics;
         base::Status bound;
         if (!volumes.items.empty()) {
+            const auto began = steady_now();
             const std::string uid = binding.pod->uid();
             binding_volumes_.insert(uid);
             bound = co_await bind_volumes(binding.pod, binding.node, std::move(volumes),
                                           std::move(writes));
             binding_volumes_.erase(uid);
+            metrics.point_ended(Point::kPreBind, bound.has_value(), steady_now() - began);
         }
-        if (bound)
+        if (bound) {
+            const auto began = steady_now();
             bound = co_await binder_.bind(binding);
-        else
+            metrics.point_ended(Point::kBind, bound.has_value(), steady_now() - began);
+        } else {
             bound = bound.error().with_context(
                 "running PreBind plugin \"VolumeBinding\": binding volumes");
+        }
         write_done();
         if (stopping_) co_return;
+        const auto ended = steady_now();
+        metrics.attempt_ended(bound ? AttemptResult::kScheduled : AttemptResult::kError,
+                              ended - attempt.began);
+        if (bound) metrics_.pod_bound(attempt.history, ended);
         const auto& [pod, node, devices] = binding;
         if (!bound) take_back(devices);
         auto& events = profile_of(*pod->pod)->events;
@@ -359,6 +412,8 @@ class Term {
 
     base::Loop& loop_;
     SchedulerOptions options_;
+    SchedulerMetrics& metrics_;
+    base::Timer metrics_timer_;
     api::Informers informers_;
     base::TaskGroup tasks_;
     base::Timer timer_;
@@ -383,10 +438,12 @@ class Term {
 struct Scheduler::Impl {
     Impl(base::Loop& loop, std::shared_ptr<api::Client> client, SchedulerOptions o)
         : options(std::move(o)),
-          term(loop, client, "kube-scheduler", options,
-               [this, &loop, client] { return std::make_unique<Term>(loop, client, options); }) {}
+          term(loop, client, "kube-scheduler", options, [this, &loop, client] {
+              return std::make_unique<Term>(loop, client, options, &metrics);
+          }) {}
 
     SchedulerOptions options;
+    SchedulerMetrics metrics;
     api::Elected<Term> term;
 };
 

@@ -181,6 +181,11 @@ void View::on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) {
         cluster_.remove_pod(pod->key);
         if (placed != nullptr) on_removed(placed, node);
     }
+    if (now != nullptr && pod->node.empty() && !pod->pod->spec().schedulinggates().empty() &&
+        hooks_.is_mine(*pod->pod))
+        gated_.insert(pod->key);
+    else
+        gated_.erase(pod->key);
     if (now != nullptr && waits(*pod)) return on_waiting_pod(pod, before == nullptr);
     queue_->remove(pod->key);
     hooks_.on_settled(pod->key);

@@ -28,6 +28,8 @@ class View {
     Cluster& cluster() { return cluster_; }
     // Whether it is one of ours that needs a node.
     bool waits(const PodInfo& pod) const;
+    // How many of ours wait for their scheduling gates.
+    std::size_t gated() const { return gated_.size(); }
     // The binding failed: what it took is free again.
     void forget(const PodInfo& pod);
     // The devices that the claim was to get are free again.
@@ -48,6 +50,7 @@ class View {
     Cluster cluster_;
     Queue* queue_;
     Hooks hooks_;
+    std::set<std::string> gated_;  // keys of pods
 };
 
 // The cluster as it is now, for who asks once.

@@ -6,6 +6,7 @@
 #include "api/proto/coordination_v1.pb.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "base/metrics.h"
 #include "controllers/patches.h"
 
 namespace controllers {
@@ -55,6 +56,17 @@ std::string failure_zone(const Node& node) {
                                       api::label(node, "topology.kubernetes.io/" + level)));
     };
     return topology("region") + "/" + topology("zone");
+}
+
+// `zone` is a failure_zone(). Nodes choose their own zone labels.
+base::Counter& evictions_in(std::string zone) {
+    using namespace std::string_literals;
+    static auto* zones = new base::LabelLimit(100);
+    // Upstream's key of a zone.
+    zone = zone == "/" ? "" : zone.replace(zone.find('/'), 1, ":\0:"s);
+    return base::component_metrics().counter(
+        "node_collector_evictions_total", "Number of unhealthy nodes that were tainted NoExecute.",
+        {{"zone", zones->bounded(zone)}});
 }
 
 // Keeps the deprecated OS and architecture labels equal to the stable ones. True if it changed any.
@@ -131,6 +143,7 @@ class NodeLifecycle final : public api::Controller {
         count(counted_[name] = {failure_zone(*node), ready_status(*node) != "True"}, 1);
     }
     void count(const Counted& node, int delta) {
+        if (!zones_.contains(node.zone)) evictions_in(node.zone).add(0);
         for (Tally* tally : {&cluster_, &zones_[node.zone]}) {
             tally->nodes += delta;
             if (node.lost) tally->lost += delta;
@@ -163,6 +176,8 @@ class NodeLifecycle final : public api::Controller {
         const bool relabeled = mirror_platform_labels(next.get());
         if (set_condition_taints(next.get(), api::wall_now(), may_evict(*node)) || relabeled) {
             CO_TRY_VOID(co_await patch_taints_and_labels(*next));
+            if (has_own_eviction_taint(*next) && !has_own_eviction_taint(*node))
+                evictions_in(failure_zone(*node)).add();
         } else if (const auto known = health_.find(key); known != health_.end()) {
             known->second.settled_version = version;
         }

@@ -7,6 +7,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "base/later.h"
+#include "base/metrics.h"
 #include "controllers/workloads/cron_plan.h"
 #include "controllers/workloads/job_status.h"
 #include "controllers/written.h"
@@ -253,6 +254,11 @@ base::Task<CronJobStatus> CronJobs::start_job(CronPtr cron, CronJobStatus status
     }
     CO_TRY(const JobPtr job, co_await create(cron, std::move(wanted)));
     if (job == nullptr) co_return status;
+    base::component_metrics()
+        .histogram("cronjob_controller_job_creation_skew_duration_seconds",
+                   "Time from when a CronJob is due until its Job is created, in seconds.",
+                   base::exponential_bounds(1, 2, 10))
+        .observe(api::from_time(job->metadata().creationtimestamp()) - due);
     if (outcome(*job).empty()) add_active(*job, &status);
     *status.mutable_lastscheduletime() = api::to_time(due);
     co_return status;

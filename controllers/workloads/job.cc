@@ -7,6 +7,7 @@
 #include "api/util.h"
 #include "client/batch.h"
 #include "controllers/patches.h"
+#include "controllers/workloads/job_metrics.h"
 #include "controllers/workloads/job_status.h"
 #include "controllers/workloads/owned_pods.h"
 #include "controllers/written.h"
@@ -79,6 +80,7 @@ class Jobs final : public api::Controller {
     api::EventRecorder& events_;
     OwnedPods owned_;
     Written written_;
+    JobMetrics metrics_;
     std::unordered_map<std::string, JobFailures> failures_;  // by the job's uid
     // By the job's key: pods whose finalizer was taken away. Only reconcile() forgets one, when its
     // own list of pods shows that. Forgotten on the informer's word, it could be counted twice.
@@ -105,6 +107,7 @@ base::Task<void> Jobs::reconcile(std::string key) {
                         "Skipped Job sync because completion mode is unknown");
         co_return base::Status();
     }
+    const auto began = std::chrono::steady_clock::now();
     const bool may_act = owned_.settled(key);
     CO_TRY(auto selector, api::LabelSelector::from(job->spec().selector()));
     CO_TRY(Pods pods, co_await owned_.claim(job, std::move(selector)));
@@ -124,9 +127,15 @@ base::Task<void> Jobs::reconcile(std::string key) {
     const base::Status done = acted.status;
     if (!done || acted.removed.size() != step.remove.size()) step.end.reset();
     const bool managed = may_act && !step.end && !api::is_deleting(*job);
-    CO_TRY_VOID(co_await report(key, std::move(view), std::move(tally), failures, std::move(acted),
-                                std::move(step.end), managed));
-    co_return done;
+    using Action = JobMetrics::Action;
+    const Action action = !managed               ? Action::kReconciling
+                          : !step.remove.empty() ? Action::kPodsDeleted
+                          : step.create > 0      ? Action::kPodsCreated
+                                                 : Action::kTracking;
+    const auto reported = co_await report(key, std::move(view), std::move(tally), failures,
+                                          std::move(acted), std::move(step.end), managed);
+    metrics_.synced(*job, action, reported && done, std::chrono::steady_clock::now() - began);
+    co_return reported ? done : reported;
 }
 
 base::Awaitable<Jobs::Acted> Jobs::act(std::string key, JobView view, JobTally tally,
@@ -187,6 +196,7 @@ base::Task<JobPtr> Jobs::write(JobPtr job, api::batch::JobStatus status) {
     if (api::equivalent(*next, *job)) co_return job;
     CO_TRY(auto written, co_await client_->update_status<Job>(std::move(next)));
     written_.note(written);
+    metrics_.status_written(*job, *written);
     co_return written;
 }
 
@@ -217,6 +227,7 @@ base::Task<void> Jobs::let_one_go(Uids* known, PodPtr pod) {
 }
 
 void Jobs::tell_end(const Job& job, const JobEnd& end) {
+    metrics_.finished(job, end);
     if (!end.success) return events_.warning(job, end.reason, end.message);
     if (job.spec().has_completions() && job.status().succeeded() > job.spec().completions())
         events_.warning(job, "TooManySucceededPods",
