@@ -33,6 +33,11 @@ namespace {
 constexpr const char* kHost = "127.0.0.1";
 constexpr base::Millis kCallTimeout{3000};
 
+// Each member has a loopback address of its own for the ports of its scheduler and controllers.
+std::string component_address(std::ptrdiff_t member_index) {
+    return fmt::format("127.0.0.{}", member_index + 1);
+}
+
 std::string own_directory() {
     return std::filesystem::read_symlink("/proc/self/exe").parent_path();
 }
@@ -136,6 +141,8 @@ base::Status Cluster::make_certificates() const {
                           "kubernetes.default.svc.cluster.local",
                           m.name};
         spec.ip_addresses = {kHost, "::1", "10.96.0.1"};
+        if (&m != members_.data())
+            spec.ip_addresses.push_back(component_address(&m - members_.data()));
         TRY(const net::KeyPair pair, net::issue_certificate(ca, spec));
         TRY_VOID(net::write_key_pair(pair, pki(m.name)));
     }
@@ -167,6 +174,7 @@ base::Status Cluster::make_configurations() const {
             "initial-cluster:\n{}",
             m.name, api::json_quote(path(m.name, "data")), token(), kHost, m.peer_port, kHost,
             m.client_port, kHost, m.api_port, initial);
+        text += fmt::format("bind-address: {}\n", component_address(&m - members_.data()));
         if (options_.insecure)
             text += "insecure: true\n";
         else

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 
@@ -43,6 +44,21 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::inherit() {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (::getppid() != channel->page_->supervisor_pid) return unsupervised;
     return channel;
+}
+
+void RoleChannel::publish_metrics(std::string_view text) {
+    if (text.size() > sizeof page_->metrics) text = {};
+    ++page_->metrics_version;
+    page_->metrics_size = text.copy(page_->metrics, text.size());
+    ++page_->metrics_version;
+}
+
+std::optional<std::string> RoleChannel::published_metrics() const {
+    const std::uint64_t version = page_->metrics_version;
+    std::string text(page_->metrics, std::min(page_->metrics_size.load(), sizeof page_->metrics));
+    // A read-modify-write, so that the copy is ordered before it.
+    if (version % 2 != 0 || page_->metrics_version.fetch_add(0) != version) return std::nullopt;
+    return text;
 }
 
 RoleChannel::~RoleChannel() {

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -51,6 +52,11 @@ class RoleChannel {
     // The role's loop counts this up every second.
     std::atomic<std::uint64_t>& heartbeats() { return page_->heartbeats; }
     base::ActivityRecord& activity() { return page_->activity; }
+    // The role's side: rendered metrics for the server's /metrics. Text that does not fit is
+    // dropped.
+    void publish_metrics(std::string_view text);
+    // The supervisor's side: the last such text; nullopt if the role was writing it.
+    std::optional<std::string> published_metrics() const;
 
   private:
     struct Page {
@@ -59,6 +65,9 @@ class RoleChannel {
         char secret[kRoleSecretChars];
         std::atomic<std::uint64_t> heartbeats;
         base::ActivityRecord activity;
+        std::atomic<std::uint64_t> metrics_version;  // odd while the text changes
+        std::atomic<std::size_t> metrics_size;
+        char metrics[1 << 20];  // takes memory only as far as it is used
     };
     RoleChannel(int fd, Page* page) : fd_(fd), page_(page) {}
     // Takes over `fd`, also on failure.

@@ -74,6 +74,9 @@ struct RoleSupervisor::Impl {
             CO_TRY_VOID(co_await base::sleep_for(kPollPeriod));
             const std::uint64_t before = std::exchange(heartbeats, s->channel->heartbeats().load());
             silence = heartbeats == before ? silence + kPollPeriod : 0ms;
+            if (heartbeats != before)
+                if (auto text = s->channel->published_metrics(); text && !text->empty())
+                    base::metrics().set_appendix(std::move(*text));
             hung = hung || silence >= hang_timeout;
             if (hung) s->process->send(SIGKILL);
         }
@@ -81,6 +84,7 @@ struct RoleSupervisor::Impl {
                                    : *s->process->poll();
         if (const std::string activity = s->channel->activity().text(); !activity.empty())
             failure += fmt::format(" during \"{}\"", activity);
+        if (s->role.name == std::string_view(kSchedulerRole.name)) base::metrics().set_appendix("");
         s->process.reset();
         co_return failure;
     }

@@ -109,6 +109,7 @@ base::Status validate(const Config& c, FlagGroups groups) {
     if (groups.api) TRY_VOID(check(c.api, c.insecure));
     if (groups.controllers) TRY_VOID(check(c.controllers));
     if (groups.election) TRY_VOID(check(c.election));
+    if (groups.election) TRY_VOID(c.serving.check(c.insecure));
     if (groups.hollow) TRY_VOID(check(c.hollow));
     return {};
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "hosts/host_files.h"
+#include "hosts/lifecycle/role_serving.h"
 #include "tools/coxswain/api_config.h"
 #include "tools/coxswain/control_config.h"
 #include "tools/coxswain/flag_values.h"
@@ -19,6 +20,7 @@ namespace tools {
 struct Config {
     std::string name = "default";
     std::string log_level = "info";
+    std::string logging_format = "text";
     bool insecure = false;
     net::TlsFiles tls;
     std::string tls_min_version = "TLS1.2";
@@ -40,6 +42,7 @@ struct Config {
     ApiConfig api;
     ControllersConfig controllers;
     ElectionConfig election;
+    RoleServingConfig serving;
     HollowConfig hollow;
 
     // What the members' port shows and wants, and what a member shows there.
@@ -61,6 +64,8 @@ struct FlagGroups {
     bool hollow = false;
 };
 void add_flags(CLI::App& app, Config& config, FlagGroups groups);
+// After parsing: sets up the log, and records the flags for /flagz.
+void apply_diagnostics(const CLI::App& app, const Config& config, const std::string& log_name);
 
 // Checks that need more than one flag: addresses, files, that --insecure stays on loopback. Names
 // the flag.

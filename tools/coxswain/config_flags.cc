@@ -1,5 +1,10 @@
 // The flags that several roles of `coxswain` share.
 
+#include <fmt/ranges.h>
+
+#include "base/log.h"
+#include "base/log_format.h"
+#include "client/diagnostics/pages.h"
 #include "tools/coxswain/config.h"
 #include "tools/coxswain/config_file.h"
 #include "tools/coxswain/flag.h"
@@ -42,12 +47,49 @@ void add_host_flags(CLI::App& app, Config& c) {
            "API. coxctl standby sets this flag.");
 }
 
+void add_serving_flags(CLI::App& app, Config& c, FlagGroups groups) {
+    flag(app, "bind-address", c.serving.bind_address,
+         "IP address on which the scheduler and the controllers serve health and metrics. Default: "
+         "the address of --listen-api, or 127.0.0.1 without that flag.");
+    if (groups.controllers)
+        flag(app, groups.api ? "controllers-secure-port" : "secure-port",
+             c.serving.controllers_port,
+             "Port of the controllers' health and metrics. 0 disables it.");
+    if (groups.api || !groups.controllers)
+        flag(app, groups.api ? "scheduler-secure-port" : "secure-port", c.serving.scheduler_port,
+             "Port of the scheduler's health and metrics. 0 disables it.");
+    flag(app, "authorization-always-allow-paths", c.serving.always_allow_paths,
+         "Paths on --bind-address that need no credentials. A trailing * matches any suffix.")
+        ->delimiter(',');
+    if (groups.api) return;
+    flag(app, "tls-cert-file", c.serving.certificate,
+         "Certificate (PEM) of --secure-port. Default: --cert-file.");
+    flag(app, "tls-private-key-file", c.serving.key, "Private key (PEM) for --tls-cert-file.");
+    flag(app, "client-ca-file", c.api.client_ca, "CA file (PEM) for the clients of --secure-port.");
+}
+
 }  // namespace
+
+void apply_diagnostics(const CLI::App& app, const Config& c, const std::string& log_name) {
+    base::LogLevel level = base::LogLevel::kInfo;
+    base::parse_log_level(c.log_level, &level);
+    base::set_log_level(level);
+    base::set_log_name(log_name);
+    if (c.logging_format == "json") base::set_log_format(base::LogFormat::kJson);
+    std::map<std::string, std::string> flags;
+    for (const CLI::Option* one : app.get_options())
+        flags[one->get_single_name()] = one->empty()
+                                            ? one->get_default_str()
+                                            : fmt::format("{}", fmt::join(one->results(), ","));
+    api::set_process_flags(std::move(flags));
+}
 
 void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
     add_config_file_flag(app);
     flag(app, "log-level", c.log_level, "Log level: debug, info, warn, error or off.")
         ->check(CLI::IsMember({"debug", "info", "warn", "error", "off"}));
+    flag(app, "logging-format", c.logging_format, "Log format: text or json.")
+        ->check(CLI::IsMember({"text", "json"}));
     toggle(app, "insecure", c.insecure,
            "Disable TLS and authentication. Only loopback addresses are allowed. Use it only for "
            "benchmarks.");
@@ -80,6 +122,7 @@ void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
     if (groups.api_client)
         flag(app, "server", c.api_endpoint, "URL of the Kubernetes API.")->required();
     if (groups.election) add_flags(app, c.election);
+    if (groups.election) add_serving_flags(app, c, groups);
     if (groups.hollow) add_flags(app, c.hollow);
 }
 

@@ -7,6 +7,7 @@
 #include "base/blocking.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "client/diagnostics/component_server.h"
 #include "client/http_client.h"
 #include "controllers/manager.h"
 #include "hollow/hollow_nodes.h"
@@ -14,6 +15,7 @@
 #include "hollow/stages/player.h"
 #include "hollow/wire/wire_nodes.h"
 #include "hosts/presence.h"
+#include "scheduler/resource_metrics.h"
 #include "scheduler/scheduler.h"
 #include "tools/coxswain/certificate_signer.h"
 #include "tools/coxswain/role_listener.h"
@@ -269,7 +271,24 @@ struct ControlRole::Impl {
         return {};
     }
 
+    void serve(const ElectedRole& role) {
+        std::optional<net::ServerTls> tls;
+        if (!config.insecure) tls = config.serving.tls(config.tls, config.api.client_ca);
+        server.emplace(loop, role.component,
+                       config.serving.options(scheduler != nullptr, config.api.listen_api), tls,
+                       connect(role, {}));
+        if (!scheduler) return;
+        server->add_metrics_page("/metrics/resources",
+                                 std::bind_front(scheduler::render_resource_metrics, client(role)));
+        // The member's API server shows these, too.
+        metrics_timer.every(base::Millis(1000), [this] {
+            if (member.supervisor) member.supervisor->publish_metrics(metrics.render("scheduler_"));
+            if (member.api) base::metrics().set_appendix(metrics.render("scheduler_"));
+        });
+    }
+
     base::Status open(Parts parts) {
+        base::set_component_metrics(&metrics);
         if (member.supervisor != nullptr) {
             base::record_activity_in(&member.supervisor->activity());
             member_timer.every(base::Millis(1000), [this] { ++member.supervisor->heartbeats(); });
@@ -283,6 +302,7 @@ struct ControlRole::Impl {
                                                                std::move(options));
         }
         if (parts.hollow_nodes) TRY_VOID(open_hollow_nodes());
+        if (manager || scheduler) serve(manager ? kControllersRole : kSchedulerRole);
         elect();
         return {};
     }
@@ -300,6 +320,8 @@ struct ControlRole::Impl {
             if (presence) presence->give_up();
             if (store) store->give_up();
         });
+        metrics_timer.cancel();
+        if (server) co_await server->stop();
         if (wire_nodes) co_await wire_nodes->stop();
         if (player) co_await player->stop();
         if (volumes) co_await volumes->stop();
@@ -307,6 +329,7 @@ struct ControlRole::Impl {
         if (scheduler) co_await scheduler->stop();
         if (manager) co_await manager->stop();
         if (presence) co_await presence->stop();
+        server.reset();
         wire_nodes.reset();
         player.reset();
         volumes.reset();
@@ -318,7 +341,10 @@ struct ControlRole::Impl {
 
     Config config;
     Member member;
+    base::Registry metrics;
     base::Loop loop;
+    base::Timer metrics_timer{loop};
+    std::optional<api::ComponentServer> server;
     base::Timer authority_timer;
     base::Timer member_timer;  // waits for the member's API server, or beats for its supervisor
     std::map<std::string, std::shared_ptr<api::Client>> clients;

@@ -273,10 +273,7 @@ int main(int argc, char** argv) {
         Config config;
         tools::add_flags(app, config, command.groups);
         CLI11_PARSE(app, argc - 1, argv + 1);
-        base::LogLevel level = base::LogLevel::kInfo;
-        base::parse_log_level(config.log_level, &level);
-        base::set_log_level(level);
-        base::set_log_name(config.name);
+        tools::apply_diagnostics(app, config, config.name);
         sigset_t signals;
         block_signals(&signals);
         if (is_supervised) return run_supervised(config, signals, first == "__scheduler");

@@ -98,10 +98,8 @@ int run(std::string_view name, int argc, char** argv, void (*add)(CLI::App&, Con
     } catch (const CLI::ParseError& e) {
         return app.exit(e);
     }
-    base::LogLevel level = base::LogLevel::kInfo;
-    base::parse_log_level(config.log_level, &level);
-    base::set_log_level(level);
-    base::set_log_name(std::string(name));
+    apply_diagnostics(app, config, std::string(name));
+    config.serving.controllers_port = config.serving.scheduler_port = 0;  // tests run side by side
     base::Status done = complete(&config, flags);
     if (done) done = go(config);
     fmt::print(stderr, "{}: {}\n", name, done.error().message);
