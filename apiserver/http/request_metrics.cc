@@ -201,9 +201,8 @@ void RequestMetrics::observe(const RequestContext& context, std::chrono::duratio
     series.requests(status).add();
     if (is_long_running(info)) return;
     series.duration().observe(latency.count());
-    if (!series.is_dry_run())
-        series.sli().observe(
-            std::max(0.0, (latency - context.webhook_time - context.queue_time).count()));
+    const std::chrono::duration<double> own = latency - context.webhook_time - context.queue_time;
+    if (!series.is_dry_run()) series.sli().observe(std::max(0.0, own.count()));
     if (info.verb == "get" || info.verb == "list")
         series.response_sizes().observe(static_cast<double>(context.exchange->response_bytes()));
 }
