@@ -26,6 +26,9 @@ METRIC_GROUPS = {
     "etcd": "Datastore",
     "grpc": "gRPC",
     "process": "Process",
+    **dict.fromkeys(("kube", "scheduler"), "Scheduler"),
+    **dict.fromkeys(("cronjob", "job", "node"), "Controllers"),
+    **dict.fromkeys(("aggregator", "kubernetes", "leader", "rest", "workqueue"), "Other Kubernetes metrics"),
 }
 # Metrics whose labels are built in a variable. docs_test.py compares all labels with a running server's.
 GRPC_LABELS = ("grpc_method", "grpc_service", "grpc_type")
@@ -34,6 +37,10 @@ INDIRECT_LABELS = {
     "grpc_server_msg_received_total": GRPC_LABELS,
     "grpc_server_msg_sent_total": GRPC_LABELS,
     "grpc_server_started_total": GRPC_LABELS,
+}
+LABEL_HELPERS = {
+    "request_labels(": ("component", "group", "resource", "scope", "subresource", "verb", "version"),
+    "pod_labels(": ("namespace", "node", "pod", "priority", "resource", "scheduler", "unit"),
 }
 STRING = r'"(?:[^"\\]|\\.)*"'
 DEFINITION = re.compile(rf'\b(counter|gauge|histogram)(?:_callback)?\(\s*"(\w+)",\s*((?:{STRING}\s*)+)')
@@ -143,6 +150,8 @@ def read_metrics() -> dict[str, Metric]:
             if rest.endswith("labels") and name not in INDIRECT_LABELS:
                 raise ValueError(f"{path}: add the labels of {name} to INDIRECT_LABELS in {__file__}")
             labels = INDIRECT_LABELS.get(name) or tuple(re.findall(r'\{"(\w+)",', rest))
+            for helper, common in LABEL_HELPERS.items():
+                labels = tuple(sorted(labels + common)) if helper in rest else labels
             metrics[name] = Metric(kind, labels, "".join(part[1:-1] for part in re.findall(STRING, literals)))
     return metrics
 
@@ -151,14 +160,14 @@ def metrics_page() -> str:
     groups: dict[str, list[list[str]]] = {}
     for name, metric in sorted(read_metrics().items()):
         row = [code(name), metric.type, ", ".join(map(code, metric.labels)), escaped(metric.help)]
-        groups.setdefault(name.split("_")[0], []).append(row)
+        groups.setdefault(METRIC_GROUPS.get(prefix := name.split("_")[0], prefix), []).append(row)
     introduction = (
         "See [Monitoring](../monitoring.md) for endpoints and alerts. "
         "Some metrics appear only after the first event that they count."
     )
     blocks = ["# Metrics reference", NOTICE, paragraph(introduction)]
-    for prefix, rows in groups.items():
-        blocks += [f"## {METRIC_GROUPS.get(prefix, prefix)}", table(["Metric", "Type", "Labels", "Description"], rows)]
+    for title, rows in sorted(groups.items()):
+        blocks += [f"## {title}", table(["Metric", "Type", "Labels", "Description"], rows)]
     return "\n\n".join(blocks) + "\n"
 
 
