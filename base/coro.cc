@@ -10,10 +10,26 @@ namespace base {
 
 namespace asio = boost::asio;
 
+void post_resumption(const asio::any_io_executor& executor, Loop* home, AccountPtr account,
+                     UniqueFunction<void()> resume) {
+    auto run = [payer = std::move(account), work = std::move(resume)]() mutable {
+        run_as(std::move(payer), std::move(work));
+    };
+    // From another thread, a loop's own queue wakes it more cheaply than Asio's.
+    if (home != nullptr && home != running_loop()) return home->post(std::move(run));
+    asio::post(executor, std::move(run));
+}
+
+Awaitable<int> yield() {
+    return suspend<int>([](UniqueFunction<void(int)> resolve) { resolve(0); });
+}
+
 Task<void> sleep_for(Millis duration) {
+    AccountPtr account = current_account();
     asio::steady_timer timer(co_await asio::this_coro::executor, duration);
     boost::system::error_code ec;
     co_await timer.async_wait(asio::redirect_error(asio::use_awaitable, ec));
+    charge_to(std::move(account));
     if (ec) co_return cancelled("sleep was cancelled");
     co_return Status();
 }
@@ -55,6 +71,8 @@ void TaskGroup::spawn(std::string name, Awaitable<void> task) {
         impl->tasks.erase(entry);
         if (impl->tasks.empty()) impl->ended.cancel();
     };
+    // The task may begin right here.
+    const Charging nobody(nullptr);
     asio::co_spawn(impl_->loop.context(), std::move(task),
                    asio::bind_cancellation_slot(entry->signal.slot(), std::move(done)));
 }

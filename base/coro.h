@@ -18,6 +18,7 @@
 #include <memory>
 #include <string>
 
+#include "base/account.h"
 #include "base/function.h"
 #include "base/loop.h"
 #include "base/result.h"
@@ -29,28 +30,33 @@ using Awaitable = boost::asio::awaitable<T>;
 template <class T>
 using Task = boost::asio::awaitable<Result<T>>;
 
+// For suspend(): runs `resume` on the loop of `executor`, which is `home` or has no Loop running
+// it.
+void post_resumption(const boost::asio::any_io_executor& executor, Loop* home, AccountPtr account,
+                     UniqueFunction<void()> resume);
+
 // Suspends the calling coroutine and calls `start(resolve)` on its loop; whoever calls
 // `resolve(value)`, once and from any thread, resumes the coroutine on its own loop with that
-// value. Dropping `resolve` uncalled leaves the coroutine suspended for ever: do not.
+// value, in its account's turn. Dropping `resolve` uncalled leaves the coroutine suspended for
+// ever: do not.
 template <class T, class Start>
 Awaitable<T> suspend(Start start) {
     auto executor = co_await boost::asio::this_coro::executor;
     co_return co_await boost::asio::async_initiate<const boost::asio::use_awaitable_t<>, void(T)>(
         [executor](auto handler, Start begin) {
-            Loop* const home = running_loop();
-            begin(
-                UniqueFunction<void(T)>([h = std::move(handler), executor, home](T value) mutable {
-                    auto go_on = [resume = std::move(h), v = std::move(value)]() mutable {
-                        std::move(resume)(std::move(v));
-                    };
-                    // From another thread, a loop's own queue wakes it more cheaply than Asio's.
-                    if (home != nullptr && home != running_loop())
-                        return home->post(std::move(go_on));
-                    boost::asio::post(executor, std::move(go_on));
-                }));
+            begin(UniqueFunction<void(T)>([h = std::move(handler), executor, home = running_loop(),
+                                           account = current_account()](T value) mutable {
+                post_resumption(executor, home, std::move(account),
+                                [resume = std::move(h), v = std::move(value)]() mutable {
+                                    std::move(resume)(std::move(v));
+                                });
+            }));
         },
         boost::asio::use_awaitable, std::move(start));
 }
+
+// Lets other work run, and continues in the next turn of the current account.
+Awaitable<int> yield();
 
 // Sleeps; Cancelled when the task group is stopped meanwhile.
 Task<void> sleep_for(Millis duration);

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/account.h"
 #include "base/later.h"
 #include "base/log.h"
 
@@ -86,6 +87,7 @@ struct Loop::Impl {
             if (context.stopped()) return;
             auto now = std::move(f);
             now();
+            charge_to(nullptr);
         }
     }
 
@@ -127,7 +129,8 @@ Loop* running_loop() {
 void Loop::run() {
     Loop* const outer = std::exchange(running, this);
     try {
-        impl_->context.run();
+        while (impl_->context.run_one() > 0)
+            charge_to(nullptr);
     } catch (const std::exception& e) {
         CHECK(false, "an exception left a handler of loop {}: {}", impl_->name, e.what());
     }

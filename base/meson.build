@@ -1,7 +1,7 @@
 # base: what every room may use. Knows nothing of the others.
 sources = files(
-  'activity.cc', 'asio_impl.cc', 'bytes.cc', 'coro.cc', 'crc32c.cc', 'duration.cc', 'error.cc', 'file.cc', 'index_set.cc', 'jws.cc', 'log.cc', 'loop.cc', 'metrics.cc', 'planted.cc',
-  'ports.cc', 'random.cc', 'seal.cc', 'sha256.cc', 'sync.cc')
+  'account.cc', 'activity.cc', 'asio_impl.cc', 'bytes.cc', 'coro.cc', 'crc32c.cc', 'duration.cc', 'error.cc', 'file.cc', 'index_set.cc', 'jws.cc', 'log.cc', 'loop.cc', 'metrics.cc', 'planted.cc',
+  'memory.cc', 'ports.cc', 'random.cc', 'seal.cc', 'sha256.cc', 'sync.cc')
 base_lib = static_library('base', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   # Apart, so that users of the libraries need no Abseil.
   'schedule.cc', 'time_zone.cc',
@@ -16,6 +16,6 @@ endif
 
 # What the headers of the libraries need (packaging/meson.build), here and in the other rooms.
 if is_installed
-  install_headers('check.h', 'coro.h', 'error.h', 'file.h', 'function.h', 'log.h', 'loop.h', 'random.h', 'result.h', 'strong.h',
+  install_headers('account.h', 'check.h', 'coro.h', 'error.h', 'file.h', 'function.h', 'log.h', 'loop.h', 'random.h', 'result.h', 'strong.h',
     subdir: 'coxswain/base')
 endif

@@ -6,8 +6,7 @@
 namespace net {
 
 // Hands queued output to the socket now, as far as the peer takes it, instead of in the loop's next
-// turn. It may end the connection. Call it only from a coroutine that the loop has just resumed,
-// never from a callback of the connection or before a handler's first suspension.
+// turn. It may end the connection.
 void flush(Exchange& exchange);
 
 }  // namespace net

@@ -367,6 +367,13 @@ void H2Session::ping() {
     session_has_output();
 }
 
+std::size_t H2Session::stream_bytes() const {
+    std::size_t out = 0;
+    for (const H2Stream* stream : all_)
+        out += stream->buffered_bytes();
+    return out;
+}
+
 std::size_t H2Session::queued_frames() const {
     return nghttp2_session_get_outbound_queue_size(session_);
 }

@@ -62,6 +62,8 @@ class H2Stream {
     virtual void on_sent() {}
     // The peer owes more of its body, and may send it.
     virtual bool awaits_body() const { return false; }
+    // Bytes of headers and of bodies that are in memory.
+    virtual std::size_t buffered_bytes() const { return queued_; }
     // The stream is over; stream_session() is null from now on. `code`: RFC 9113's error code.
     virtual void on_stream_close(std::uint32_t code) = 0;
 
@@ -143,6 +145,8 @@ class H2Session {
     // What is queued on streams whose body is not complete yet.
     std::size_t growing_bytes() const { return growing_bytes_; }
     std::size_t open_streams() const { return open_streams_; }
+    // The sum of the streams' buffered_bytes().
+    std::size_t stream_bytes() const;
 
     // Of a long block of headers only a part has come.
     bool awaits_headers() const { return long_headers_ && long_headers_->gathering(); }

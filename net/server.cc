@@ -32,6 +32,11 @@ void flush(Exchange& exchange) {
     if (auto* own = dynamic_cast<ExchangeBase*>(&exchange)) own->flush_connection();
 }
 
+base::AccountPtr account_of(Exchange& exchange) {
+    const auto* own = dynamic_cast<ExchangeBase*>(&exchange);
+    return own != nullptr ? own->account() : nullptr;
+}
+
 void refuse(Exchange& exchange, int status, std::string_view why) {
     exchange.respond(Response::of(status, std::string(why) + "\n"));
 }
@@ -98,6 +103,18 @@ void ExchangeBase::wake_writers() {
     });
 }
 
+void ExchangeBase::on_start(OnStart f) {
+    if (!on_start_) {
+        on_start_ = std::move(f);
+        return;
+    }
+    on_start_ = [first = std::move(on_start_), second = std::move(f)](int status,
+                                                                      Headers* headers) mutable {
+        first(status, headers);
+        second(status, headers);
+    };
+}
+
 void ExchangeBase::on_close(base::UniqueFunction<void()> f) {
     if (broken_)
         f();
@@ -141,7 +158,11 @@ void ExchangeBase::conclude(bool complete, const base::Error& why) {
 }
 
 void ExchangeBase::flush_connection() {
-    if (connection_ != nullptr) connection_->transport().flush();
+    if (connection_ != nullptr) connection_->transport().flush_now();
+}
+
+base::AccountPtr ExchangeBase::account() const {
+    return connection_ != nullptr ? connection_->transport().account() : nullptr;
 }
 
 bool ExchangeBase::connection_draining() const {
@@ -212,6 +233,10 @@ const std::shared_ptr<const PeerIdentity>& ServerConnection::peer() {
 
 bool ServerConnection::requires_certificate() const {
     return core_.options.tls && core_.options.tls->client_auth == ClientAuth::kRequire;
+}
+
+std::size_t ServerConnection::buffered_bytes() const {
+    return transport_->unsent_bytes() + (protocol_ ? protocol_->buffered_bytes() : 0);
 }
 
 void ServerConnection::retire() {
@@ -332,8 +357,9 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     base::Status load_tls();
     void start_ticking();
     void accept();
+    void accept_waiting();
     void assign(tcp::socket socket);
-    void take(tcp::socket socket);
+    void take(tcp::socket socket, bool crowded);
     void tick();
 
     tcp::acceptor acceptor;
@@ -382,6 +408,7 @@ base::Result<std::uint16_t> Server::Impl::listen() {
     acceptor.listen(4096, ec);
     if (ec) return failed("listen on");
     port = acceptor.local_endpoint(ec).port();
+    acceptor.non_blocking(true, ec);
     start_ticking();
     accept();
     return port;
@@ -403,6 +430,7 @@ void Server::Impl::accept() {
             if (!self->acceptor.is_open()) return;
             if (!ec) {
                 self->assign(std::move(socket));
+                self->accept_waiting();
             } else if (ec != asio::error::connection_aborted) {
                 // Out of descriptors, most likely: try again when some may have been freed.
                 LOG_WARN("net", "{}: cannot accept: {}", self->options.name, ec.message());
@@ -415,6 +443,18 @@ void Server::Impl::accept() {
             }
             self->accept();
         });
+}
+
+// At one for each iteration of a busy loop, new connections would wait in the kernel's queue, where
+// they cannot be prioritized.
+void Server::Impl::accept_waiting() {
+    constexpr int kAtOnce = 16;
+    for (int i = 0; i < kAtOnce; ++i) {
+        boost::system::error_code ec;
+        tcp::socket socket = acceptor.accept(ec);
+        if (ec) return;
+        assign(std::move(socket));
+    }
 }
 
 void Server::Impl::assign(tcp::socket socket) {
@@ -438,32 +478,35 @@ void Server::Impl::assign(tcp::socket socket) {
         }
         return;  // closes it
     }
+    const bool crowded = open >= options.max_connections - options.max_connections / 20;
     if (!least) {
         ++connection_count;
-        return take(std::move(socket));
+        return take(std::move(socket), crowded);
     }
     boost::system::error_code ec;
     const auto protocol = acceptor.local_endpoint(ec).protocol();
     const int fd = socket.release(ec);
     if (ec) return;
     ++least->connection_count;
-    least->loop.post([least, protocol, fd] {
+    least->loop.post([least, protocol, fd, crowded] {
         boost::system::error_code failed;
         tcp::socket adopted(least->loop.context());
         if (!least->draining) adopted.assign(protocol, fd, failed);
-        if (adopted.is_open()) return least->take(std::move(adopted));
+        if (adopted.is_open()) return least->take(std::move(adopted), crowded);
         ::close(fd);
         --least->connection_count;
     });
 }
 
-void Server::Impl::take(tcp::socket socket) {
+void Server::Impl::take(tcp::socket socket, bool crowded) {
     ++accepted;
     std::unique_ptr<TlsSession> session;
     if (tls) session = std::make_unique<TlsSession>(tls, "");
     auto transport = std::make_shared<Transport>(std::move(socket), std::move(session));
     auto connection = std::make_shared<ServerConnection>(*this, transport);
     connection->place = connections.insert(connections.end(), connection);
+    if (handlers.on_connection) transport->set_account(handlers.on_connection(connection, crowded));
+    const base::Charging charging(transport->account());
     transport->start(connection);
 }
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/coro.h"
+#include "net/connection.h"
 #include "net/http.h"
 #include "net/tls.h"
 
@@ -82,6 +83,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
     // Of the answer; 0 before it has begun, and for respond_grpc().
     virtual int status() const = 0;
     // Runs `f` before respond(), start() or an upgrade sends its headers; it may add to them.
+    // Several may be set.
     using OnStart = base::UniqueFunction<void(int status, Headers* headers)>;
     virtual void on_start(OnStart f) = 0;
     // Runs `f` once when the exchange ends before its answer was written in full (client gone,
@@ -115,6 +117,11 @@ struct ServerHandlers {
     std::function<bool(const Exchange&)> wants_whole_body;
     std::function<void(const std::shared_ptr<Exchange>&, std::string_view body)> on_request;
     std::size_t whole_body_limit = std::size_t{4} << 20;
+
+    // Called for each new connection, unless empty. The connection's input, TLS handshake included,
+    // is processed in the turns of the account that it returns. `crowded`: the server has 95% of
+    // its max_connections.
+    std::function<base::AccountPtr(std::weak_ptr<Connection>, bool crowded)> on_connection = {};
 };
 
 struct ServerOptions {

@@ -84,6 +84,7 @@ class H1Protocol final : public ServerProtocol {
     void on_end(const base::Error& why) override;
     void drain() override;
     std::size_t active() const override { return current_ ? 1 : 0; }
+    std::size_t buffered_bytes() const override;
     bool is_patient() const override { return upgraded_ && !closing_; }
     bool tick(base::SteadyTime now) override;
 
@@ -163,6 +164,7 @@ void H1Exchange::respond(Response response) {
     if (!bodiless) h1_append_field(&head, "content-length", std::to_string(size));
     head += "\r\n";
     const bool body = !no_body_ && !bodiless && size > 0;
+    if (body) response_bytes_ += size;
     if (body && size < 4096) head += *response.body;
     protocol_->push(share(std::move(head)));
     if (body && size >= 4096) protocol_->push(std::move(response.body));
@@ -192,6 +194,7 @@ base::Status H1Exchange::write(SharedBytes bytes) {
     if (no_body_ || bytes->empty()) return {};
     if (protocol_->queued() >= connection_->core().options.max_queued_per_stream)
         return base::Error(base::Code::kResourceExhausted, "the client reads too slowly");
+    response_bytes_ += bytes->size();
     if (chunked_) protocol_->push(share(fmt::format("{:x}\r\n", bytes->size())));
     protocol_->push(std::move(bytes));
     if (chunked_) {
@@ -270,6 +273,15 @@ void H1Exchange::body_taken(std::size_t) {
 
 // ---- H1Protocol
 
+std::size_t H1Protocol::buffered_bytes() const {
+    std::size_t out = queued_ + stash_.size();
+    if (head_since_) out += c_.core().options.max_header_bytes;
+    if (!current_) return out;
+    for (const auto& [name, value] : current_->request_.headers)
+        out += name.size() + value.size();
+    return out + current_->request_.target.size() + current_->inbox().size();
+}
+
 bool H1Protocol::blocked() const {
     if (closing_) return true;
     if (current_ && !request_done_)
@@ -309,6 +321,8 @@ void H1Protocol::on_data(std::string_view bytes) {
 void H1Protocol::resume() {
     if (upgraded_) return take_upgraded({});
     if (processing_ || blocked()) return;
+    // The next request's handler may flush, and so end the connection.
+    const auto keep = c_.shared_from_this();
     // What the parser has kept may hold the next request even when the stash is empty.
     const std::string stash = std::move(stash_);
     stash_ = std::string();

@@ -49,6 +49,9 @@ class H2Exchange final : public ExchangeBase, public H2Stream {
     void on_sent() override { wake_writers(); }
     void on_stream_close(std::uint32_t code) override;
     bool awaits_body() const override { return gathers() && wide_ && !body_done_; }
+    std::size_t buffered_bytes() const override {
+        return stream_queued() + unread_ + header_bytes_;
+    }
 
     // The client may send the whole of a long body.
     void open_window();
@@ -116,6 +119,9 @@ class H2Protocol final : public ServerProtocol, public H2Session {
     void retire() override { goaway(NGHTTP2_NO_ERROR); }
     void drain() override;
     std::size_t active() const override { return open_streams(); }
+    std::size_t buffered_bytes() const override {
+        return stream_bytes() + (awaits_headers() ? c_.core().options.max_header_bytes : 0);
+    }
     bool tick(base::SteadyTime now) override;
 
     ServerConnection& connection() { return c_; }
@@ -350,6 +356,7 @@ void H2Exchange::respond(Response response) {
     submit(response.status, response.headers, length, body);
     finished_ = true;
     if (!body) return;
+    response_bytes_ += size;
     push_body(std::move(response.body));
     end_body(Tail::kNone);
 }
@@ -368,6 +375,7 @@ base::Status H2Exchange::write(SharedBytes bytes) {
     if (stream_queued() >= o.max_queued_per_stream ||
         protocol_->growing_bytes() >= o.max_queued_per_connection)
         return base::Error(base::Code::kResourceExhausted, "the client reads too slowly");
+    response_bytes_ += bytes->size();
     push_body(std::move(bytes));
     return {};
 }

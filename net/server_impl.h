@@ -25,7 +25,7 @@ class ExchangeBase : public Exchange {
     bool closed() const override { return over_ || finished_; }
     bool started() const override { return started_; }
     int status() const override { return status_; }
-    void on_start(OnStart f) override { on_start_ = std::move(f); }
+    void on_start(OnStart f) override;
     void on_close(base::UniqueFunction<void()> f) override;
     void interrupt(base::Error why) override;
     bool draining() const override { return connection_ == nullptr || connection_draining(); }
@@ -37,6 +37,8 @@ class ExchangeBase : public Exchange {
 
     // See net/flush.h.
     void flush_connection();
+    // See net/connection.h.
+    base::AccountPtr account() const;
 
     // The server's side of the fast path.
     bool collecting() const { return collecting_; }
@@ -99,6 +101,7 @@ class ServerProtocol {
     // Shutting down: no new requests, close when the last exchange is done.
     virtual void drain() = 0;
     virtual std::size_t active() const = 0;
+    virtual std::size_t buffered_bytes() const = 0;
     // The peer may take its output when it likes: what waits for it is bounded.
     virtual bool is_patient() const { return false; }
     // Now and then. False: give the connection up.
@@ -108,6 +111,7 @@ class ServerProtocol {
 struct ServerCore;
 
 class ServerConnection : public TransportOwner,
+                         public Connection,
                          public std::enable_shared_from_this<ServerConnection> {
   public:
     ServerConnection(ServerCore& core, std::shared_ptr<Transport> transport);
@@ -119,7 +123,12 @@ class ServerConnection : public TransportOwner,
     void on_written() override;
     void on_end(const base::Error& why) override;
 
-    void retire();
+    const std::string& remote_address() const override { return transport_->remote_address(); }
+    std::size_t active() const override { return protocol_ ? protocol_->active() : 0; }
+    std::size_t buffered_bytes() const override;
+    void retire() override;
+    void close() override { transport_->end(base::cancelled("the server is overloaded")); }
+
     void drain();
     void tick(base::SteadyTime now);
     ServerCore& core() const { return core_; }
@@ -130,7 +139,6 @@ class ServerConnection : public TransportOwner,
     const std::shared_ptr<const PeerIdentity>& peer();
     bool retiring() const { return retiring_; }
     bool draining() const { return draining_; }
-    std::size_t active() const { return protocol_ ? protocol_->active() : 0; }
     // A request has begun or ended: restarts the idle clock.
     void touch();
     // Runs the handler that the server's table has for a request whose headers are in. True: the

@@ -68,11 +68,19 @@ void Transport::start(std::shared_ptr<TransportOwner> owner) {
         open_ = true;
         auto keep = owner_;
         keep->on_open();
-    } else {
+    } else if (!tls_->is_server()) {
         deliver({});  // a client speaks first
     }
     if (owner_) flush();
     arm_read();
+}
+
+void Transport::set_account(base::AccountPtr account) {
+    account_ = std::move(account);
+    // Otherwise the kernel would hold megabytes for a client that does not read.
+    constexpr int kMaxUnsent = 256 << 10;
+    ::setsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kMaxUnsent,
+                 sizeof kMaxUnsent);
 }
 
 void Transport::arm_read() {
@@ -80,8 +88,10 @@ void Transport::arm_read() {
     reading_ = true;
     socket_.async_wait(Socket::wait_read,
                        [self = shared_from_this()](const boost::system::error_code& ec) {
-                           self->reading_ = false;
-                           if (!ec) self->readable();
+                           base::run_as(self->account_, [self, ec] {
+                               self->reading_ = false;
+                               if (!ec) self->readable();
+                           });
                        });
 }
 
@@ -110,7 +120,7 @@ void Transport::readable() {
         bytes_in_ += static_cast<std::uint64_t>(n);
         if (lingering_) continue;
         if (!deliver(std::string_view(s.in.get(), static_cast<std::size_t>(n)))) return;
-        if (n < static_cast<ssize_t>(kReadSize)) break;
+        if (n < static_cast<ssize_t>(kReadSize) || (account_ && !account_->may_run())) break;
     }
     if (eof_ || (tls_ && tls_->peer_closed())) {
         eof_ = true;
@@ -153,7 +163,18 @@ bool Transport::deliver(std::string_view bytes) {
 void Transport::want_flush() {
     if (dispatching_ || flushing_ || flush_posted_ || writing_ || !owner_) return;
     flush_posted_ = true;
-    asio::post(socket_.get_executor(), [self = shared_from_this()] {
+    asio::post(socket_.get_executor(),
+               [self = shared_from_this(), payer = base::current_account()] {
+                   const base::Charging charging(payer);
+                   self->flush_posted_ = false;
+                   self->flush();
+               });
+}
+
+void Transport::flush_in_turn() {
+    if (!account_) return want_flush();
+    if (std::exchange(flush_posted_, true)) return;
+    account_->enqueue([self = shared_from_this()] {
         self->flush_posted_ = false;
         self->flush();
     });
@@ -237,10 +258,12 @@ void Transport::flush() {
     }
     flushing_ = true;
     bool more = false;
+    std::size_t sent = 0;
     for (int round = 0; owner_; ++round) {
         if (!pending_.empty() && !send_pending()) break;
         if (!open_) break;
-        if (round == kBurstsInTurn) {  // others want their turn too
+        // Others want their turn too.
+        if (round == kBurstsInTurn || (account_ && sent >= kBurst && base::turn_is_over())) {
             more = true;
             break;
         }
@@ -257,11 +280,12 @@ void Transport::flush() {
             break;
         }
         wrote_ = true;
+        sent += s.plain_out.size();
         if (!(tls_ ? send_encrypted(s.plain_out) : send_some(s.plain_out, false))) break;
     }
     empty(&s.plain_out);
     flushing_ = false;
-    if (more) want_flush();
+    if (more) flush_in_turn();
     if (!more && closing_ && owner_ && pending_.empty()) finish_output();
 }
 
@@ -270,8 +294,10 @@ void Transport::arm_write() {
     writing_ = true;
     socket_.async_wait(Socket::wait_write,
                        [self = shared_from_this()](const boost::system::error_code& ec) {
-                           self->writing_ = false;
-                           if (!ec) self->flush();
+                           base::run_as(self->account_, [self, ec] {
+                               self->writing_ = false;
+                               if (!ec) self->flush();
+                           });
                        });
 }
 
@@ -305,6 +331,7 @@ void Transport::finish_output() {
 
 void Transport::abort() {
     owner_.reset();
+    account_.reset();
     lingering_ = false;
     if (linger_) linger_->cancel();
     boost::system::error_code ec;

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/account.h"
 #include "base/loop.h"
 #include "net/tls_session.h"
 
@@ -43,12 +44,19 @@ class Transport : public std::enable_shared_from_this<Transport> {
     // Keeps `owner` until the end.
     void start(std::shared_ptr<TransportOwner> owner);
     void set_owner(std::shared_ptr<TransportOwner> owner) { owner_ = std::move(owner); }
+    // Input, and output that does not fit into one turn, are processed in the turns of `account`.
+    void set_account(base::AccountPtr account);
+    const base::AccountPtr& account() const { return account_; }
 
     // There is something for fill(): written at the end of the present on_data, or else once the
     // loop has run what is queued now.
     void want_flush();
     // The same at once. Not from within a callback of the owner.
     void flush();
+    // flush(), unless input is being processed, at the end of which that happens anyway.
+    void flush_now() {
+        if (!dispatching_) flush();
+    }
     void pause_reading() { paused_ = true; }
     void resume_reading();
     // Sends what fill() still gives, then ends in order: on_end(Cancelled) once the peer has closed
@@ -69,7 +77,10 @@ class Transport : public std::enable_shared_from_this<Transport> {
     std::optional<base::SteadyTime> stalled_since() const { return stalled_since_; }
     std::uint64_t bytes_in() const { return bytes_in_; }
     std::uint64_t bytes_out() const { return bytes_out_; }
-    // Of these, what the peer's system has not confirmed: on their way, on a slow line for long.
+    // Output that was taken from fill(), and that the socket has not taken yet.
+    std::size_t unsent_bytes() const { return pending_.size(); }
+    // Of bytes_out(), what the peer's system has not confirmed: on their way, on a slow line for
+    // long.
     std::uint64_t bytes_on_their_way();
 
   private:
@@ -82,11 +93,13 @@ class Transport : public std::enable_shared_from_this<Transport> {
     bool send_some(std::string_view bytes, bool more_follows);
     bool send_encrypted(std::string_view plain);
     void arm_write();
+    void flush_in_turn();
     void finish_output();
 
     Socket socket_;
     std::unique_ptr<TlsSession> tls_;
     std::shared_ptr<TransportOwner> owner_;
+    base::AccountPtr account_;  // may be null
     std::string remote_;
     std::string pending_;  // bytes the socket did not take yet
     std::size_t pending_at_ = 0;

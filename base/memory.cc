@@ -1,0 +1,68 @@
+#include "base/memory.h"
+
+#include <fcntl.h>
+#include <malloc.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+// jemalloc's, if the program is linked with it.
+extern "C" [[gnu::weak]] int mallctl(const char*, void*, std::size_t*, void*, std::size_t);
+
+namespace base {
+namespace {
+
+const auto kPageBytes = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
+
+// The lowest number in the files called `name` from `mount` down to the cgroup at `path`.
+std::size_t lowest_limit(const std::filesystem::path& mount, std::filesystem::path path,
+                         const char* name) {
+    std::size_t lowest = SIZE_MAX;
+    for (path = path.relative_path();; path = path.parent_path()) {
+        if (std::size_t limit = 0; std::ifstream(mount / path / name) >> limit)
+            lowest = std::min(lowest, limit);
+        if (path.empty()) return lowest;
+    }
+}
+
+}  // namespace
+
+std::size_t anonymous_memory_bytes() {
+    // It stays open, so that it can be read when clients have used up all descriptors.
+    static const int kStatm = ::open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    std::array<char, 128> text{};
+    if (::pread(kStatm, text.data(), text.size() - 1, 0) <= 0) return 0;
+    std::size_t size = 0;
+    std::size_t resident = 0;
+    std::size_t shared = 0;
+    std::istringstream(text.data()) >> size >> resident >> shared;
+    return (resident - std::min(shared, resident)) * kPageBytes;
+}
+
+std::size_t available_memory_bytes(const std::string& root) {
+    std::size_t out = static_cast<std::size_t>(::sysconf(_SC_PHYS_PAGES)) * kPageBytes;
+    const std::filesystem::path mount = root + "/sys/fs/cgroup";
+    std::ifstream groups(root + "/proc/self/cgroup");
+    // Each line is id:controllers:path. Version 2 names no controllers.
+    for (std::string id, controllers, path; std::getline(groups, id, ':') &&
+                                            std::getline(groups, controllers, ':') &&
+                                            std::getline(groups, path);) {
+        if (controllers.empty()) out = std::min(out, lowest_limit(mount, path, "memory.max"));
+        if (controllers == "memory")
+            out = std::min(out, lowest_limit(mount / "memory", path, "memory.limit_in_bytes"));
+    }
+    return out;
+}
+
+void release_free_memory() {
+    if (mallctl != nullptr)
+        mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);  // 4096 means all arenas
+    else
+        ::malloc_trim(0);
+}
+
+}  // namespace base
