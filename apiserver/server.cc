@@ -10,6 +10,10 @@
 #include "apiserver/auth/impersonation.h"
 #include "apiserver/discovery/metrics_page.h"
 #include "apiserver/discovery/store_probe.h"
+#include "apiserver/flow/debug_handlers.h"
+#include "apiserver/flow/defaults.h"
+#include "apiserver/flow/flow_control.h"
+#include "apiserver/flow/ticket.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/http/routes.h"
 #include "apiserver/operations/reviews.h"
@@ -20,6 +24,13 @@
 #include "schema/custom_resource.h"
 
 namespace apiserver {
+namespace {
+
+bool is_balancer_check(const RequestInfo& info) {
+    return info.path == "/readyz" && info.flag("balancer");
+}
+
+}  // namespace
 
 ApiServer::ApiServer(base::Loop& loop, std::shared_ptr<kvstore::Client> store,
                      ApiServerOptions options, ApiServer* sequencer)
@@ -28,6 +39,8 @@ ApiServer::ApiServer(base::Loop& loop, std::shared_ptr<kvstore::Client> store,
       options_(std::move(options)),
       sequencer_(sequencer != nullptr ? *sequencer : *this),
       caches_(loop, *store_, sequencer != nullptr ? &sequencer->caches_ : nullptr),
+      flow_(std::make_unique<flow::FlowControl>(
+          loop, caches_, options_.flow, sequencer != nullptr ? sequencer->flow_.get() : nullptr)),
       registry_(*store_, caches_),
       definitions_(loop, registry_),
       proxy_clients_(loop),
@@ -61,6 +74,9 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
             return serve_outside_api(std::move(exchange));
         return serve(std::move(exchange), User());
     };
+    handlers.on_connection = std::bind_front(&flow::FlowControl::add_connection, flow_.get());
+    // The unread bodies of queued requests must not use up the window of those that execute.
+    options_.http.connection_window = 96 << 20;
     http_ = std::make_unique<net::Server>(loop_, options_.http, std::move(handlers));
     if (is_worker()) {
         TRY_VOID(http_->open());
@@ -92,6 +108,7 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
     tasks_.spawn("bootstrap", bootstrap());
     tasks_.spawn("endpoints", keep_endpoints());
     tasks_.spawn("storage size", report_storage_size(registry_, tasks_));
+    tasks_.spawn("FlowSchema conditions", keep_flow_conditions());
     tasks_.spawn("service repair", repair_services(registry_, tasks_));
     return port;
 }
@@ -117,6 +134,7 @@ void ApiServer::end_watches() {
 base::Awaitable<void> ApiServer::stop(base::Millis drain) {
     stopping_ = true;
     end_watches();
+    flow_->reject_waiting();
     co_await tasks_.stop();
     if (endpoints_ && caches_.ready())
         if (auto withdrawn = co_await endpoints_->withdraw(); !withdrawn)
@@ -128,6 +146,7 @@ base::Awaitable<void> ApiServer::stop(base::Millis drain) {
     co_await api_services_->stop();
     if (http_) co_await http_->stop(drain);
     end_watches();
+    co_await flow_->drain();
     co_await watches_.tasks().stop();
     // Their last requests still need the feed.
     co_await stop_workers(drain);
@@ -191,6 +210,21 @@ base::Awaitable<void> ApiServer::keep_endpoints() {
     }
 }
 
+base::Awaitable<void> ApiServer::keep_flow_conditions() {
+    constexpr base::Millis kCheckEvery{1'000};
+    for (std::uint64_t seen = 0; !tasks_.stopping();) {
+        if (auto slept = co_await base::sleep_for(kCheckEvery); !slept) co_return;
+        if (!bootstrapped_ || !caches_.ready()) continue;
+        // After a failure, bootstrap() tries again and logs it.
+        if (const auto now = flow_->priorities().changes(); std::exchange(seen, now) != now)
+            (void)co_await flow::update_conditions(registry_);
+    }
+}
+
+std::vector<ApiServer*> ApiServer::serving_loops() {
+    return sequencer_.workers_.empty() ? std::vector{this} : sequencer_.workers_;
+}
+
 Documents& ApiServer::documents() {
     // Both numbers only grow: another of either is another sum.
     documents_.expect(definitions_.generation() + api_services_->generation());
@@ -207,6 +241,7 @@ void ApiServer::end_watches(const CustomResourceDefinition& of) {
 }
 
 base::Awaitable<void> ApiServer::serve_outside_api(std::shared_ptr<net::Exchange> exchange) {
+    base::charge_to(net::account_of(*exchange));
     std::shared_ptr<audit::Trail> trail;
     const User anonymous{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
     audit::Log* const log = sequencer_.audit_log_.get();
@@ -222,9 +257,16 @@ base::Awaitable<void> ApiServer::serve(std::shared_ptr<net::Exchange> exchange, 
     context->exchange = exchange;
     context->user = std::move(user);
     context->workers = &aside_;
+    context->ticket = flow_->add_request(*context);
+    // Also when the coroutine is cancelled.
+    const std::unique_ptr<flow::Ticket, void (*)(flow::Ticket*)> finisher(
+        context->ticket.get(), [](flow::Ticket* ticket) { ticket->finish(); });
     auto done = co_await dispatch(context);
     if (!done) respond_error(*context, done.error());
     if (context->trail) context->trail->end();
+    base::charge_to(nullptr);
+    context->queue_time = context->ticket->time_in(flow::Phase::kQueue);
+    flow_->request_log().observe(*context->ticket);
     request_metrics_.observe(*context, std::chrono::steady_clock::now() - began);
 }
 
@@ -239,46 +281,69 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
     // A health check must not wait.
     if (caches_.ready() && caches_.lags() && !context->info.path.starts_with("/readyz"))
         co_await caches_.catch_up();
-    base::Result<User> user = std::exchange(context->user, {});
-    if (user->name.empty()) user = co_await authenticate(context->exchange);
-    // The load balancer's health check has no credentials, also where anonymous access is off.
-    if (!user && context->info.path == "/readyz" && context->info.flag("balancer"))
-        user = User{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
-    if (user) context->user = std::move(*user);
-    if (audit::Log* const log = sequencer_.audit_log_.get())
-        context->trail =
-            audit::Trail::begin(*log, *context->exchange, context->info, context->user);
-    if (!user) co_return user.error();
+    const base::Status has_deadline = context->ticket->set_deadline();
+    CO_TRY_VOID(co_await identify(context));
+    CO_TRY_VOID(has_deadline);
+    // It costs less than a rejection, and must not wait behind a flood of other probes.
+    if (!is_balancer_check(context->info)) {
+        const api::ResourceInfo* const resource = resource_named(context->info);
+        CO_TRY_VOID(co_await context->ticket->admit(resource ? resource->qualified() : ""));
+    }
     // What a load balancer asks must be answered before there are any roles.
-    const bool open =
-        context->info.path == "/healthz" || context->info.path.starts_with("/livez") ||
-        context->info.path.starts_with("/readyz") || context->info.path.starts_with("/healthz/") ||
-        context->info.path == "/version" || context->info.path == "/version/";
-    if (open) {
+    const std::string& path = context->info.path;
+    if (is_health_check(context->info) || path == "/version" || path == "/version/") {
         const bool served = co_await serve_health(*this, context);
         if (served) co_return base::Status();
     }
-    if (!caches_.ready()) {
-        if (auto loaded = co_await caches_.wait_for(1, base::Millis(10'000)); !loaded)
-            co_return api::service_unavailable(
-                "the API server is not ready: its caches have not been loaded from the datastore");
-    }
+    if (!caches_.ready()) CO_TRY_VOID(co_await wait_for_caches());
     CO_TRY_VOID(authorize(*context));
-    if (auto other = api_services_->find(context->info.path))
+    if (auto other = api_services_->find(path)) {
+        if (context->info.verb == "watch") context->ticket->release_seats();
         co_return co_await api_services_->pass_on(context, std::move(other),
                                                   std::string(context->exchange->target()));
+    }
     if (context->info.is_resource) co_return co_await dispatch_resource(context);
     co_return co_await serve_other(context);
 }
 
+base::Task<void> ApiServer::identify(std::shared_ptr<RequestContext> context) {
+    net::Exchange& exchange = *context->exchange;
+    base::Result<User> user = std::exchange(context->user, {});
+    if (user->name.empty()) user = co_await authenticate(context->exchange);
+    // The load balancer's health check has no credentials, also where anonymous access is off.
+    if (!user && is_balancer_check(context->info))
+        user = User{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
+    if (user) context->user = std::move(*user);
+    context->ticket->identify(context->user.name);
+    if (audit::Log* const log = sequencer_.audit_log_.get())
+        context->trail = audit::Trail::begin(*log, exchange, context->info, context->user);
+    if (!user) co_return user.error();
+    const bool impersonates = !exchange.header("impersonate-user").empty();
+    if (impersonates) CO_TRY_VOID(co_await wait_for_caches());
+    CO_TRY(context->user,
+           impersonate(authorizer().rbac(), context->user, exchange.request().headers));
+    if (impersonates && context->trail) context->trail->impersonates(context->user);
+    co_return base::Status();
+}
+
+base::Task<void> ApiServer::wait_for_caches() {
+    if (auto loaded = co_await caches_.wait_for(1, base::Millis(10'000)); !loaded)
+        co_return api::service_unavailable(
+            "the API server is not ready: its caches have not been loaded from the datastore");
+    co_return base::Status();
+}
+
+const api::ResourceInfo* ApiServer::resource_named(const RequestInfo& info) {
+    if (!info.is_resource) return nullptr;
+    const auto* built_in = api::find_resource(info.api_group, info.api_version, info.resource);
+    if (built_in != nullptr || !caches_.ready()) return built_in;
+    return definitions_.find(info.api_group, info.api_version, info.resource);
+}
+
 base::Status ApiServer::authorize(RequestContext& context) const {
-    TRY(context.user,
-        impersonate(authorizer().rbac(), context.user, context.exchange->request().headers));
     const AccessRequest request = access_request(context.info);
     const auto decision = authorizer().authorize(context.user, request);
     if (auto* trail = context.trail.get()) {
-        if (!context.exchange->header("impersonate-user").empty())
-            trail->impersonates(context.user);
         trail->annotate("authorization.k8s.io/decision", decision.allowed ? "allow" : "forbid");
         trail->annotate("authorization.k8s.io/reason", decision.reason);
     }
@@ -290,14 +355,16 @@ base::Task<void> ApiServer::serve_other(std::shared_ptr<RequestContext> context)
     if (health || serve_openid(*this, *context)) co_return base::Status();
     CO_TRY(const bool served, co_await serve_discovery(*this, context));
     if (served) co_return base::Status();
+    const bool is_load = co_await flow::serve_load(*this, context);
+    if (is_load) co_return base::Status();
+    const bool is_dump = co_await flow::serve_dump(*this, context);
+    if (is_dump) co_return base::Status();
     co_return api::no_such_path();
 }
 
 base::Task<void> ApiServer::dispatch_resource(std::shared_ptr<RequestContext> context) {
     const auto& info = context->info;
-    context->resource = api::find_resource(info.api_group, info.api_version, info.resource);
-    if (context->resource == nullptr)
-        context->resource = definitions_.find(info.api_group, info.api_version, info.resource);
+    context->resource = resource_named(info);
     if (context->resource == nullptr) co_return api::no_such_path();
     const auto& resource = *context->resource;
     const kinds::KindRules& rules = kinds::rules_of(resource);
@@ -326,6 +393,12 @@ base::Task<void> ApiServer::dispatch_resource(std::shared_ptr<RequestContext> co
     if (info.verb == "get") co_return co_await handle_get(*this, context);
     if (info.verb == "list") co_return co_await handle_list(*this, context);
     if (info.verb == "watch") co_return co_await handle_watch(*this, context);
+    if (!resource.storage_prefix.empty()) {
+        const std::size_t watches =
+            caches_.of(resource).audience(resource.storage_key(info.namespace_, info.name));
+        if (watches > WatchSet::kImmediateWatches)
+            CO_TRY_VOID(co_await context->ticket->pace_fan_out(watches));
+    }
     if (info.verb == "create") co_return co_await handle_create(*this, context);
     if (info.verb == "update") co_return co_await handle_update(*this, context);
     if (info.verb == "patch") co_return co_await handle_patch(*this, context);

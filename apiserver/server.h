@@ -21,6 +21,7 @@
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/custom/definitions.h"
 #include "apiserver/discovery/documents.h"
+#include "apiserver/flow/options.h"
 #include "apiserver/http/context.h"
 #include "apiserver/http/heartbeat_batcher.h"
 #include "apiserver/http/request_metrics.h"
@@ -38,6 +39,9 @@ namespace apiserver {
 
 class ApiServices;
 class StoreProbe;
+namespace flow {
+class FlowControl;
+}
 
 struct ApiServerOptions {
     net::ServerOptions http;
@@ -60,6 +64,7 @@ struct ApiServerOptions {
     std::uint16_t advertise_port = 0;
     KubeletOptions kubelets;
     audit::Options audit;
+    flow::Options flow;
     std::string version = api::kKubernetesVersion;
     // Paths on the same port that are no affair of Kubernetes: who asks is not looked at.
     std::string other_paths;  // their prefix; "": there are none
@@ -91,6 +96,9 @@ class ApiServer {
     Registry& registry() { return registry_; }
     const Authorizer& authorizer() const { return registry_.authorizer(); }
     WatchSet& watches() { return watches_; }
+    flow::FlowControl& flow() { return *flow_; }
+    // Those of this process that serve connections: the workers, or else the sequencer.
+    std::vector<ApiServer*> serving_loops();
     // Once it has started; not of a worker.
     MasterEndpoints& endpoints() { return *endpoints_; }
     Definitions& definitions() { return definitions_; }
@@ -124,16 +132,22 @@ class ApiServer {
   private:
     base::Awaitable<void> serve_outside_api(std::shared_ptr<net::Exchange> exchange);
     base::Task<void> dispatch(std::shared_ptr<RequestContext> context);
-    // Afterwards `context.user` is whom the request acts as.
+    // Authenticates and impersonates. Afterwards `context->user` is whom the request acts as.
+    base::Task<void> identify(std::shared_ptr<RequestContext> context);
+    base::Task<void> wait_for_caches();
+    const api::ResourceInfo* resource_named(const RequestInfo& info);
     base::Status authorize(RequestContext& context) const;
     base::Task<void> dispatch_resource(std::shared_ptr<RequestContext> context);
     base::Task<User> authenticate(std::shared_ptr<net::Exchange> exchange);
     base::Task<Authenticated> authenticate_service_account(std::string token,
                                                            std::vector<std::string> audiences);
+    // Waits until the caches are fresh. Anybody can cause this, so only some may wait at a time.
+    base::Task<void> refresh_for_unknown_token();
     void note_legacy_token(const api::TokenClaims& claims);
     base::Task<void> serve_other(std::shared_ptr<RequestContext> context);
     base::Awaitable<void> bootstrap();
     base::Awaitable<void> keep_endpoints();
+    base::Awaitable<void> keep_flow_conditions();
     base::Awaitable<void> send_clients_away();
     void end_watches();
     void end_watches(const CustomResourceDefinition& of);
@@ -155,7 +169,9 @@ class ApiServer {
     // Secrets whose tokens were used today, and labelled so.
     std::set<std::string> noted_;
     std::string noted_day_;
+    int unknown_tokens_ = 0;  // that wait for the caches
     CacheSet caches_;
+    std::unique_ptr<flow::FlowControl> flow_;
     Registry registry_;
     std::unique_ptr<MasterEndpoints> endpoints_;
     Definitions definitions_;

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <google/protobuf/io/coded_stream.h>
 
+#include <charconv>
+
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/codec/server_json.h"
@@ -201,6 +203,17 @@ class HttpWatch final : public WatchStream {
     std::string_view unread_;  // the end of buffer_
 };
 
+// How long to wait before repeating a request that flow control has rejected; otherwise 0. A 429
+// with a Status, such as that of an eviction, is for the caller.
+base::Millis retry_delay(const net::Response& response) {
+    if (response.status != 429 || !response.headers.get("content-type").starts_with("text/plain"))
+        return base::Millis(0);
+    const std::string_view text = response.headers.get("retry-after");
+    std::uint16_t seconds = 0;
+    std::from_chars(text.data(), text.data() + text.size(), seconds);
+    return std::chrono::seconds(seconds);
+}
+
 class DirectTransport final : public HttpTransport {
   public:
     DirectTransport(base::Loop& loop, net::ClientOptions options, Credentials credentials)
@@ -211,13 +224,18 @@ class DirectTransport final : public HttpTransport {
     base::Task<net::Response> send(net::Request request, base::Millis deadline) override {
         const base::ActivityPause pause;
         CO_TRY_VOID(co_await add_credentials(&request));
-        const std::string method = request.method;
-        const auto began = std::chrono::steady_clock::now();
-        auto response = co_await client_.send(std::move(request), deadline);
-        metrics_.observe(method, response ? response->status : 0,
-                         std::chrono::steady_clock::now() - began);
-        if (response) note_status(response->status);
-        co_return response;
+        for (;;) {
+            const auto began = std::chrono::steady_clock::now();
+            auto response = co_await client_.send(request, deadline);
+            const auto latency = std::chrono::steady_clock::now() - began;
+            metrics_.observe(request.method, response ? response->status : 0, latency);
+            if (!response) co_return response;
+            note_status(response->status);
+            const base::Millis delay = retry_delay(*response);
+            deadline -= std::chrono::ceil<base::Millis>(latency) + delay;
+            if (delay == base::Millis(0) || deadline <= base::Millis(0)) co_return response;
+            CO_TRY_VOID(co_await base::sleep_for(delay));
+        }
     }
     base::Task<std::shared_ptr<net::ResponseStream>> open(net::Request request,
                                                           base::Millis deadline) override {

@@ -296,13 +296,6 @@ Cells priority_level_cells(const api::flowcontrol::PriorityLevelConfiguration& o
     return out;
 }
 
-Warnings warn_of_no_flow_control(const api::Message& object, const api::Message* old) {
-    if (old != nullptr) return {};
-    return {
-        fmt::format("a {} has no effect in Coxswain: API Priority and Fairness is not implemented",
-                    object.GetDescriptor()->name())};
-}
-
 }  // namespace
 
 Rows flowcontrol_kinds() {
@@ -310,7 +303,6 @@ Rows flowcontrol_kinds() {
              {.facts = {.generation = true},
               .check = typed<check_schema>,
               .check_status = typed<check_status<flow::FlowSchema>>,
-              .warnings = warn_of_no_flow_control,
               .defaults = {.constants = {{"flowcontrol.v1.FlowSchemaSpec", "matchingPrecedence",
                                           "1000"}}},
               .cells = typed<flow_schema_cells>}},
@@ -318,7 +310,6 @@ Rows flowcontrol_kinds() {
              {.facts = {.generation = true},
               .check = typed<check_level>,
               .check_status = typed<check_status<flow::PriorityLevelConfiguration>>,
-              .warnings = warn_of_no_flow_control,
               .defaults = {.constants = {{"flowcontrol.v1.ExemptPriorityLevelConfiguration",
                                           "nominalConcurrencyShares", "0"},
                                          {"flowcontrol.v1.ExemptPriorityLevelConfiguration",

@@ -15,30 +15,34 @@ std::string partial_metadata_json(const api::Message& object, std::string_view v
         version, api::to_json(api::meta_of(object)));
 }
 
+std::string table_begin(const api::ResourceInfo& resource, std::string_view list_meta,
+                        const TableOptions& options) {
+    return fmt::format(
+        R"({{"kind":"Table","apiVersion":"meta.k8s.io/{}","metadata":{},"columnDefinitions":{},"rows":[)",
+        options.version, list_meta,
+        options.without_columns ? "null"
+                                : boost::json::serialize(rules_of(resource).columns(resource)));
+}
+
+std::string table_row(const api::ResourceInfo& resource, const api::Message& object,
+                      const TableOptions& options) {
+    std::string shown = "null";
+    if (options.include_object == "Object")
+        shown = api::to_json(object, {resource.api_version(), std::string(resource.kind)});
+    else if (options.include_object != "None")
+        shown = partial_metadata_json(object, options.version);
+    const auto cells = rules_of(resource).cells(resource, object, CellContext{options.now});
+    return fmt::format(R"({{"cells":{},"object":{}}})", boost::json::serialize(cells), shown);
+}
+
 std::string table_json(const api::ResourceInfo& resource,
                        const std::vector<api::ObjectPtr>& objects, std::string_view list_meta,
                        const TableOptions& options) {
-    const auto& rules = rules_of(resource);
-    const CellContext context{options.now};
-    const auto shown = [&](const api::Message& object) -> std::string {
-        if (options.include_object == "Object")
-            return api::to_json(object, {resource.api_version(), std::string(resource.kind)});
-        if (options.include_object == "None") return "null";
-        return partial_metadata_json(object, options.version);
-    };
-    std::string out = fmt::format(
-        R"({{"kind":"Table","apiVersion":"meta.k8s.io/{}","metadata":{},"columnDefinitions":{},"rows":[)",
-        options.version, list_meta,
-        options.without_columns ? "null" : boost::json::serialize(rules.columns(resource)));
-    bool first = true;
-    for (const auto& object : objects) {
-        if (!object) continue;
-        if (!std::exchange(first, false)) out += ',';
-        out += fmt::format(R"({{"cells":{},"object":{}}})",
-                           boost::json::serialize(rules.cells(resource, *object, context)),
-                           shown(*object));
-    }
-    return out + "]}";
+    std::string out = table_begin(resource, list_meta, options);
+    const char* separator = "";
+    for (const auto& object : objects)
+        if (object) out += std::exchange(separator, ",") + table_row(resource, *object, options);
+    return out.append(kTableEnd);
 }
 
 }  // namespace kinds

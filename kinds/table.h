@@ -22,6 +22,13 @@ std::string table_json(const api::ResourceInfo& resource,
                        const std::vector<api::ObjectPtr>& objects, std::string_view list_meta,
                        const TableOptions& options);
 
+// The same in parts: the beginning, the rows with commas between them, and kTableEnd.
+std::string table_begin(const api::ResourceInfo& resource, std::string_view list_meta,
+                        const TableOptions& options);
+std::string table_row(const api::ResourceInfo& resource, const api::Message& object,
+                      const TableOptions& options);
+inline constexpr std::string_view kTableEnd = "]}";
+
 // The object as a PartialObjectMetadata of meta.k8s.io's `version`.
 std::string partial_metadata_json(const api::Message& object, std::string_view version = "v1");
 

@@ -23,11 +23,10 @@ std::size_t field_size(std::size_t value) {
     return 1 + varint_size(value) + value;
 }
 
-// The envelope's front: everything before the bytes of `raw`.
-std::string front_of(const TypeMeta& type, std::size_t raw_size) {
-    std::string out;
-    out.reserve(kMagic.size() + 32 + type.api_version.size() + type.kind.size() + raw_size);
-    out.append(kMagic);
+}  // namespace
+
+std::string envelope_front(const TypeMeta& type, std::size_t raw_size) {
+    std::string out(kMagic);
     std::string meta;
     wire::append_field(&meta, 1, type.api_version);
     wire::append_field(&meta, 2, type.kind);
@@ -37,17 +36,14 @@ std::string front_of(const TypeMeta& type, std::size_t raw_size) {
     return out;
 }
 
-// Upstream writes the two last fields though they are empty.
-constexpr std::string_view kBack{"\x1a\x00\x22\x00", 4};
-
-}  // namespace
-
 bool is_envelope(std::string_view bytes) {
     return bytes.starts_with(kMagic);
 }
 
 std::string encode_envelope(const TypeMeta& type, const google::protobuf::Message& message) {
-    std::string out = front_of(type, message.ByteSizeLong());
+    const std::size_t size = message.ByteSizeLong();
+    std::string out = envelope_front(type, size);
+    out.reserve(out.size() + size + kEnvelopeBack.size());
     {
         // Map entries in the order of their keys: equal objects are equal bytes.
         google::protobuf::io::StringOutputStream stream(&out);
@@ -55,14 +51,15 @@ std::string encode_envelope(const TypeMeta& type, const google::protobuf::Messag
         coded.SetSerializationDeterministic(true);
         message.SerializeWithCachedSizes(&coded);
     }
-    out.append(kBack);
+    out.append(kEnvelopeBack);
     return out;
 }
 
 std::string encode_envelope_raw(const TypeMeta& type, std::string_view raw) {
-    std::string out = front_of(type, raw.size());
+    std::string out = envelope_front(type, raw.size());
+    out.reserve(out.size() + raw.size() + kEnvelopeBack.size());
     out.append(raw);
-    out.append(kBack);
+    out.append(kEnvelopeBack);
     return out;
 }
 

@@ -23,6 +23,10 @@ struct Envelope {
 std::string encode_envelope(const TypeMeta& type, const google::protobuf::Message& message);
 // The same around bytes of a message.
 std::string encode_envelope_raw(const TypeMeta& type, std::string_view raw);
+// The same in parts: what precedes a message of `raw_size` bytes, and what follows it. Upstream
+// writes the two last fields though they are empty.
+std::string envelope_front(const TypeMeta& type, std::size_t raw_size);
+inline constexpr std::string_view kEnvelopeBack{"\x1a\x00\x22\x00", 4};
 // InvalidArgument when it is none.
 base::Result<Envelope> decode_envelope(std::string_view bytes);
 bool is_envelope(std::string_view bytes);

@@ -11,6 +11,7 @@
 #include "apiserver/admission/changed.h"
 #include "apiserver/admission/seen_as.h"
 #include "apiserver/audit/trail.h"
+#include "apiserver/flow/phase.h"
 #include "base/log.h"
 #include "base/random.h"
 #include "client/batch.h"
@@ -190,6 +191,7 @@ base::Task<bool> Webhooks::mutate(AdmittedWrite write, Round* round, const Write
         const auto* shown = webhook->filter.wanted_as(write);
         CO_TRY(const AdmittedWrite seen, co_await seen_as(write, shown, registry_.converter()));
         CO_TRY(const auto verdict, co_await ask(webhook, seen, round, context));
+        CO_TRY_VOID(flow::check_deadline());
         if (!verdict) continue;
         pass_on(*webhook, *verdict, context);
         // Of an object that goes nothing is changed.
@@ -237,7 +239,7 @@ base::Task<void> Webhooks::validate(AdmittedWrite write, const WriteContext& con
     if (asked.empty()) co_return base::Status();
     for (const auto& result : co_await api::run_all(std::move(asked)))
         if (!result) co_return result.error();
-    co_return base::Status();
+    co_return flow::check_deadline();
 }
 
 base::Task<Verdict> Webhooks::call(std::shared_ptr<const Webhook> webhook, json::object request,

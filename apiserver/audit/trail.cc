@@ -58,11 +58,6 @@ json::object object_reference(const RequestInfo& info) {
     return out;
 }
 
-bool runs_long(const RequestInfo& info) {
-    constexpr std::string_view kStreams[] = {"attach", "exec", "log", "portforward", "proxy"};
-    return info.verb == "watch" || std::ranges::count(kStreams, info.subresource) > 0;
-}
-
 }  // namespace
 
 std::shared_ptr<Trail> Trail::begin(Log& log, net::Exchange& exchange, const RequestInfo& info,
@@ -85,7 +80,7 @@ std::shared_ptr<Trail> Trail::begin(Log& log, net::Exchange& exchange, const Req
     if (info.is_resource) trail->event_["objectRef"] = object_reference(info);
     trail->is_authenticated_ = !user.name.empty();
     if (trail->is_authenticated_) trail->write("RequestReceived");
-    const bool tells_start = runs_long(info) || !trail->is_authenticated_;
+    const bool tells_start = is_long_running(info) || !trail->is_authenticated_;
     exchange.on_start([trail, id, tells_start](int status, net::Headers* headers) {
         headers->set("audit-id", id);
         auto& told = trail->event_["responseStatus"];
@@ -142,13 +137,15 @@ void Trail::answered(const api::Message& object, const api::TypeMeta& type) {
     if (shows_answer()) answer_ = shown(object, type);
 }
 
-void Trail::answered_list(const std::vector<CachedPtr>& items, const api::TypeMeta& type,
+void Trail::answered_list(const std::vector<CachedPtr>& items, const api::ResourceInfo& resource,
                           std::string_view metadata_json) {
     if (!shows_answer()) return;
-    answer_ = fmt::format(R"({{"kind":"{}","apiVersion":"{}","metadata":{},"items":[)", type.kind,
-                          type.api_version, metadata_json);
-    for (const auto& item : items)
-        answer_.append(&item == items.data() ? "" : ",").append(shown(*item->object(), {}));
+    answer_ = fmt::format(R"({{"kind":"{}","apiVersion":"{}","metadata":{},"items":[)",
+                          resource.list_kind(), resource.api_version(), metadata_json);
+    const char* separator = "";
+    for (const auto& stored : items)
+        if (const auto item = Cached::in_version(stored, resource))
+            answer_.append(std::exchange(separator, ",")).append(shown(*item->object(), {}));
     answer_ += "]}";
 }
 

@@ -40,7 +40,7 @@ class Trail {
     void received(const api::Message& object, const api::TypeMeta& type);
     void received_patch(std::string_view json);
     void answered(const api::Message& object, const api::TypeMeta& type);
-    void answered_list(const std::vector<CachedPtr>& items, const api::TypeMeta& type,
+    void answered_list(const std::vector<CachedPtr>& items, const api::ResourceInfo& resource,
                        std::string_view metadata_json);
     // The answer is complete, or nobody waits for it any more.
     void end();

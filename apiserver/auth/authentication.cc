@@ -8,6 +8,7 @@
 #include "api/service_account.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "apiserver/flow/phase.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/server.h"
 #include "base/log.h"
@@ -50,24 +51,24 @@ base::Awaitable<void> label_as_used(Registry* registry, std::string namespace_na
 }
 
 // `text` has the form of a bootstrap token.
-base::Task<User> bootstrapper(Registry& registry, std::string text) {
-    const auto found = co_await registry.get(api::resource_of<api::core::Secret>(), "kube-system",
-                                             api::bootstrap_secret_name(text));
-    if (!found && !api::is_not_found(found.error())) co_return found.error();
+base::Result<User> bootstrapper(CacheSet& caches, const std::string& text) {
+    const auto& secrets = api::resource_of<api::core::Secret>();
+    const auto found = caches.of(secrets).find(
+        secrets.storage_key("kube-system", api::bootstrap_secret_name(text)));
     std::optional<api::BootstrapToken> token;
     if (found)
-        token = api::read_bootstrap_token(*api::as<api::core::Secret>((*found)->object()),
+        token = api::read_bootstrap_token(*api::as<api::core::Secret>(found->object()),
                                           api::wall_now());
     if (!token || !token->authenticates ||
         CRYPTO_memcmp(token->text().data(), text.data(), text.size()) != 0)
-        co_return base::Error(base::Code::kUnauthenticated, "invalid bearer token");
+        return base::Error(base::Code::kUnauthenticated, "invalid bearer token");
     std::set<std::string> groups(token->groups.begin(), token->groups.end());
     groups.insert("system:bootstrappers");
     User out;
     out.name = "system:bootstrap:" + token->id;
     out.groups.assign(groups.begin(), groups.end());
     out.groups.emplace_back(kAuthenticatedGroup);
-    co_return out;
+    return out;
 }
 
 }  // namespace
@@ -90,6 +91,17 @@ void ApiServer::note_legacy_token(const api::TokenClaims& claims) {
                  label_as_used(&registry_, claims.namespace_name, claims.secret->name, today));
 }
 
+base::Task<void> ApiServer::refresh_for_unknown_token() {
+    constexpr int kMaxAtOnce = 256;
+    if (unknown_tokens_ >= kMaxAtOnce)
+        co_return api::too_many_requests("too many requests with unknown tokens", 1);
+    ++unknown_tokens_;
+    const auto fresh = co_await caches_.wait_fresh();
+    --unknown_tokens_;
+    if (!fresh) co_return fresh.error();
+    co_return base::Status();
+}
+
 base::Task<Authenticated> ApiServer::authenticate_service_account(
     std::string token, std::vector<std::string> audiences) {
     const auto& own = tokens_.settings().audiences;
@@ -109,7 +121,7 @@ base::Task<Authenticated> ApiServer::authenticate_service_account(
     auto user = account_of(*claims, token, seconds_now(), find);
     if (!user && user.error().code == base::Code::kNotFound) {
         // What it names may have been made on another API server a moment ago.
-        CO_TRY_VOID(co_await caches_.wait_fresh());
+        CO_TRY_VOID(co_await refresh_for_unknown_token());
         user = account_of(*claims, token, seconds_now(), find);
     }
     if (!user) co_return user.error();
@@ -124,7 +136,13 @@ base::Task<Authenticated> ApiServer::authenticate_token(std::string token,
     if (!known && api::bootstrap_secret_name(token).empty())
         co_return co_await authenticate_service_account(std::move(token), audiences);
     if (!known) {
-        CO_TRY(known, co_await bootstrapper(registry_, std::move(token)));
+        // The token may have been created or deleted on another API server a moment ago.
+        if (bootstrapper(caches_, token)) {
+            CO_TRY_VOID(co_await caches_.wait_fresh());
+        } else {
+            CO_TRY_VOID(co_await refresh_for_unknown_token());
+        }
+        CO_TRY(known, bootstrapper(caches_, token));
     }
     // These are good for this API alone.
     const auto& own = tokens_.settings().audiences;
@@ -139,6 +157,7 @@ base::Task<Authenticated> ApiServer::authenticate_token(std::string token,
 
 base::Task<User> ApiServer::authenticate(std::shared_ptr<net::Exchange> exchange) {
     if (options_.insecure) co_return User::internal("insecure");
+    const flow::PhaseScope phase(flow::Phase::kAuthentication);
     std::string authorization(exchange->header("authorization"));
     if (authorization.empty() &&
         net::equals_ignoring_case(exchange->header("upgrade"), "websocket"))
@@ -151,7 +170,9 @@ base::Task<User> ApiServer::authenticate(std::shared_ptr<net::Exchange> exchange
     auto found = co_await authenticate_token(token, std::move(own));
     if (found) co_return std::move(found->user);
     // A store that does not answer says nothing of the token.
-    if (found.error().code == base::Code::kUnavailable) co_return found.error();
+    if (found.error().code == base::Code::kUnavailable ||
+        found.error().code == base::Code::kResourceExhausted)
+        co_return found.error();
     LOG_DEBUG("apiserver", "rejected a bearer token: {}", found.error().message);
     co_return known.error();
 }

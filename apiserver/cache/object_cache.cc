@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "apiserver/cache/stored_object.h"
+#include "apiserver/flow/phase.h"
 #include "base/log.h"
 #include "kvstore/mvcc/record.h"
 #include "schema/conversion/conversion.h"
@@ -103,6 +104,10 @@ void ObjectCache::clear() {
         if (subscribers_.contains(place)) subscriber->on_reset();
 }
 
+void ObjectCache::stretch_history() {
+    stretched_until_ = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+}
+
 void ObjectCache::subscribe(Subscriber* subscriber, std::string_view topic) {
     subscriber->place_ = {topic_hash(topic), ++subscriptions_};
     subscribers_.emplace(subscriber->place_, subscriber);
@@ -110,6 +115,20 @@ void ObjectCache::subscribe(Subscriber* subscriber, std::string_view topic) {
 
 void ObjectCache::unsubscribe(Subscriber* subscriber) {
     subscribers_.erase(subscriber->place_);
+}
+
+std::string_view ObjectCache::namespace_topic(std::string_view key) const {
+    return key.substr(0, key.find('/', resource_.storage_prefix.size() + 1) + 1);
+}
+
+std::size_t ObjectCache::audience(std::string_view key) const {
+    std::size_t out = 0;
+    for (const auto topic : std::set{std::string_view(), namespace_topic(key), key}) {
+        const std::size_t hash = topic_hash(topic);
+        out += static_cast<std::size_t>(std::distance(
+            subscribers_.lower_bound({hash, 0}), subscribers_.lower_bound({hash, UINT64_MAX})));
+    }
+    return out;
 }
 
 void ObjectCache::find_subscribers(std::string_view topic, std::vector<Place>* out) const {
@@ -164,14 +183,15 @@ void ObjectCache::apply(const CacheEventPtr& event) {
     const std::string_view key = shown.key();
     content_.undecodable.erase(shown.key());
     replace(event->previous, event->object);
-    content_.recent.add(event, objects().size());
+    if (stretched_until_ && std::chrono::steady_clock::now() > *stretched_until_)
+        stretched_until_.reset();
+    content_.recent.add(event, objects().size(), stretched_until_.has_value());
     if (subscribers_.empty()) return;
 
     // Collected first: a subscriber may leave, or add one that begins after this event.
     std::vector<Place> told;
     find_subscribers("", &told);
-    // Without a namespace, the prefix is empty.
-    const auto prefix = key.substr(0, key.find('/', resource_.storage_prefix.size() + 1) + 1);
+    const auto prefix = namespace_topic(key);
     const auto node_before = event->previous ? event->previous->node() : std::string_view();
     for (const auto topic : {key, prefix, shown.node(), node_before})
         if (!topic.empty()) find_subscribers(topic, &told);
@@ -416,6 +436,7 @@ base::Awaitable<bool> CacheSet::reach(std::int64_t revision, base::Millis timeou
 
 base::Task<void> CacheSet::wait_for(std::int64_t revision, base::Millis timeout) {
     if (ready_ && revision_ >= revision) co_return base::Status();
+    const flow::PhaseScope phase(flow::Phase::kStore);
     // Another key than ours may have moved the store on: ask for word of where it stands.
     if (sequencer_ == nullptr)
         store_.request_progress();
@@ -428,6 +449,7 @@ base::Task<void> CacheSet::wait_for(std::int64_t revision, base::Millis timeout)
 }
 
 base::Task<std::int64_t> CacheSet::wait_fresh(base::Millis timeout) {
+    const flow::PhaseScope phase(flow::Phase::kStore);
     // A linearizable read of nothing: its header says how far the store is.
     etcdserverpb::RangeRequest request;
     request.set_key(std::string(kRoot));

@@ -74,12 +74,16 @@ class ObjectCache {
     bool events_since(std::int64_t revision, std::vector<CacheEventPtr>* out) const {
         return content_.recent.since(revision, out);
     }
+    // Keeps more events for the next minute, so that a watch that is behind can resume.
+    void stretch_history();
     // Subscribers have been told of everything up to this revision.
     std::int64_t progress() const { return progress_ == nullptr ? 0 : *progress_; }
     // `topic` narrows the events that it is told of, to at least those of an object's key, of a
     // namespace's key prefix, or of the pods of a node with that name. An event costs nothing for
     // subscribers to other topics.
     void subscribe(Subscriber* subscriber, std::string_view topic = {});
+    // How many subscribers a change to `key` goes to, apart from those of one node's pods.
+    std::size_t audience(std::string_view key) const;
     // Also while subscribers are being told of something.
     void unsubscribe(Subscriber* subscriber);
 
@@ -103,6 +107,8 @@ class ObjectCache {
   private:
     using Place = std::pair<std::size_t, std::uint64_t>;
     void replace(const CachedPtr& previous, const CachedPtr& object);
+    // The topic of a key's namespace; "" without one.
+    std::string_view namespace_topic(std::string_view key) const;
     void find_subscribers(std::string_view topic, std::vector<Place>* out) const;
 
     const api::ResourceInfo& resource_;
@@ -111,6 +117,7 @@ class ObjectCache {
     const std::int64_t* progress_;
     absl::btree_map<Place, Subscriber*> subscribers_;
     std::uint64_t subscriptions_ = 0;
+    std::optional<base::SteadyTime> stretched_until_;
 };
 
 // All caches and the watch that feeds them.

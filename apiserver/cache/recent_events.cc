@@ -23,13 +23,14 @@ void RecentEvents::begin(std::int64_t revision) {
     complete_since_ = revision;
 }
 
-void RecentEvents::add(CacheEventPtr event, std::size_t objects) {
+void RecentEvents::add(CacheEventPtr event, std::size_t objects, bool stretched) {
     bytes_ += event->shown().bytes().size();
     events_.push_back(std::move(event));
     constexpr std::size_t kBytesEach = 4096;
     const std::size_t grown = objects / 8;
-    while (events_.size() > std::max(kRecentEvents, grown) ||
-           bytes_ > std::max(kRecentBytes, grown * kBytesEach)) {
+    const std::size_t factor = stretched ? 8 : 1;
+    while (events_.size() > std::max(factor * kRecentEvents, grown) ||
+           bytes_ > std::max(factor * kRecentBytes, grown * kBytesEach)) {
         const auto& oldest = events_.front();
         bytes_ -= oldest->shown().bytes().size();
         complete_since_ = oldest->revision;

@@ -27,8 +27,8 @@ class RecentEvents {
     // Forgets all: what happened up to `revision` is unknown.
     void begin(std::int64_t revision);
     // A cache of many `objects` changes faster and takes longer to list, so its bounds grow:
-    // to one event and 4 KiB for every eight objects.
-    void add(CacheEventPtr event, std::size_t objects = 0);
+    // to one event and 4 KiB for every eight objects. `stretched` keeps eight times the least.
+    void add(CacheEventPtr event, std::size_t objects = 0, bool stretched = false);
     // Those after `revision`, oldest first; false when some of them are not known.
     bool since(std::int64_t revision, std::vector<CacheEventPtr>* out) const;
 

@@ -19,6 +19,8 @@ namespace {
 // admission, the CRD and APIService controllers, and the repair of Service IPs, which start then.
 constexpr const char* kHooksOfCaches[] = {"start-apiserver-admission-initializer",
                                           "generic-apiserver-start-informers",
+                                          "priority-and-fairness-config-consumer",
+                                          "priority-and-fairness-filter",
                                           "storage-readiness",
                                           "start-apiextensions-informers",
                                           "start-apiextensions-controllers",
@@ -31,9 +33,9 @@ constexpr const char* kHooksOfCaches[] = {"start-apiserver-admission-initializer
                                           "apiservice-openapi-controller"};
 // Those whose work is a step of bootstrap_cluster().
 constexpr const char* kHooksOfBootstrap[] = {
-    "start-system-namespaces-controller", "rbac/bootstrap-roles",
+    "start-system-namespaces-controller",           "rbac/bootstrap-roles",
     "scheduling/bootstrap-system-priority-classes", "bootstrap-controller",
-    "start-cluster-authentication-info-controller"};
+    "priority-and-fairness-config-producer",        "start-cluster-authentication-info-controller"};
 
 base::Registry& health_slis() {
     static auto* registry = new base::Registry;

@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "apiserver/flow/phase.h"
+#include "net/flush.h"
+
 namespace apiserver {
 
 net::Headers headers_of(const RequestContext& context, std::string_view content_type) {
@@ -28,49 +31,45 @@ net::Headers LongAnswer::begin() {
     std::string taken = fmt::format(",{},", context_->exchange->header("accept-encoding"));
     std::erase(taken, ' ');
     if (unsent_.size() < kLong || taken.find(",gzip,") == std::string::npos) return headers;
-    gzip_ = std::make_shared<net::Gzip>();
+    gzip_ = std::make_unique<net::Gzip>();
     headers.add("content-encoding", "gzip");
     headers.add("vary", "Accept-Encoding");
     return headers;
 }
 
-base::Awaitable<std::string> LongAnswer::take_unsent(bool is_last) {
-    if (gzip_ == nullptr) co_return std::exchange(unsent_, {});
-    auto start = [this, is_last](base::UniqueFunction<void(std::string)> resolve) {
-        context_->workers->submit(
-            [gzip = gzip_, bytes = std::exchange(unsent_, {}), is_last,
-             resolve = std::move(resolve)]() mutable { resolve(gzip->add(bytes, is_last)); });
-    };
-    co_return co_await base::suspend<std::string>(std::move(start));
+std::string LongAnswer::take_unsent(bool is_last) {
+    std::string bytes = std::exchange(unsent_, {});
+    if (gzip_ == nullptr) return bytes;
+    return gzip_->add(bytes, is_last);
 }
 
 base::Task<void> LongAnswer::add(std::string piece) {
     auto& exchange = *context_->exchange;
-    unsent_ = std::move(unsent_) + std::move(piece);
+    unsent_ = unsent_.empty() ? std::move(piece) : std::move(unsent_) + piece;
     if (!exchange.started()) {
         if (unsent_.size() < kLong) co_return base::Status();
         exchange.start(200, begin());
     }
-    std::string bytes = co_await take_unsent(false);
-    if (!bytes.empty()) CO_TRY_VOID(exchange.write(std::move(bytes)));
+    if (std::string bytes = take_unsent(false); !bytes.empty())
+        CO_TRY_VOID(exchange.write(std::move(bytes)));
+    net::flush(exchange);
+    const flow::PhaseScope phase(flow::Phase::kClient);
     co_return co_await exchange.drained(kLong / 2);
 }
 
-base::Task<void> LongAnswer::finish(std::string piece) {
+base::Status LongAnswer::finish(std::string_view piece) {
     auto& exchange = *context_->exchange;
-    unsent_ = std::move(unsent_) + std::move(piece);
-    net::Response whole;
-    whole.status = 200;
-    if (!exchange.started()) whole.headers = begin();
-    std::string bytes = co_await take_unsent(true);
+    unsent_ += piece;
     if (exchange.started()) {
-        CO_TRY_VOID(exchange.write(std::move(bytes)));
+        TRY_VOID(exchange.write(take_unsent(true)));
         exchange.finish();
-    } else {
-        whole.body = net::share(std::move(bytes));
-        exchange.respond(std::move(whole));
+        return {};
     }
-    co_return base::Status();
+    net::Response whole;
+    whole.headers = begin();
+    whole.body = net::share(take_unsent(true));
+    exchange.respond(std::move(whole));
+    return {};
 }
 
 }  // namespace apiserver

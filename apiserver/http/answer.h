@@ -13,7 +13,7 @@ namespace apiserver {
 net::Headers headers_of(const RequestContext& context, std::string_view content_type);
 
 // An answer with status 200 whose body is given piece by piece. One of kLong bytes or more is
-// compressed for clients that take gzip, by a worker.
+// compressed for clients that take gzip.
 class LongAnswer {
   public:
     static constexpr std::size_t kLong = 128 << 10;  // as upstream
@@ -23,17 +23,17 @@ class LongAnswer {
 
     // Returns when the client has taken most of it; Cancelled when it is gone.
     base::Task<void> add(std::string piece);
-    base::Task<void> finish(std::string piece);
+    base::Status finish(std::string_view piece);
 
   private:
     // Decides by what is in `unsent_` whether to compress.
     net::Headers begin();
-    base::Awaitable<std::string> take_unsent(bool is_last);
+    std::string take_unsent(bool is_last);
 
     std::shared_ptr<RequestContext> context_;
     std::string content_type_;
     std::string unsent_;
-    std::shared_ptr<net::Gzip> gzip_;
+    std::unique_ptr<net::Gzip> gzip_;
 };
 
 }  // namespace apiserver

@@ -9,6 +9,7 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/status.h"
+#include "apiserver/flow/phase.h"
 #include "apiserver/http/answer.h"
 #include "apiserver/http/partial_metadata.h"
 #include "apiserver/http/pretty.h"
@@ -82,6 +83,7 @@ kinds::TableOptions table_options(const RequestContext& context) {
 
 void respond_object(RequestContext& context, int status, const api::Message& object,
                     api::TypeMeta type) {
+    const flow::PhaseScope phase(flow::Phase::kEncoding);
     if (context.trail) context.trail->answered(object, type);
     const bool of_resource = context.resource != nullptr && type.kind == context.resource->kind;
     if (context.accepted.as == "Table" && of_resource) {
@@ -106,6 +108,7 @@ void respond_object(RequestContext& context, int status, const api::Message& obj
 }
 
 void respond_cached(RequestContext& context, const Cached& object) {
+    const flow::PhaseScope phase(flow::Phase::kEncoding);
     if (context.trail)
         context.trail->answered(*object.object(), {context.resource->api_version(),
                                                    std::string(context.resource->kind)});
@@ -128,6 +131,8 @@ bool may_have_happened(const RequestContext& context, const base::Error& error) 
 }  // namespace
 
 void respond_error(RequestContext& context, const base::Error& error) {
+    if (context.exchange->closed()) return;
+    context.failure = error.message;
     if (context.exchange->started()) return context.exchange->reset(net::ResetCode::kInternalError);
     api::meta::Status status = api::to_status(error);
     if (may_have_happened(context, error)) status.mutable_details()->clear_retryafterseconds();

@@ -19,6 +19,10 @@
 
 namespace apiserver {
 
+namespace flow {
+class Ticket;
+}
+
 // One request on its way through the handlers; owned by the coroutine that serves it.
 struct RequestContext {
     std::shared_ptr<net::Exchange> exchange;
@@ -29,8 +33,10 @@ struct RequestContext {
     std::vector<std::string> warnings;            // become Warning headers
     api::JsonProblems body_problems;              // keys that its YAML has twice
     base::WorkerPool* workers = nullptr;          // for what would hold the API loop up
-    std::shared_ptr<audit::Trail> trail;          // null when it is in no audit log
-    std::chrono::nanoseconds webhook_time{0};     // spent waiting for admission webhooks
+    std::shared_ptr<flow::Ticket> ticket;
+    std::string failure;                       // the message of its error response
+    std::shared_ptr<audit::Trail> trail;       // null when it is in no audit log
+    std::chrono::nanoseconds webhook_time{0};  // spent waiting for admission webhooks
     std::chrono::nanoseconds queue_time{0};
     // The name and duration of its first admission webhook calls.
     std::vector<std::pair<std::string, std::chrono::nanoseconds>> webhook_calls;

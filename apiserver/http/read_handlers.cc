@@ -2,125 +2,14 @@
 
 #include <fmt/format.h>
 
-#include <boost/json.hpp>
-
-#include "api/codec/envelope.h"
-#include "api/codec/json.h"
-#include "api/codec/wire.h"
-#include "api/codec/yaml.h"
 #include "api/status.h"
-#include "apiserver/http/answer.h"
 #include "apiserver/http/handlers.h"
-#include "apiserver/http/partial_metadata.h"
-#include "apiserver/http/pretty.h"
 #include "apiserver/operations/read.h"
 #include "apiserver/operations/selection.h"
 #include "apiserver/server.h"
 #include "kinds/kind_rules.h"
-#include "kinds/table.h"
 
 namespace apiserver {
-
-namespace {
-
-// Long answers are made in pieces of this size. Others are served between them: who asks for
-// something small waits for one piece of each of them.
-constexpr std::size_t kPiece = 64 << 10;
-
-// `always`: a page that is the last says so, too, as those of custom objects do.
-std::string list_meta_json(const ListPage& page, bool always = false) {
-    boost::json::object meta{{"resourceVersion", std::to_string(page.revision)}};
-    if (always || !page.continue_token.empty()) meta["continue"] = page.continue_token;
-    if (page.remaining > 0) meta["remainingItemCount"] = page.remaining;
-    return boost::json::serialize(meta);
-}
-
-// JSON leaves piece by piece, as fast as the client reads: the whole never lies in memory. YAML has
-// its keys in order, and leaves as a whole.
-base::Task<void> respond_json_list(std::shared_ptr<RequestContext> context, ListPage page,
-                                   api::TypeMeta type) {
-    const bool yaml = context->accepted.format == Format::kYaml;
-    const bool pretty = !yaml && is_pretty(*context);
-    const bool plain =
-        kinds::rules_of(*context->resource).facts().unstructured && context->accepted.as.empty();
-    LongAnswer answer(context, yaml ? context->accepted.content_type() : "application/json");
-    Indenter indenter;
-    std::string out = "{\"kind\":\"" + type.kind + "\",\"apiVersion\":\"" + type.api_version +
-                      "\",\"metadata\":" + list_meta_json(page, plain) + ",\"items\":[";
-    // Upstream omits these from the items of built-in lists, and typed clients compare objects.
-    const std::string type_fields = fmt::format(R"({{"kind":"{}","apiVersion":"{}",)",
-                                                context->resource->kind, type.api_version);
-    const char* separator = "";
-    for (const auto& item : page.items) {
-        if (out.size() >= kPiece && !yaml) {
-            if (pretty) out = indenter.add(out);
-            CO_TRY_VOID(co_await answer.add(std::move(out)));
-            out.clear();
-        }
-        out += std::exchange(separator, ",");
-        if (!context->accepted.as.empty()) {
-            out += kinds::partial_metadata_json(*item->object());
-        } else if (const auto json = item->json(); !plain && json->starts_with(type_fields)) {
-            out += '{';
-            out.append(*json, type_fields.size());
-        } else {
-            out += *json;
-        }
-    }
-    out += "]}";
-    if (yaml) {
-        CO_TRY(const auto value, api::parse_json(out, 2 * api::kMaxJsonDepth));
-        co_return co_await answer.finish(api::to_yaml(value));
-    }
-    if (pretty) out = indenter.add(out);
-    out += '\n';
-    co_return co_await answer.finish(std::move(out));
-}
-
-// The envelope begins with the size of all, so it is answered as a whole.
-base::Task<void> respond_protobuf_list(std::shared_ptr<RequestContext> context, ListPage page,
-                                       api::TypeMeta type) {
-    api::meta::ListMeta meta;
-    meta.set_resourceversion(std::to_string(page.revision));
-    if (!page.continue_token.empty()) meta.set_continue_(page.continue_token);
-    if (page.remaining > 0) meta.set_remainingitemcount(page.remaining);
-    // Lists are the same two fields everywhere: ListMeta and items.
-    std::string raw;
-    api::wire::append_field(&raw, 1, meta.SerializeAsString());
-    std::size_t rest_at = kPiece;
-    for (const auto& item : page.items) {
-        if (raw.size() >= rest_at) {
-            CO_TRY_VOID(co_await base::sleep_for(base::Millis(0)));
-            rest_at = raw.size() + kPiece;
-        }
-        api::wire::append_field(&raw, 2,
-                                context->accepted.as.empty()
-                                    ? item->message()
-                                    : partial_metadata_message(*item->object()));
-    }
-    LongAnswer answer(context, context->accepted.content_type());
-    co_return co_await answer.finish(api::encode_envelope_raw(type, raw));
-}
-
-}  // namespace
-
-base::Task<void> respond_list(std::shared_ptr<RequestContext> context, ListPage page) {
-    api::TypeMeta type{context->resource->api_version(), context->resource->list_kind()};
-    if (context->trail) context->trail->answered_list(page.items, type, list_meta_json(page));
-    if (context->accepted.as == "Table") {
-        std::vector<api::ObjectPtr> objects;
-        for (const auto& item : page.items)
-            objects.push_back(item->object());
-        LongAnswer answer(context, "application/json");
-        std::string table = kinds::table_json(*context->resource, objects, list_meta_json(page),
-                                              table_options(*context));
-        co_return co_await answer.finish(std::move(table));
-    }
-    if (!context->accepted.as.empty()) type = {"meta.k8s.io/v1", "PartialObjectMetadataList"};
-    if (context->accepted.format == Format::kProtobuf)
-        co_return co_await respond_protobuf_list(context, std::move(page), std::move(type));
-    co_return co_await respond_json_list(context, std::move(page), std::move(type));
-}
 
 namespace {
 
@@ -207,7 +96,11 @@ base::Result<ListQuery> list_query(const RequestContext& context) {
 
 base::Task<void> handle_list(ApiServer& server, std::shared_ptr<RequestContext> context) {
     CO_TRY(auto query, list_query(*context));
-    CO_TRY(auto page, co_await list_objects(server.registry(), std::move(query)));
+    // Other objects are converted one at a time, as the response is encoded.
+    const bool converts_first =
+        context->resource->converted_by_webhook || context->resource->storage_prefix.empty();
+    const auto list = converts_first ? list_objects : list_stored;
+    CO_TRY(auto page, co_await list(server.registry(), std::move(query)));
     CO_TRY_VOID(check_list_form(*context));
     co_return co_await respond_list(context, std::move(page));
 }

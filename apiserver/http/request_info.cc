@@ -49,6 +49,17 @@ bool RequestInfo::flag(std::string_view key) const {
     return value && *value != "0" && !net::equals_ignoring_case(*value, "false");
 }
 
+bool is_long_running(const RequestInfo& info) {
+    constexpr std::string_view kStreams[] = {"attach", "exec", "log", "portforward", "proxy"};
+    return info.is_resource && (info.verb == "watch" || info.verb == "proxy" ||
+                                std::ranges::count(kStreams, info.subresource) > 0);
+}
+
+bool is_health_check(const RequestInfo& info) {
+    const std::string_view root = std::string_view(info.path).substr(0, info.path.find('/', 1));
+    return root == "/healthz" || root == "/livez" || root == "/readyz";
+}
+
 base::Result<RequestInfo> parse_request(std::string_view method, std::string_view target) {
     RequestInfo info;
     const auto question = target.find('?');

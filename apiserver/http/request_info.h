@@ -35,6 +35,11 @@ struct RequestInfo {
     bool flag(std::string_view key) const;
 };
 
+// Watches, exec, attach, logs, port forwarding and proxies. They have no timeout.
+bool is_long_running(const RequestInfo& info);
+// /healthz, /livez, /readyz and the paths below them.
+bool is_health_check(const RequestInfo& info);
+
 // `target` is the raw request target. InvalidArgument for a path with a broken escape.
 base::Result<RequestInfo> parse_request(std::string_view method, std::string_view target);
 

@@ -90,10 +90,6 @@ SeriesKey series_key(const RequestMetrics::Call& call) {
     return key;
 }
 
-bool is_long_running(const RequestInfo& info) {
-    return info.verb == "watch" || is_connect(info.subresource);
-}
-
 // Whether the server rejected or abandoned the request to protect itself. Disruption budgets,
 // webhooks and proxied servers return the same codes for reasons of their own.
 bool is_termination(const RequestContext& context) {

@@ -114,10 +114,12 @@ base::Task<void> handle_watch(ApiServer& server, std::shared_ptr<RequestContext>
     auto opened = CacheWatch::open(server.watches(), server.caches().of(*context->resource),
                                    server.caches().revision(), std::move(options));
     CO_TRY(const WatchSink sink, co_await open_sink(context));
-    if (opened && sink.socket)
+    if (opened && sink.socket) {
+        const base::Charging nobody(nullptr);  // it outlives the request
         boost::asio::co_spawn(server.loop().context(), listen(sink.socket, *opened),
                               [](const std::exception_ptr&) {});
-    co_await stream_watch(server.watches(), context, sink, std::move(opened));
+    }
+    co_await stream_watch(server, context, sink, std::move(opened));
     co_return base::Status();
 }
 

@@ -5,7 +5,10 @@
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/status.h"
+#include "apiserver/flow/flow_control.h"
+#include "apiserver/flow/ticket.h"
 #include "apiserver/http/partial_metadata.h"
+#include "apiserver/server.h"
 #include "kinds/table.h"
 #include "net/flush.h"
 
@@ -14,9 +17,6 @@ namespace {
 
 // No further event is encoded while more than this waits for the client.
 constexpr std::size_t kMaxUnsent = 64 << 10;
-// One turn of a busy loop brings more changes than that. So a watch with a backlog of changes
-// flushes its connection itself, this often in a turn. The initial state yields to other requests.
-constexpr int kFlushesPerTurn = 64;
 
 const char* type_name(WatchItem::Type type) {
     static constexpr const char* kNames[] = {"ADDED", "MODIFIED", "DELETED", "BOOKMARK"};
@@ -34,20 +34,22 @@ api::ObjectPtr bookmark_object(const api::ResourceInfo& resource, const WatchIte
 
 // It is owned by its running pump(), or, while the watch is idle, by the watch's wake function.
 // Every watch ends, which breaks that cycle.
-class WatchResponse {
+class WatchResponse final : public flow::Consumer {
   public:
     WatchResponse(WatchSet& set, RequestContext& context, WatchSink sink)
-        : set_(set),
+        : Consumer(context.ticket->watch_payer()),
+          set_(set),
           sink_(std::move(sink)),
           trail_(std::move(context.trail)),
           long_running_(std::move(context.long_running)),
-          is_protobuf_(context.accepted.format == Format::kProtobuf) {
+          is_protobuf_(context.accepted.format == Format::kProtobuf),
+          is_own_(context.ticket->is_own()) {
         if (context.accepted.as == "Table")
             table_ = std::make_unique<kinds::TableOptions>(table_options(context));
         else
             is_partial_ = !context.accepted.as.empty();
     }
-    ~WatchResponse() {
+    ~WatchResponse() override {
         if (trail_) trail_->end();
     }
     WatchResponse(const WatchResponse&) = delete;
@@ -55,13 +57,25 @@ class WatchResponse {
 
     void attach(std::shared_ptr<CacheWatch> watch) {
         watch_ = std::move(watch);
-        watch_->offer_to([this](const WatchItem& item) { return has_room() && send(item); });
+        watch_->offer_to([this](const WatchItem& item) {
+            if (!has_room() || !may_run()) return false;
+            const base::Charging charging(shared_from_this());
+            return send(item);
+        });
+        // A client that does not read would keep pump() waiting for ever.
+        watch_->on_end([this] {
+            if (waits_for_client_)
+                enqueue([this] {
+                    if (!watch_->has_items()) finish(watch_->ended());
+                });
+        });
         sink_.exchange->on_close([weak = std::weak_ptr(watch_)] {
             if (const auto open = weak.lock()) open->cancel();
         });
     }
 
     void finish(const base::Status& why) {
+        if (std::exchange(finished_, true)) return;
         if (!why) {
             const auto status = api::to_status(why.error());
             const api::TypeMeta type{"v1", "Status"};
@@ -78,36 +92,55 @@ class WatchResponse {
             sink_.exchange->finish();
     }
 
-    // Sends until the watch is idle or over.
-    static base::Awaitable<void> pump(std::shared_ptr<WatchResponse> self) {
+    // Sends until the watch is idle or over. With `initial_only`, later items get a task of their
+    // own.
+    static base::Awaitable<void> pump(std::shared_ptr<WatchResponse> self, bool initial_only) {
         CacheWatch& watch = *self->watch_;
-        int flushes_left = 0;
+        if (!initial_only) base::charge_to(self);
         while (!self->failed_) {
+            if (!self->has_room()) net::flush(*self->sink_.exchange);
+            if (self->finished_) co_return;
+            if (!watch.has_items() && !watch.is_idle()) break;
+            if (watch.is_idle()) co_return watch.when_ready([self](int) { self->resume(); });
+            if (initial_only && !watch.is_starting()) co_return self->resume();
             if (!self->has_room()) {
+                const flow::PhaseScope phase(flow::Phase::kClient);
+                self->waits_for_client_ = true;
                 const auto drained = co_await self->sink_.exchange->drained(kMaxUnsent / 2);
+                self->waits_for_client_ = false;
                 if (!drained) co_return;
-                flushes_left = kFlushesPerTurn;
-            }
-            if (watch.is_idle()) {
-                watch.when_ready([self](int) { self->set_.tasks().spawn("watch", resume(self)); });
-                co_return;
-            }
-            auto item = co_await watch.next();
-            if (!item) break;
-            while (item && self->send(*item)) {
-                if (!self->has_room() && item->kept && flushes_left-- > 0)
-                    net::flush(*self->sink_.exchange);
-                item = self->has_room() ? watch.take() : std::nullopt;
+            } else if (base::turn_is_over()) {
+                co_await base::yield();
+            } else if (const auto item = watch.take()) {
+                self->send(*item);
+            } else if (watch.has_items()) {
+                co_await watch.prepare();
             }
         }
         self->finish(watch.ended());
     }
 
+    flow::Holding holding() const override {
+        // The watch, its selectors and its stream, as measured.
+        constexpr std::size_t kIdleBytes = 3 << 10;
+        const std::size_t backlog = watch_->backlog_bytes();
+        const bool is_cheap = backlog > kMaxUnsent && !is_own_;
+        return {kIdleBytes + backlog, is_cheap ? flow::RetryCost::kLow : flow::RetryCost::kHigh};
+    }
+
+    void shed() override {
+        unlink();
+        ++payer_.usage->current.rejected;
+        watch_->cut_off();
+    }
+
   private:
-    static base::Awaitable<void> resume(std::shared_ptr<WatchResponse> self) {
-        // Off the stack of the watch, which this may destroy.
-        co_await boost::asio::post(boost::asio::use_awaitable);
-        co_await pump(std::move(self));
+    // In a later turn, and so off the stack of the watch, which pump() may destroy.
+    void resume() {
+        enqueue([this] {
+            set_.tasks().spawn(
+                "watch", pump(std::static_pointer_cast<WatchResponse>(shared_from_this()), false));
+        });
     }
 
     bool has_room() const { return sink_.exchange->queued_bytes() <= kMaxUnsent; }
@@ -147,6 +180,7 @@ class WatchResponse {
     bool write(net::SharedBytes frame) {
         constexpr std::size_t kLengthPrefix = 4;  // a WebSocket message has its own length
         if (failed_) return false;
+        payer_.usage->current.bytes += static_cast<double>(frame->size());
         if (!sink_.socket)
             failed_ = !sink_.exchange->write(std::move(frame));
         else if (is_protobuf_)
@@ -166,18 +200,22 @@ class WatchResponse {
     std::unique_ptr<kinds::TableOptions> table_;  // null unless the client wants a table
     bool is_protobuf_;
     bool is_partial_ = false;
+    bool is_own_;
     bool failed_ = false;
+    bool finished_ = false;
+    bool waits_for_client_ = false;
 };
 
 }  // namespace
 
-base::Awaitable<void> stream_watch(WatchSet& set, std::shared_ptr<RequestContext> context,
+base::Awaitable<void> stream_watch(ApiServer& server, std::shared_ptr<RequestContext> context,
                                    WatchSink sink,
                                    base::Result<std::shared_ptr<CacheWatch>> watch) {
-    auto response = std::make_shared<WatchResponse>(set, *context, std::move(sink));
+    auto response = std::make_shared<WatchResponse>(server.watches(), *context, std::move(sink));
     if (!watch) co_return response->finish(watch.error());
     response->attach(std::move(*watch));
-    co_await WatchResponse::pump(std::move(response));
+    server.flow().add_watch(*response);
+    co_await WatchResponse::pump(std::move(response), true);
 }
 
 }  // namespace apiserver

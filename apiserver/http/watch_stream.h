@@ -9,6 +9,8 @@
 
 namespace apiserver {
 
+class ApiServer;
+
 // Where the events go: into the response body one after the other, or each into a message of a
 // WebSocket, as browsers ask for them.
 struct WatchSink {
@@ -16,10 +18,11 @@ struct WatchSink {
     std::shared_ptr<net::WebSocket> socket;   // null: the body
 };
 
-// Sends `watch`, or its error, and ends the response when the watch is over. Returns as soon as
-// the watch is idle, so that the request's coroutines and context are freed; later items are sent
-// by callbacks and by tasks of `set`. Takes over the context's audit trail.
-base::Awaitable<void> stream_watch(WatchSet& set, std::shared_ptr<RequestContext> context,
+// Sends `watch`, or its error, and ends the response when the watch is over. Returns when the
+// initial items have been sent, so that the request's seats, coroutines and context are freed;
+// later items are sent by callbacks and by tasks of the server's WatchSet. Takes over the context's
+// audit trail.
+base::Awaitable<void> stream_watch(ApiServer& server, std::shared_ptr<RequestContext> context,
                                    WatchSink sink, base::Result<std::shared_ptr<CacheWatch>> watch);
 
 }  // namespace apiserver

@@ -8,6 +8,7 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/status.h"
+#include "apiserver/flow/ticket.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/http/routes.h"
 #include "apiserver/operations/patch.h"
@@ -70,6 +71,11 @@ base::Status check_options(const RequestContext& context) {
 
 namespace {
 
+base::Task<std::string> receive_body(std::shared_ptr<RequestContext> context) {
+    const flow::PhaseScope phase(flow::Phase::kBody);
+    co_return co_await context->exchange->read_body(kMaxBody);
+}
+
 struct Converted {
     std::string json;
     api::JsonProblems duplicates;
@@ -96,11 +102,12 @@ base::Task<Converted> yaml_to_json(base::WorkerPool* workers, std::string body) 
 
 base::Task<std::string> read_write(std::shared_ptr<RequestContext> context) {
     CO_TRY_VOID(check_options(*context));
-    auto body = co_await context->exchange->read_body(kMaxBody);
+    auto body = co_await receive_body(context);
     if (!body && body.error().code == base::Code::kResourceExhausted)
         co_return api::request_entity_too_large("limit is " + std::to_string(kMaxBody));
     const auto type = media_type(context->exchange->header("content-type"));
     if (!body || body->empty()) co_return body;
+    CO_TRY_VOID(co_await context->ticket->admit_body(body->size()));
     if (type == "application/yaml" || type == kApplyType) {
         CO_TRY(auto converted, co_await yaml_to_json(context->workers, std::move(*body)));
         context->body_problems = std::move(converted.duplicates);

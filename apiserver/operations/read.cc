@@ -7,7 +7,9 @@
 #include "api/status.h"
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/custom/converter.h"
+#include "apiserver/flow/phase.h"
 #include "apiserver/operations/components.h"
+#include "apiserver/operations/scan.h"
 #include "apiserver/operations/selection.h"
 #include "base/bytes.h"
 
@@ -82,6 +84,7 @@ base::Error expired_token(ContinueToken token) {
 // A page as it was at a revision, straight from the store.
 base::Task<ListPage> list_at(Registry& registry, const api::ResourceInfo* resource,
                              Selection selection, std::int64_t limit, ContinueToken token) {
+    const flow::PhaseScope phase(flow::Phase::kStore);
     ListPage page;
     auto& cache = registry.caches().of(*resource);
     const std::string prefix = selection.prefix();
@@ -103,6 +106,7 @@ base::Task<ListPage> list_at(Registry& registry, const api::ResourceInfo* resour
         page.revision = token.revision > 0 ? token.revision : answer->header().revision();
         token.revision = page.revision;
         for (int i = 0; i < answer->kvs_size(); ++i) {
+            if (base::turn_is_over()) co_await base::yield();
             auto* kv = answer->mutable_kvs(i);
             from = kv->key() + '\0';
             // What the cache has is decoded, or converted, already.
@@ -130,36 +134,36 @@ base::Task<ListPage> list_at(Registry& registry, const api::ResourceInfo* resour
 using Undone = std::map<std::string_view, CachedPtr>;
 
 // A page from the cache, from the key `from` on, with the changes in `undone` taken back.
-ListPage page_of(const ObjectCache& cache, const Selection& selection, std::int64_t limit,
-                 std::int64_t revision, const std::string& from, const Undone& undone) {
+base::Awaitable<ListPage> page_of(const ObjectCache* cache, Selection selection, std::int64_t limit,
+                                  std::int64_t revision, std::string from, Undone undone) {
     ListPage page;
     page.revision = revision;
-    const auto add = [&](const CachedPtr& object) {
-        if (limit > 0 && std::ssize(page.items) == limit) {
-            page.continue_token =
-                encode_token({revision, object->key().substr(selection.prefix().size())});
-            return false;
-        }
-        page.items.push_back(object);
-        return true;
-    };
-    auto old = undone.begin();
-    const auto add_old_before = [&](const std::string* key) {
-        for (; old != undone.end() && (key == nullptr || old->first < *key); ++old)
-            if (old->second && selection.matches(*old->second) && !add(old->second)) return false;
-        return true;
-    };
-    const auto add_current = [&](const CachedPtr& object) {
-        return add_old_before(&object->key()) && (undone.contains(object->key()) || add(object));
-    };
-    selection.for_each(cache, add_current, from);
-    if (page.continue_token.empty()) add_old_before(nullptr);
-    if (page.continue_token.empty() || !selection.everything()) return page;
-    page.remaining =
-        static_cast<std::int64_t>(cache.count(selection.prefix(), from)) - std::ssize(page.items);
-    for (const auto& [key, object] : undone)
-        page.remaining += (object ? 1 : 0) - (cache.find(key) ? 1 : 0);
-    return page;
+    // One more than the limit tells where the next page begins.
+    const std::size_t most =
+        limit > 0 ? static_cast<std::size_t>(limit) + 1 + undone.size() : SIZE_MAX;
+    Scan scan = begin_scan(*cache, selection, from, most);
+    std::int64_t total = 0;
+    if (selection.everything() && limit > 0 &&
+        std::ssize(scan.objects) + std::ssize(undone) > limit) {
+        total = static_cast<std::int64_t>(cache->count(selection.prefix(), from));
+        for (const auto& [key, object] : undone)
+            total += (object ? 1 : 0) - (cache->find(key) ? 1 : 0);
+    }
+    page.items = co_await finish_scan(std::move(scan), &selection, most);
+    if (!undone.empty()) {
+        std::erase_if(page.items,
+                      [&](const CachedPtr& now) { return undone.contains(now->key()); });
+        const auto unchanged = std::ssize(page.items);
+        for (const auto& [key, old] : undone)
+            if (old && selection.matches(*old)) page.items.push_back(old);
+        std::ranges::inplace_merge(page.items, page.items.begin() + unchanged, {}, &Cached::key);
+    }
+    if (limit == 0 || std::ssize(page.items) <= limit) co_return page;
+    const std::string& next = page.items[static_cast<std::size_t>(limit)]->key();
+    page.continue_token = encode_token({revision, next.substr(selection.prefix().size())});
+    page.items.resize(static_cast<std::size_t>(limit));
+    page.remaining = std::max<std::int64_t>(total - limit, 0);
+    co_return page;
 }
 
 // A page as it was at a revision: from the cache, if that still has the changes since.
@@ -184,7 +188,8 @@ base::Task<ListPage> list_past(Registry& registry, const api::ResourceInfo* reso
         if (const auto& key = event->shown().key();
             key >= from && key.starts_with(selection.prefix()))
             undone.try_emplace(key, event->previous);
-    co_return page_of(cache, selection, limit, token.revision, from, undone);
+    co_return co_await page_of(&cache, std::move(selection), limit, token.revision, from,
+                               std::move(undone));
 }
 
 base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selection selection) {
@@ -219,7 +224,9 @@ base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selectio
         !query.name.empty() && (!query.resource->namespaced || !query.namespace_name.empty());
     CO_TRY_VOID(
         cache.check_decodable(one_object ? selection.prefix() + query.name : selection.prefix()));
-    co_return page_of(cache, selection, options.limit, registry.caches().revision(), "", {});
+    auto page =
+        page_of(&cache, std::move(selection), options.limit, registry.caches().revision(), "", {});
+    co_return co_await std::move(page);
 }
 
 base::Task<ListPage> list_components(Registry& registry, ListQuery query) {

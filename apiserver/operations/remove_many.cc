@@ -1,6 +1,7 @@
 #include "apiserver/operations/remove_many.h"
 
 #include "api/status.h"
+#include "apiserver/flow/phase.h"
 #include "client/batch.h"
 
 namespace apiserver {
@@ -23,6 +24,7 @@ base::Task<void> remove_many(Registry& registry, const api::ResourceInfo* resour
                              std::vector<CachedPtr> items, RemoveOptions options,
                              WriteContext context) {
     for (std::size_t i = 0; i < items.size();) {
+        CO_TRY_VOID(flow::check_deadline());
         std::vector<base::Task<void>> some;
         for (; i < items.size() && some.size() < api::kWritesAtOnce; ++i)
             some.push_back(remove_one(registry, resource, items[i], options, context));

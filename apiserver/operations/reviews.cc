@@ -72,6 +72,8 @@ base::Task<void> token_review(Authenticate authenticate, api::authentication::To
         co_return api::bad_request("token is required for TokenReview in authentication");
     std::vector<std::string> audiences(spec.audiences().begin(), spec.audiences().end());
     auto found = co_await authenticate(spec.token(), std::move(audiences));
+    // Overload says nothing about the token, and callers cache the result.
+    if (!found && found.error().code == base::Code::kResourceExhausted) co_return found.error();
     auto* status = review->mutable_status();
     status->Clear();
     if (found) {

@@ -92,18 +92,14 @@ std::string Selection::topic() const {
     return in_namespace_ ? prefix_ : "";
 }
 
-void Selection::for_each(const ObjectCache& cache, const ObjectCache::Visit& visit,
-                         std::string_view from) const {
-    const auto filtered = [&](const CachedPtr& object) {
-        return !matches(*object) || visit(object);
-    };
+void Selection::for_each_candidate(const ObjectCache& cache, const ObjectCache::Visit& visit,
+                                   std::string_view from) const {
     if (is_one_key()) {
-        if (const auto object = cache.find(topic()); object && object->key() >= from)
-            filtered(object);
+        if (const auto object = cache.find(topic()); object && object->key() >= from) visit(object);
     } else if (node_ && !node_->empty()) {
-        cache.for_each_on_node(*node_, prefix_, filtered, from);
+        cache.for_each_on_node(*node_, prefix_, visit, from);
     } else {
-        cache.for_each(prefix_, filtered, from);
+        cache.for_each(prefix_, visit, from);
     }
 }
 

@@ -26,9 +26,9 @@ class Selection {
     bool is_one_key() const { return !name_.empty() && !spans_namespaces_; }
     // For ObjectCache::subscribe().
     std::string topic() const;
-    // Visits the objects that match, in key order from `from` on, through the narrowest index.
-    void for_each(const ObjectCache& cache, const ObjectCache::Visit& visit,
-                  std::string_view from = {}) const;
+    // Visits the objects that may match, in key order from `from` on, through the narrowest index.
+    void for_each_candidate(const ObjectCache& cache, const ObjectCache::Visit& visit,
+                            std::string_view from = {}) const;
     // Of an object as it is stored.
     bool matches(const Cached& object) const;
     // Where a webhook converts objects, only the version that is asked for has the fields to select

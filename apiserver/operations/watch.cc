@@ -17,10 +17,7 @@ base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(WatchSet& set, Object
     std::vector<CacheEventPtr> missed;
     if (o.since == 0 || o.initial_events) {
         TRY_VOID(cache.check_decodable(o.selection.prefix()));
-        o.selection.for_each(cache, [&](const CachedPtr& object) {
-            watch->queue_.push_back({{WatchItem::Type::kAdded, object}});
-            return true;
-        });
+        watch->state_ = begin_scan(cache, o.selection);
         if (o.initial_events)
             watch->queue_.push_back({{WatchItem::Type::kBookmark, nullptr, revision, true}});
     } else if (cache.events_since(o.since, &missed)) {
@@ -52,7 +49,7 @@ base::SteadyTime CacheWatch::next_due(base::SteadyTime now) const {
 
 void CacheWatch::add_bookmark() {
     WatchItem item{WatchItem::Type::kBookmark, nullptr, cache_.progress()};
-    if (!queue_.empty() || !offer(item)) push(std::move(item));
+    if (has_items() || !offer(item)) push(std::move(item));
 }
 
 CacheWatch::~CacheWatch() {
@@ -84,7 +81,7 @@ void CacheWatch::on_event(const CacheEventPtr& event) {
     auto item = select(*event);
     if (!item) return;
     const bool defer = waiting_ && reader_ && (deferred_ || set_.should_defer(*event));
-    if (defer || !queue_.empty() || !offer(*item)) push(std::move(*item), defer);
+    if (defer || has_items() || !offer(*item)) push(std::move(*item), defer);
 }
 
 void CacheWatch::deliver() {
@@ -112,17 +109,49 @@ void CacheWatch::push(WatchItem item, bool defer) {
     constexpr std::size_t kMaxDeferredBytes = 64 << 10;
     if (over_) return;
     const std::size_t bytes = item.object ? item.object->bytes().size() : 0;
-    if (queue_.size() - initial_ >= kMaxQueued ||
-        (!queue_.empty() && queued_bytes_ + bytes > kMaxQueuedBytes)) {
-        queue_.clear();
-        return end(
-            base::Error(base::Code::kResourceExhausted, "the client reads the watch too slowly"));
-    }
     queued_bytes_ += bytes;
     if (item.object) item.kept = item.object->keep();
     queue_.push_back({std::move(item), bytes});
+    if (!lag_ && is_behind()) {
+        lag_ = std::make_unique<Lag>(set_.loop_);
+        lag_->timer.every(set_.lag_tick_, [this] { check_lag(); });
+        cache_.stretch_history();
+    }
     if (!defer || queued_bytes_ > kMaxDeferredBytes) return deliver();
     if (!std::exchange(deferred_, true)) set_.defer(weak_from_this());
+}
+
+// Early enough that the cache still has all the events that it has not sent.
+bool CacheWatch::is_behind() const {
+    return queue_.size() - initial_ > kRecentEvents / 2 || queued_bytes_ > kRecentBytes / 2;
+}
+
+void CacheWatch::check_lag() {
+    if (!is_behind()) return lag_.reset();
+    cache_.stretch_history();
+    ++lag_->ticks;
+    ++lag_->stalled_ticks;
+    const bool is_slow = lag_->stalled_ticks >= kMaxStalledTicks || lag_->ticks >= kMaxBehindTicks;
+    if (is_slow && (queue_.size() - initial_ > kMaxQueued || queued_bytes_ > kMaxQueuedBytes))
+        cut_off();
+}
+
+std::size_t CacheWatch::backlog_bytes() const {
+    return queued_bytes_ + queue_.size() * sizeof(Queued) +
+           state_.objects.capacity() * sizeof(CachedPtr);
+}
+
+void CacheWatch::cut_off() {
+    const bool lacks_state = is_starting() && (options_.since == 0 || options_.initial_events);
+    drop_backlog();
+    if (!lacks_state) return end({});
+    end(base::Error(base::Code::kResourceExhausted, "the client reads the watch too slowly"));
+}
+
+void CacheWatch::drop_backlog() {
+    queue_.clear();
+    state_ = {};
+    queued_bytes_ = initial_ = state_taken_ = staged_ = 0;
 }
 
 void CacheWatch::end(base::Status why) {
@@ -131,11 +160,13 @@ void CacheWatch::end(base::Status why) {
     ended_ = std::move(why);
     cache_.unsubscribe(this);
     set_.remove(this);
+    lag_.reset();
+    if (on_end_) std::exchange(on_end_, nullptr)();
     wake();
 }
 
 void CacheWatch::cancel() {
-    queue_.clear();
+    drop_backlog();
     end({});
 }
 
@@ -145,20 +176,42 @@ void CacheWatch::wake() {
 
 base::Awaitable<std::optional<WatchItem>> CacheWatch::next() {
     for (;;) {
-        while (queue_.empty() && !over_) {
+        while (is_idle()) {
             auto start = [this](base::UniqueFunction<void(int)> resolve) {
                 waiting_ = std::move(resolve);
             };
             co_await base::suspend<int>(std::move(start));
         }
         auto item = take();
-        if (item || (queue_.empty() && over_)) co_return item;
-        if (queue_.empty()) continue;
-        if (auto converted = co_await convert(); !converted) {
-            queue_.clear();
-            end(std::move(converted));
-        }
+        if (item || (!has_items() && over_)) co_return item;
+        if (has_items()) co_await prepare();
     }
+}
+
+base::Awaitable<void> CacheWatch::prepare() {
+    if (!state_.is_complete()) {
+        // A copy, so that the watch has items meanwhile and can be ended.
+        auto objects = co_await finish_scan(state_, &options_.selection);
+        if (state_.objects.empty()) co_return;
+        state_.objects = std::move(objects);
+        state_.checked = state_.objects.size();
+    } else if (auto converted = co_await convert(); !converted) {
+        drop_backlog();
+        end(std::move(converted));
+    }
+}
+
+void CacheWatch::stage_state() {
+    constexpr std::size_t kAtOnce = 100;
+    staged_ = std::min(kAtOnce, state_left());
+    initial_ += staged_;
+    const auto changes = queue_.begin();
+    for (std::size_t i = 0; i < staged_; ++i)
+        queue_.insert(changes,
+                      Queued{{WatchItem::Type::kAdded, std::move(state_.objects[state_taken_++])}});
+    if (state_left() > 0) return;
+    state_ = {};
+    state_taken_ = 0;
 }
 
 base::Task<void> CacheWatch::convert() {
@@ -183,6 +236,8 @@ std::optional<WatchItem> CacheWatch::take() {
 }
 
 std::optional<WatchItem> CacheWatch::pop() {
+    if (!state_.is_complete()) return std::nullopt;
+    if (staged_ == 0 && state_left() > 0) stage_state();
     if (queue_.empty()) return std::nullopt;
     WatchItem& first = queue_.front().item;
     if (const auto* resource = options_.resource) {
@@ -201,6 +256,8 @@ void CacheWatch::drop_front() {
     queued_bytes_ -= queue_.front().bytes;
     queue_.pop_front();
     if (initial_ > 0) --initial_;
+    if (staged_ > 0) --staged_;
+    if (lag_) lag_->stalled_ticks = 0;
 }
 
 }  // namespace apiserver

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "apiserver/cache/object_cache.h"
-#include "apiserver/operations/selection.h"
+#include "apiserver/operations/scan.h"
 #include "apiserver/operations/watch_set.h"
 
 namespace apiserver {
@@ -61,10 +61,18 @@ class CacheWatch final : public ObjectCache::Subscriber,
 
     // The next item. Nullopt when the watch is over: `ended()` says why. One caller at a time.
     base::Awaitable<std::optional<WatchItem>> next();
-    // The next item if there is one already that nobody has to convert.
+    // The next item, if it is ready.
     std::optional<WatchItem> take();
+    // Makes items ready when take() has returned none although has_items(): finishes selecting the
+    // initial state, or has objects converted.
+    base::Awaitable<void> prepare();
+    bool has_items() const { return !queue_.empty() || state_left() > 0; }
     // Whether next() would wait.
-    bool is_idle() const { return queue_.empty() && !over_; }
+    bool is_idle() const { return !has_items() && !over_; }
+    // Whether items remain from before it was opened.
+    bool is_starting() const { return initial_ > 0 || state_left() > 0; }
+    // The memory that its items keep. Other watches may share most of it.
+    std::size_t backlog_bytes() const;
     // Instead of next(), while it is idle: `wake` is called once, when it no longer is. It must
     // not destroy the watch.
     void when_ready(base::UniqueFunction<void(int)> wake) { waiting_ = std::move(wake); }
@@ -75,6 +83,11 @@ class CacheWatch final : public ObjectCache::Subscriber,
     void offer_to(Reader reader) { reader_ = std::move(reader); }
     // Ends a pending next(), too.
     void cancel();
+    // Drops its backlog and ends it. The client can resume from the last event that it got, so this
+    // is an error only while the initial state is incomplete.
+    void cut_off();
+    // `f` is called when it ends, and must not destroy it.
+    void on_end(base::UniqueFunction<void()> f) { on_end_ = std::move(f); }
     // Why it is over; OK for cancel().
     const base::Status& ended() const { return ended_; }
 
@@ -89,6 +102,12 @@ class CacheWatch final : public ObjectCache::Subscriber,
     // Offers what was deferred, and wakes the reader for the rest.
     void deliver();
     void drop_front();
+    void drop_backlog();
+    std::size_t state_left() const { return state_.objects.size() - state_taken_; }
+    // Moves the next objects of the initial state to the front of the queue.
+    void stage_state();
+    bool is_behind() const;
+    void check_lag();
     std::optional<WatchItem> select(const CacheEvent& event) const;
     // The first of the queue, if nobody has to convert it.
     std::optional<WatchItem> pop();
@@ -100,9 +119,12 @@ class CacheWatch final : public ObjectCache::Subscriber,
     void end(base::Status why);
     void wake();
 
-    // More changes than this unread, or more bytes of them as they are stored, and the watch is cut
-    // off: its client is too slow. What it was to read is dropped, so that a client that never
-    // reads holds no memory. The initial state does not count: it is the cache's own.
+    // A watch with more unread changes than this, or more bytes of them as they are stored, is cut
+    // off when its client has read nothing for kMaxStalledTicks, or has been behind for
+    // kMaxBehindTicks. So a burst of any size reaches a prompt client. The initial state does not
+    // count: it is the cache's own.
+    static constexpr int kMaxStalledTicks = 5;
+    static constexpr int kMaxBehindTicks = 60;
     static constexpr std::size_t kMaxQueued = 10000;
     static constexpr std::size_t kMaxQueuedBytes = 16 << 20;
     static constexpr base::Millis kBookmarkEvery{60'000};
@@ -118,6 +140,17 @@ class CacheWatch final : public ObjectCache::Subscriber,
     std::size_t queued_bytes_ = 0;
     // How many in the queue are of the beginning.
     std::size_t initial_ = 0;
+    Scan state_;  // the initial state
+    std::size_t state_taken_ = 0;
+    std::size_t staged_ = 0;  // how many in the queue are from state_
+    struct Lag {
+        explicit Lag(base::Loop& loop) : timer(loop) {}
+        base::Timer timer;
+        int ticks = 0;
+        int stalled_ticks = 0;
+    };
+    std::unique_ptr<Lag> lag_;  // while it is_behind()
+    base::UniqueFunction<void()> on_end_;
     base::SteadyTime began_;
     WatchSet::Place place_;
     base::UniqueFunction<void(int)> waiting_;

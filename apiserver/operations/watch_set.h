@@ -22,7 +22,9 @@ class WatchSet {
     // an event immediately. The others take turns, and send all that has collected by then.
     static constexpr std::size_t kImmediateWatches = 64;
 
-    explicit WatchSet(base::Loop& loop) : tasks_(loop), due_timer_(loop), pace_timer_(loop) {}
+    // `lag_tick` is the unit in which CacheWatch measures the time that a client is behind.
+    explicit WatchSet(base::Loop& loop, base::Millis lag_tick = base::Millis(1000))
+        : loop_(loop), lag_tick_(lag_tick), tasks_(loop), due_timer_(loop), pace_timer_(loop) {}
 
     std::size_t size() const { return due_.size(); }
     void cancel_if(const std::function<bool(const CacheWatch&)>& predicate);
@@ -45,6 +47,8 @@ class WatchSet {
     void defer(std::weak_ptr<CacheWatch> watch);
     void run_deferred();
 
+    base::Loop& loop_;
+    base::Millis lag_tick_;
     base::TaskGroup tasks_;
     absl::btree_map<Place, CacheWatch*> due_;
     std::uint64_t scheduled_ = 0;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "apiserver/flow/phase.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/links.h"
 #include "client/batch.h"
@@ -44,6 +45,7 @@ net::Headers headers_from(const net::ResponseStream& answer, const Passage& pass
 }
 
 base::Task<void> send_back(std::shared_ptr<net::Exchange> exchange, std::string piece) {
+    const flow::PhaseScope phase(flow::Phase::kClient);
     const auto bytes = net::share(std::move(piece));
     for (;;) {
         const auto sent = exchange->write(bytes);
@@ -57,11 +59,16 @@ base::Task<void> send_back(std::shared_ptr<net::Exchange> exchange, std::string 
     co_return base::Status();
 }
 
+base::Task<std::optional<std::string>> receive(std::shared_ptr<net::Exchange> exchange) {
+    const flow::PhaseScope phase(flow::Phase::kBody);
+    co_return co_await exchange->read_some();
+}
+
 // The client's bytes, until it has sent all or is gone.
 base::Task<void> upload(std::shared_ptr<net::Exchange> exchange,
                         std::shared_ptr<net::DuplexStream> server) {
     for (;;) {
-        CO_TRY(auto piece, co_await exchange->read_some());
+        CO_TRY(auto piece, co_await receive(exchange));
         if (!piece) break;
         CO_TRY_VOID(server->write(std::move(*piece)));
         CO_TRY_VOID(co_await server->drained(kMostUnsent));
@@ -243,7 +250,7 @@ base::Task<void> pass_on(std::shared_ptr<net::Exchange> exchange, Passage passag
         co_return co_await pass_upgrade(exchange, std::move(passage), loop);
     std::string body;
     for (;;) {
-        CO_TRY(auto piece, co_await exchange->read_some());
+        CO_TRY(auto piece, co_await receive(exchange));
         if (!piece) break;
         body += *piece;
         const bool is_long =

@@ -8,9 +8,11 @@
 #include "api/proto/scheduling_v1.pb.h"
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
+#include "apiserver/flow/defaults.h"
 #include "apiserver/registry/policy.h"
 #include "apiserver/server.h"
 #include "base/file.h"
+#include "base/log.h"
 #include "kinds/scheduling.h"
 
 namespace apiserver {
@@ -167,6 +169,12 @@ base::Task<void> bootstrap_cluster(ApiServer& server) {
     CO_TRY_VOID(co_await ensure_service_range(server.registry()));
     CO_TRY_VOID(co_await ensure_kubernetes_service(server));
     CO_TRY_VOID(co_await ensure_authentication_config(server));
+    // The server works without these, and an admission webhook may be rejecting them.
+    auto ensured = co_await flow::ensure_defaults(server.registry());
+    if (ensured) ensured = co_await flow::update_conditions(server.registry());
+    if (!ensured)
+        LOG_WARN("apiserver", "cannot update the objects of API Priority and Fairness: {}",
+                 ensured.error().message);
     co_return co_await server.endpoints().publish();
 }
 

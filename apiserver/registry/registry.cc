@@ -11,6 +11,7 @@
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/custom/converter.h"
 #include "apiserver/encryption/encrypting_store.h"
+#include "apiserver/flow/phase.h"
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/deletion.h"
 #include "apiserver/registry/field_managers.h"
@@ -155,6 +156,7 @@ base::Task<CachedPtr> Registry::get(const api::ResourceInfo& resource, std::stri
 }
 
 base::Task<CachedPtr> Registry::read_store(const api::ResourceInfo& resource, std::string key) {
+    const flow::PhaseScope phase(flow::Phase::kStore);
     pb::RangeRequest request;
     request.set_key(key);
     CO_TRY(auto answer, co_await store_.range(std::move(request)));
@@ -183,6 +185,7 @@ base::Task<std::optional<std::int64_t>> Registry::commit(const api::ResourceInfo
     compare->set_result(pb::Compare::EQUAL);
     compare->set_mod_revision(at_revision);
     txn.add_failure()->mutable_request_range()->set_key(std::move(key));
+    const flow::PhaseScope phase(flow::Phase::kStore);
     auto committing = term ? commit_in_term(store_, caches_, std::move(txn), std::move(*term))
                            : store_.txn(std::move(txn));
     CO_TRY(auto done, co_await std::move(committing));

@@ -147,10 +147,8 @@ TEST_F(CacheIndexes, ListsAndWatchesSelectWhatAScanDoes) {
                     watched[i][item->object->key()] = item->object->revision();
             }
             std::map<std::string, std::int64_t> listed;
-            selection(kCases[i]).for_each(cache_, [&](const CachedPtr& object) {
+            for (const auto& object : begin_scan(cache_, selection(kCases[i])).objects)
                 listed[object->key()] = object->revision();
-                return true;
-            });
             ASSERT_EQ(listed, scan(kCases[i])) << "case " << i;
             ASSERT_EQ(watched[i], listed) << "case " << i;
         }

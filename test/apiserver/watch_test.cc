@@ -7,6 +7,7 @@
 #include <boost/asio/detached.hpp>
 #include <boost/asio/use_future.hpp>
 #include <numeric>
+#include <thread>
 
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
@@ -75,8 +76,14 @@ class WatchTest : public testing::Test {
         return out;
     }
 
+    void run_until_over(const CacheWatch& watch) {
+        loop_.context().restart();
+        while (watch.has_items())
+            loop_.context().run_one();
+    }
+
     base::Loop loop_{"test"};
-    WatchSet watches_{loop_};
+    WatchSet watches_{loop_, base::Millis(1)};
 
   private:
     static base::Awaitable<void> read_into(CacheWatch& watch, int n, std::string* out) {
@@ -85,7 +92,7 @@ class WatchTest : public testing::Test {
             auto item = co_await watch.next();
             if (!out->empty()) *out += ", ";
             if (!item) {
-                *out += "over: " + watch.ended().error().message;
+                *out += "over: " + (watch.ended() ? "ok" : watch.ended().error().message);
                 co_return;
             }
             *out += kNames[static_cast<int>(item->type)];
@@ -149,18 +156,47 @@ TEST_F(WatchTest, AVersionThatIsNoLongerKeptIsExpired) {
     EXPECT_EQ(watch.error().code, base::Code::kOutOfRange) << watch.error().message;
 }
 
-TEST_F(WatchTest, AReaderThatIsTooSlowIsCutOffAndHoldsNothing) {
-    const auto watch = open(1).value();
-    std::weak_ptr<const Cached> first;
-    for (int i = 0; i < 15; ++i) {
+TEST_F(WatchTest, ABurstReachesAPromptReaderAndASlowOneCanResume) {
+    const auto prompt = open(1).value();
+    const auto slow = open(1).value();
+    for (int i = 0; i < 30; ++i)
         put("a", "red", 1 << 20);
-        if (i == 0) first = cache_.find(key("a"));
-    }
-    EXPECT_FALSE(first.expired()) << "15 MiB are within the bound";
-    for (int i = 0; i < 15; ++i)
-        put("a", "red", 1 << 20);
-    EXPECT_TRUE(first.expired()) << "what was not read is still held";
+    EXPECT_TRUE(read(*prompt, 30).ends_with("MODIFIED a@31"));
+    EXPECT_EQ(read(*slow, 1), "ADDED a@2");
+    run_until_over(*slow);
+    EXPECT_EQ(slow->backlog_bytes(), 0U);
+    EXPECT_EQ(read(*slow, 1), "over: ok");
+    EXPECT_TRUE(prompt->is_idle());
+    EXPECT_EQ(read(*open(2).value(), 1), "MODIFIED a@3");
+}
+
+TEST_F(WatchTest, AnIncompleteInitialStateIsAnError) {
+    put("a", "red");
+    put("b", "red");
+    const auto watch = open(0).value();
+    EXPECT_EQ(read(*watch, 1), "ADDED a@2");
+    watch->cut_off();
     EXPECT_EQ(read(*watch, 1), "over: the client reads the watch too slowly");
+}
+
+TEST_F(WatchTest, AnInitialStateThatIsSelectedInTurnsIsThatOfItsBeginning) {
+    struct Spent final : base::Account {
+        void charge(std::chrono::nanoseconds) override {}
+        bool may_run() override { return true; }
+        void enqueue(base::UniqueFunction<void()>) override {}
+    };
+    put("a", "red");
+    put("b", "blue");
+    put("c", "red");
+    base::charge_to(std::make_shared<Spent>());
+    while (!base::turn_is_over()) {
+    }
+    const auto watch = open(0, "color=red", true).value();
+    base::charge_to(nullptr);
+    EXPECT_FALSE(watch->take());
+    put("b", "red");
+    remove("c");
+    EXPECT_EQ(read(*watch, 5), "ADDED a@2, ADDED c@4, BOOKMARK, ADDED b@5, DELETED c@6");
 }
 
 TEST_F(WatchTest, ThoseWhoReadLaterFindWhatTheFirstMadeAndTheLastLeavesNothing) {
@@ -194,7 +230,8 @@ TEST_F(WatchTest, TheInitialStateMayHaveMoreObjectsThanTheBound) {
     // What comes later is bounded as ever.
     for (int i = 0; i <= 10'000; ++i)
         put("a", "red");
-    EXPECT_EQ(read(*watch, 1), "over: the client reads the watch too slowly");
+    run_until_over(*watch);
+    EXPECT_EQ(read(*watch, 1), "over: ok");
 }
 
 TEST_F(WatchTest, AWatcherMayEndAnotherWhileBothAreTold) {
@@ -287,10 +324,11 @@ TEST_F(LocalWatchTest, BringsEveryChangeInOrderToAReaderWhoIsEarlyOrLate) {
 
 TEST_F(LocalWatchTest, CutsOffWhoDoesNotRead) {
     change(2 * kEventsAhead + 10'000);
+    for (std::size_t open = 1; open > 0; std::this_thread::yield())
+        loop_.run_and_wait([&] { open = watches_.size(); });
     const Read read = begin_to_read(SIZE_MAX).get();
     EXPECT_LE(read.versions.size(), kEventsAhead + 1);
-    ASSERT_FALSE(read.end);
-    EXPECT_EQ(read.end.error().message, "the client reads the watch too slowly");
+    EXPECT_TRUE(read.end);
 }
 
 TEST_F(LocalWatchTest, EndsInGoodOrderWhenTheServerEndsIt) {

@@ -9,7 +9,7 @@ foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth',
     'damage', 'full_disk', 'snapshot', 'import', 'health_metrics', 'etcdctl', 'etcd3', 'grpc_client', 'tls', 'history', 'contract', 'differential', 'others_faults',
     'service_account', 'serving', 'custom_resources', 'upstream_answers', 'controllers', 'stored_format', 'rights', 'security', 'authorization', 'answers', 'webhooks', 'audit', 'pod_certificates', 'conversion', 'envtest', 'hosts', 'package', 'workloads', 'housekeeping', 'kubelet', 'node_joining', 'aggregation', 'deletion', 'autoscaling', 'stages', 'scheduler', 'chaos',
     'role_isolation', 'host_safety', 'responses', 'workers', 'docs', 'wire_nodes', 'top', 'monitoring',
-    'encryption_file', 'encryption_hosts']
+    'encryption_file', 'encryption_hosts', 'flow_control', 'overload']
   test(name, in_own_network, args: [python.full_path(), files(name + '_test.py')], suite: 'integration', protocol: 'tap', timeout: 600,
     env: integration_env, priority: name in long_ones ? 1 : 0)
 endforeach

@@ -464,18 +464,10 @@ def failed_creates_use_no_quota():
 def what_cannot_work_gets_a_warning():
     template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": CONTAINERS}}
     stateful = {"selector": {"matchLabels": {"a": "b"}}, "template": template}
-    flow = "/apis/flowcontrol.apiserver.k8s.io/v1"
     for path, name, spec, wanted in (
         ("/apis/apps/v1/namespaces/default/statefulsets", "s" * 52, stateful, None),
         ("/apis/apps/v1/namespaces/default/statefulsets", "s" * 53, stateful, "controller-revision-hash"),
         ("/apis/resource.k8s.io/v1/deviceclasses", "d", {"extendedResourceName": "example.test/gpu"}, "no effect"),
-        (flow + "/flowschemas", "f", {"priorityLevelConfiguration": {"name": "p"}}, "no effect"),
-        (
-            flow + "/prioritylevelconfigurations",
-            "p",
-            {"type": "Limited", "limited": {"limitResponse": {"type": "Reject"}}},
-            "no effect",
-        ),
     ):
         answer = api.ask({"method": "POST", "path": path, "body": {"metadata": {"name": name}, "spec": spec}})
         equal((answer["status"], [wanted in w for w in answer["warnings"]]), (201, [True] if wanted else []), path)

@@ -1,5 +1,7 @@
 #include "tools/coxswain/api_config.h"
 
+#include "api/quantity.h"
+#include "apiserver/flow/memory_budget.h"
 #include "tools/coxswain/flag.h"
 #include "tools/coxswain/flag_values.h"
 
@@ -48,6 +50,26 @@ void add_kubelet_flags(CLI::App& app, ApiConfig& c) {
             CLI::IsMember({"InternalIP", "ExternalIP", "Hostname", "InternalDNS", "ExternalDNS"}));
 }
 
+void duration_flag(CLI::App& app, const std::string& name, base::Millis& value,
+                   const std::string& help, const std::string& default_text) {
+    const auto read = [name, &value](const std::string& text) {
+        const auto parsed = base::parse_duration(("--" + name).c_str(), text);
+        if (!parsed) throw CLI::ValidationError(parsed.error().message);
+        value = *parsed;
+    };
+    app.add_option_function<std::string>("--" + name, read, help)
+        ->envname(variable_of(name))
+        ->default_str(default_text);
+}
+
+std::size_t memory_limit_of(const std::string& text) {
+    const auto limit = api::Quantity::parse(text);
+    if (!limit || limit->as_double() < apiserver::flow::MemoryBudget::kMinLimit)
+        throw CLI::ValidationError("--memory-limit: " + text +
+                                   " must be a quantity of at least 256Mi, such as 4Gi");
+    return static_cast<std::size_t>(limit->value());
+}
+
 base::Status check_token_flags(const ApiConfig& c) {
     TRY_VOID(
         check_file_if_said(c.service_account_signing_key, "--service-account-signing-key-file"));
@@ -83,6 +105,7 @@ void add_flags(CLI::App& app, ApiConfig& c) {
         ->check(CLI::Range(0, 256));
     add_audit_flags(app, c.audit);
     add_encryption_flags(app, c.encryption);
+    add_flow_flags(app, c.flow);
     toggle(app, "anonymous-auth", c.anonymous,
            "Treat requests without credentials as system:anonymous. If false, they are rejected.");
     flag(app, "enable-admission-plugins", c.enabled_admission,
@@ -121,7 +144,39 @@ void add_audit_flags(CLI::App& app, apiserver::audit::Options& audit) {
          "Number of days to keep rotated audit logs. 0 means no limit.");
 }
 
+void add_flow_flags(CLI::App& app, apiserver::flow::Options& flow) {
+    app.add_option_function<std::string>(
+           "--memory-limit",
+           [&flow](const std::string& text) { flow.memory_limit_bytes = memory_limit_of(text); },
+           "Memory budget of the process, as a quantity such as 4Gi. Near it, the API server sheds "
+           "the load of the heaviest users. Default: 75% of the cgroup's or the machine's memory.")
+        ->envname(variable_of("memory-limit"));
+    flag(app, "max-requests-inflight", flow.max_requests_inflight,
+         "This and --max-mutating-requests-inflight add up to the seats that the priority levels "
+         "share on each API worker.")
+        ->check(CLI::Range(0, 1'000'000));
+    flag(app, "max-mutating-requests-inflight", flow.max_mutating_requests_inflight,
+         "See --max-requests-inflight.")
+        ->check(CLI::Range(0, 1'000'000));
+    duration_flag(app, "request-timeout", flow.request_timeout,
+                  "Longest duration of a request, except for watches, exec, logs and proxies.",
+                  "1m");
+    duration_flag(app, "slow-request-threshold", flow.slow_request_threshold,
+                  "Requests that take longer are logged with their time by phase. 0 disables that.",
+                  "500ms");
+    flag(
+        app, "goaway-chance", flow.goaway_chance,
+        "Fraction of HTTP/2 requests after which the client is told to reconnect, which rebalances "
+        "connections behind a load balancer. 0.001 is a good value.")
+        ->check(CLI::Range(0.0, 0.02));
+}
+
 base::Status check(const ApiConfig& c, bool insecure) {
+    if (c.flow.max_requests_inflight + c.flow.max_mutating_requests_inflight == 0)
+        return base::invalid_argument(
+            "--max-requests-inflight and --max-mutating-requests-inflight must not both be 0");
+    if (c.flow.request_timeout <= base::Millis(0))
+        return base::invalid_argument("--request-timeout must be at least 1ms");
     if (!insecure) TRY_VOID(check_file_if_said(c.client_ca, "--client-ca-file"));
     TRY_VOID(base::parse_duration("--etcd-compaction-interval", c.compaction_interval));
     TRY_VOID(check_address(c.listen_api, "--listen-api", insecure));

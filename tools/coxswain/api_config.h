@@ -7,6 +7,7 @@
 #include "api/address_range.h"
 #include "apiserver/audit/options.h"
 #include "apiserver/encryption/options.h"
+#include "apiserver/flow/options.h"
 #include "base/result.h"
 
 namespace CLI {
@@ -24,6 +25,7 @@ struct ApiConfig {
     unsigned workers = 0;  // 0: by the number of cores
     apiserver::audit::Options audit;
     apiserver::encryption::Options encryption;
+    apiserver::flow::Options flow;
     // Who it is to kubelets; the names are kube-apiserver's.
     std::string kubelet_certificate;  // as to all other servers when empty
     std::string kubelet_key;
@@ -47,6 +49,8 @@ void add_flags(CLI::App& app, ApiConfig& config);
 // Those that begin with --audit-, by kube-apiserver's names.
 void add_audit_flags(CLI::App& app, apiserver::audit::Options& audit);
 void add_encryption_flags(CLI::App& app, apiserver::encryption::Options& encryption);
+// The limits and timeouts of requests.
+void add_flow_flags(CLI::App& app, apiserver::flow::Options& flow);
 // InvalidArgument names the flag.
 base::Status check(const ApiConfig& config, bool insecure);
 

@@ -95,6 +95,7 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     options.insecure = config.insecure;
     options.kubelets = kubelet_options(config);
     options.audit = config.api.audit;
+    options.flow = config.api.flow;
     options.anonymous = config.api.anonymous;
     options.advertise_address =
         config.api.advertise_address.empty() ? listen.host : config.api.advertise_address;

@@ -1,0 +1,71 @@
+#include "apiserver/flow/client_connection.h"
+
+#include "apiserver/flow/flow_control.h"
+
+namespace apiserver::flow {
+namespace {
+
+// TLS and HTTP/2 state, as measured.
+constexpr std::size_t kConnectionBytes = 60 << 10;
+
+}  // namespace
+
+ClientConnection::ClientConnection(FlowControl& control, std::weak_ptr<net::Connection> connection)
+    : Consumer(control.connection_payer(kNobody)),
+      control_(control),
+      connection_(std::move(connection)) {
+    payer_.node = control_.handshakes().child(source())->child("first");
+    payer_.node->alternate_ends();
+}
+
+std::string ClientConnection::source() const {
+    const auto connection = connection_.lock();
+    if (!connection) return {};
+    return connection->remote_address().substr(0, connection->remote_address().rfind(':'));
+}
+
+bool ClientConnection::may_run() {
+    // More than a handshake and a first request need.
+    constexpr int kMaxReads = 10;
+    // Handshakes that have begun go before new ones, so that the work on them is not lost.
+    constexpr double kLaterWeight = 4;
+    if (!is_identified_ && ++reads_ == 2) {
+        payer_.node = control_.handshakes().child(source())->child("later");
+        payer_.node->set_weight(kLaterWeight);
+        payer_.node->alternate_ends();
+    } else if (!is_identified_ && reads_ > kMaxReads) {
+        identify(kNobody);
+    }
+    return Consumer::may_run();
+}
+
+void ClientConnection::identify(std::string_view user) {
+    if (std::exchange(is_identified_, true) && *payer_.user == user) return;
+    payer_ = control_.connection_payer(user);
+    payer_.node = payer_.node->child(user == kNobody ? source() : "");
+}
+
+void ClientConnection::retire() {
+    if (const auto connection = connection_.lock()) connection->retire();
+}
+
+Holding ClientConnection::holding() const {
+    // More than a client that keeps up has outstanding.
+    constexpr std::size_t kBacklogBytes = 1 << 20;
+    const auto connection = connection_.lock();
+    if (!connection) return {};
+    const std::size_t buffered = connection->buffered_bytes();
+    RetryCost cost = RetryCost::kHigh;
+    if (*payer_.user == kNobody)
+        cost = RetryCost::kNone;
+    else if (connection->active() == 0 || buffered >= kBacklogBytes)
+        cost = RetryCost::kMedium;
+    return {kConnectionBytes + buffered, cost};
+}
+
+void ClientConnection::shed() {
+    unlink();
+    if (const auto connection = connection_.lock()) connection->close();
+}
+
+}  // namespace apiserver::flow

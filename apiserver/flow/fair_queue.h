@@ -1,0 +1,72 @@
+#pragma once
+// FairQueue: decides whose work runs next, by hierarchical start-time fair queuing (Goyal, Vin and
+// Cheng, 1996). Work waits in the leaves of a tree. Among siblings that have work, the one that has
+// used the least time for its weight goes first. Time is charged after the work has run, so no cost
+// needs to be estimated. Pure.
+
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "base/function.h"
+
+namespace apiserver::flow {
+
+class FairQueue {
+  public:
+    using Work = base::UniqueFunction<void()>;
+    class Node;
+    // Keeps a node and its ancestors from being pruned. The queue must outlive its use.
+    using NodePtr = std::shared_ptr<Node>;
+
+    class Node {
+      public:
+        // Creates it at the first call, with weight 1. A node has either children or work.
+        NodePtr child(std::string_view name);
+        void set_weight(double weight);
+        // For work whose owners are unknown: every other turn goes to the newest. In a long queue,
+        // most newcomers are then served promptly, and nobody waits more than twice as long.
+        void alternate_ends() { alternates_ = true; }
+
+        // Lower `order` runs first, and equal ones in the order of the calls.
+        void push(std::uint64_t order, Work work);
+        void charge(std::chrono::nanoseconds used);
+
+      private:
+        friend class FairQueue;
+        bool has_work() const { return !work_.empty() || !ready_.empty(); }
+        void prune();
+
+        Node* parent_ = nullptr;
+        double weight_ = 1;
+        // Time used, divided by the weight. Comparable with the parent's clock_.
+        double virtual_time_ = 0;
+        // The virtual time of the child that ran last. An idle child saves up no credit beyond it.
+        double clock_ = 0;
+        boost::unordered_flat_map<std::string, NodePtr, boost::hash<std::string_view>,
+                                  std::equal_to<>>
+            children_;
+        // The children that have work, by virtual time.
+        std::multimap<double, Node*> ready_;
+        std::multimap<double, Node*>::iterator place_;  // in the parent's ready_, if has_work()
+        std::multimap<std::uint64_t, Work> work_;
+        bool alternates_ = false;
+        bool newest_is_next_ = false;
+    };
+
+    Node& root() { return root_; }
+    bool empty() const { return !root_.has_work(); }
+    // CHECKs that there is work.
+    Work pop();
+    // Forgets the nodes that have no work and that nobody holds.
+    void prune() { root_.prune(); }
+
+  private:
+    Node root_;
+};
+
+}  // namespace apiserver::flow

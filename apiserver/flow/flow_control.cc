@@ -1,0 +1,206 @@
+#include "apiserver/flow/flow_control.h"
+
+#include <algorithm>
+
+#include "apiserver/flow/client_connection.h"
+#include "apiserver/flow/ticket.h"
+#include "apiserver/http/context.h"
+#include "base/log.h"
+#include "base/memory.h"
+
+namespace apiserver::flow {
+namespace {
+
+using std::chrono::steady_clock;
+using namespace std::chrono_literals;
+
+// Beside the limited priority levels, whose weights add up to 1.
+constexpr double kHandshakeWeight = 0.15;
+constexpr double kInputWeight = 0.3;
+constexpr auto kCheckRequestsEvery = 100ms;
+constexpr auto kLedgerPeriod = 2500ms;
+
+// Object names have no slash, so these cannot collide with a priority level.
+FairQueue::NodePtr internal_level(Turns& turns, const char* name, double weight) {
+    auto out = turns.queue().root().child(std::string("/") + name);
+    out->set_weight(weight);
+    return out;
+}
+
+std::unique_ptr<MemoryBudget> make_budget(const Options& options) {
+    return std::make_unique<MemoryBudget>(
+        options.memory_limit_bytes > 0 ? options.memory_limit_bytes : MemoryBudget::default_limit(),
+        base::anonymous_memory_bytes);
+}
+
+double in_seconds(std::chrono::nanoseconds time) {
+    return std::chrono::duration<double>(time).count();
+}
+
+}  // namespace
+
+FlowControl::FlowControl(base::Loop& loop, CacheSet& caches, const Options& options,
+                         FlowControl* sequencer)
+    : options_(options),
+      turns_(std::make_shared<Turns>(loop)),
+      handshakes_(internal_level(*turns_, "handshakes", kHandshakeWeight)),
+      input_(internal_level(*turns_, "input", kInputWeight)),
+      priorities_(caches, seats_, turns_->queue(),
+                  options.max_requests_inflight + options.max_mutating_requests_inflight),
+      own_payer_(connection_payer("system:apiserver")),
+      own_budget_(sequencer == nullptr ? make_budget(options) : nullptr),
+      budget_(sequencer == nullptr ? *own_budget_ : sequencer->budget_),
+      memory_(budget_, {&requests_, &watches_, &connections_}),
+      request_log_(options.slow_request_threshold),
+      request_timer_(loop),
+      tick_timer_(loop) {
+    own_payer_.node = own_payer_.node->child("");
+    periods_.fill({steady_clock::now(), base::thread_cpu_time()});
+    turns_->on_round = [this](base::SteadyTime now) { memory_.check(now); };
+    tick_timer_.every(1s, [this] { tick(); });
+}
+
+FlowControl::~FlowControl() {
+    turns_->on_round = nullptr;
+}
+
+Payer FlowControl::connection_payer(std::string_view user) {
+    return {turns_, input_->child(user), ledger_.find(user, "connect", ""),
+            std::make_shared<const std::string>(user)};
+}
+
+base::AccountPtr FlowControl::add_connection(std::weak_ptr<net::Connection> connection,
+                                             bool crowded) {
+    if (crowded) make_room_for_connections();
+    auto out = std::make_shared<ClientConnection>(*this, std::move(connection));
+    connections_.push_back(*out);
+    return out;
+}
+
+// Closes the oldest connections of a user who has more than a quarter of them.
+void FlowControl::make_room_for_connections() {
+    const auto now = steady_clock::now();
+    if (now < next_eviction_) return;
+    std::unordered_map<std::string_view, std::vector<Consumer*>> by_user;
+    std::size_t total = 0;
+    for (Consumer& connection : connections_) {
+        by_user[*connection.payer().user].push_back(&connection);
+        ++total;
+    }
+    const auto most = std::ranges::max_element(
+        by_user, {}, [](const auto& entry) { return entry.second.size(); });
+    if (total == 0 || most->second.size() <= total / 4) {
+        next_eviction_ = now + 100ms;
+        return;
+    }
+    std::vector<std::shared_ptr<Consumer>> victims;
+    for (std::size_t i = 0; i <= total / 16; ++i)
+        victims.push_back(most->second[i]->shared_from_this());
+    request_log_.note_eviction(most->first, most->second.size());
+    for (const auto& victim : victims)
+        victim->shed();
+}
+
+std::shared_ptr<Ticket> FlowControl::add_request(RequestContext& context) {
+    auto ticket = std::make_shared<Ticket>(
+        *this, context,
+        std::static_pointer_cast<ClientConnection>(net::account_of(*context.exchange)));
+    requests_.push_back(*ticket);
+    if (!std::exchange(is_checking_requests_, true))
+        request_timer_.after(kCheckRequestsEvery, [this] { check_requests(); });
+    base::charge_to(ticket);
+    return ticket;
+}
+
+void FlowControl::check_requests() {
+    // A response can start the next request of an HTTP/1.1 connection, but none finishes here.
+    const auto now = steady_clock::now();
+    for (Consumer& ticket : requests_)
+        static_cast<Ticket&>(ticket).check(now);
+    is_checking_requests_ = !requests_.empty();
+    if (is_checking_requests_)
+        request_timer_.after(kCheckRequestsEvery, [this] { check_requests(); });
+}
+
+void FlowControl::reject_waiting() {
+    for (Consumer& ticket : requests_)
+        static_cast<Ticket&>(ticket).reject_if_waiting("cancelled");
+}
+
+base::Awaitable<void> FlowControl::drain() {
+    do
+        co_await base::yield();
+    while (!turns_->queue().empty());
+}
+
+void FlowControl::tick() {
+    const auto now = steady_clock::now();
+    if (own_budget_) budget_.tick();
+    memory_.check(now);
+    memory_.tick();
+    request_log_.tick();
+    fan_out_.forget_idle(now);
+    for (const auto& [name, level] : priorities_.levels())
+        level->retry_after.tick();
+    reads_.publish();
+    writes_.publish();
+    if (now - periods_[1].first < kLedgerPeriod) return;
+    ledger_.rotate(in_seconds(now - periods_[1].first));
+    periods_ = {periods_[1], {now, base::thread_cpu_time()}};
+    turns_->queue().prune();
+}
+
+bool FlowControl::should_rebalance() {
+    constexpr std::uint64_t kScale = 1'000'000'000;
+    return random_.chance(static_cast<std::uint64_t>(options_.goaway_chance * kScale), kScale);
+}
+
+FlowControl::Watermark::Watermark(const char* kind)
+    : gauge(base::metrics().gauge(
+          "apiserver_current_inflight_requests",
+          "The highest number of requests that held seats during the last second.",
+          {{"request_kind", kind}})) {}
+
+void FlowControl::Watermark::publish() {
+    gauge.add(highest - published);
+    published = std::exchange(highest, current);
+}
+
+void FlowControl::count_inflight(const RequestInfo& request, std::int64_t change) {
+    const bool reads = request.verb == "get" || request.verb == "list" || request.verb == "watch";
+    Watermark& mark = reads ? reads_ : writes_;
+    mark.current += change;
+    mark.highest = std::max(mark.highest, mark.current);
+}
+
+std::vector<const Ticket*> FlowControl::requests() const {
+    std::vector<const Ticket*> out;
+    for (const Consumer& ticket : requests_)
+        out.push_back(static_cast<const Ticket*>(&ticket));
+    return out;
+}
+
+LoadReport FlowControl::report() const {
+    LoadReport out;
+    std::unordered_map<const Usage*, Holdings> holdings;
+    const auto add = [&](const Consumer& consumer) -> Holdings& {
+        Holdings& of_usage = holdings[consumer.payer().usage.get()];
+        of_usage.bytes += static_cast<double>(consumer.holding().bytes);
+        return of_usage;
+    };
+    for (const Ticket* ticket : requests())
+        add(*ticket).queued += ticket->is_waiting() ? 1 : 0;
+    for (const Consumer& watch : watches_)
+        ++add(watch).watches;
+    for (const Consumer& connection : connections_) {
+        add(connection);
+        ++out.connections;
+    }
+    const auto now = steady_clock::now();
+    out.loads = ledger_.report(in_seconds(now - periods_[1].first), holdings);
+    out.busy = in_seconds(base::thread_cpu_time() - periods_[0].second) /
+               std::max(in_seconds(now - periods_[0].first), 0.1);
+    return out;
+}
+
+}  // namespace apiserver::flow

@@ -1,0 +1,122 @@
+#pragma once
+// FlowControl: protects one API loop from overload. docs/overload.md describes the behavior.
+//
+//   CPU          Turns shares the loop among priority levels, then flows, by the time they use.
+//   Concurrency  Seats bounds the requests in progress, and queues or rejects the others.
+//   Memory       MemoryGuard sheds the heaviest user's load when the process nears its limit.
+//
+// Each API worker has its own. Only the MemoryBudget is shared.
+
+#include <memory>
+#include <vector>
+
+#include "apiserver/flow/consumer.h"
+#include "apiserver/flow/fan_out.h"
+#include "apiserver/flow/memory_guard.h"
+#include "apiserver/flow/options.h"
+#include "apiserver/flow/priorities.h"
+#include "apiserver/flow/request_log.h"
+#include "apiserver/flow/seats.h"
+#include "base/random.h"
+#include "net/connection.h"
+
+namespace apiserver {
+struct RequestContext;
+}
+
+namespace apiserver::flow {
+
+class Ticket;
+
+// The load on one loop.
+struct LoadReport {
+    std::vector<Load> loads;
+    std::size_t connections = 0;
+    double busy = 0;  // the thread's share of a core
+};
+
+class FlowControl {
+  public:
+    // `loop`, `caches` and `sequencer` outlive it. A worker shares its `sequencer`'s budget.
+    FlowControl(base::Loop& loop, CacheSet& caches, const Options& options,
+                FlowControl* sequencer = nullptr);
+    ~FlowControl();
+    FlowControl(const FlowControl&) = delete;
+    FlowControl& operator=(const FlowControl&) = delete;
+
+    // For net::ServerHandlers::on_connection.
+    base::AccountPtr add_connection(std::weak_ptr<net::Connection> connection, bool crowded);
+    // Makes the new ticket the current account. The caller must finish() it.
+    std::shared_ptr<Ticket> add_request(RequestContext& context);
+    void add_watch(Consumer& watch) { watches_.push_back(watch); }
+
+    // For shutdown: rejects the requests that wait for seats.
+    void reject_waiting();
+    // Returns when no work waits for its turn.
+    base::Awaitable<void> drain();
+
+    LoadReport report() const;
+    // In the order of arrival. They are valid until the caller returns to the loop.
+    std::vector<const Ticket*> requests() const;
+
+    // For the consumers.
+    const Options& options() const { return options_; }
+    Priorities& priorities() { return priorities_; }
+    Seats& seats() { return seats_; }
+    FanOut& fan_out() { return fan_out_; }
+    Ledger& ledger() { return ledger_; }
+    MemoryGuard& memory() { return memory_; }
+    RequestLog& request_log() { return request_log_; }
+    FairQueue::Node& handshakes() { return *handshakes_; }
+    // Its node is the parent of the user's leaves.
+    Payer connection_payer(std::string_view user);
+    // For the requests of the server's own components, until they are classified.
+    const Payer& own_payer() const { return own_payer_; }
+    // True with the probability of --goaway-chance.
+    bool should_rebalance();
+    void count_inflight(const RequestInfo& request, std::int64_t change);
+
+  private:
+    // apiserver_current_inflight_requests is the highest number within the last second.
+    struct Watermark {
+        explicit Watermark(const char* kind);
+        void publish();
+
+        base::Gauge& gauge;  // the sum over all loops
+        std::int64_t current = 0;
+        std::int64_t highest = 0;
+        std::int64_t published = 0;
+    };
+    void check_requests();
+    void tick();
+    void make_room_for_connections();
+
+    const Options options_;
+    std::shared_ptr<Turns> turns_;
+    Consumers requests_;
+    Consumers watches_;
+    Consumers connections_;
+    FairQueue::NodePtr handshakes_;
+    FairQueue::NodePtr input_;
+    Seats seats_;
+    Priorities priorities_;
+    FanOut fan_out_;
+    Ledger ledger_;
+    Payer own_payer_;
+    std::unique_ptr<MemoryBudget> own_budget_;  // null in a worker
+    MemoryBudget& budget_;
+    MemoryGuard memory_;
+    RequestLog request_log_;
+    Watermark reads_{"readOnly"};
+    Watermark writes_{"mutating"};
+    base::Random random_{base::entropy64()};
+
+    base::Timer request_timer_;  // runs while there are requests
+    bool is_checking_requests_ = false;
+    base::Timer tick_timer_;
+    // When the ledger's previous and current periods began, and the thread's CPU time then.
+    std::array<std::pair<base::SteadyTime, std::chrono::nanoseconds>, 2> periods_;
+    base::SteadyTime next_eviction_;
+};
+
+}  // namespace apiserver::flow

@@ -1,0 +1,71 @@
+#include "apiserver/flow/memory_budget.h"
+
+#include <algorithm>
+
+#include "base/log.h"
+#include "base/memory.h"
+#include "base/metrics.h"
+
+namespace apiserver::flow {
+namespace {
+
+constexpr std::size_t kHighPercent = 80;
+constexpr std::size_t kCriticalPercent = 92;
+
+}  // namespace
+
+std::size_t MemoryBudget::default_limit() {
+    return std::max(kMinLimit, base::available_memory_bytes() / 4 * 3);
+}
+
+MemoryBudget::MemoryBudget(std::size_t limit, std::function<std::size_t()> measure)
+    : limit_(limit), measure_(std::move(measure)) {
+    base::metrics()
+        .gauge("coxswain_memory_limit_bytes", "The memory budget of the process (--memory-limit).")
+        .set(static_cast<std::int64_t>(limit));
+    tick();
+}
+
+Pressure MemoryBudget::sample() {
+    const std::size_t used = measure_();
+    used_ = used;
+    if (used > limit_ / 100 * kCriticalPercent) return Pressure::kCritical;
+    return excess() > 0 ? Pressure::kHigh : Pressure::kNone;
+}
+
+std::size_t MemoryBudget::excess() const {
+    const std::size_t used = used_;
+    return used - std::min(used, limit_ / 100 * kHighPercent);
+}
+
+void MemoryBudget::release() {
+    if (releasing_.exchange(true)) return;
+    std::call_once(releaser_started_,
+                   [this] { releaser_ = std::make_unique<base::WorkerPool>("api-memory", 1); });
+    releaser_->submit([this] {
+        base::release_free_memory();
+        releasing_ = false;
+    });
+}
+
+void MemoryBudget::tick() {
+    static auto& used = base::metrics().gauge(
+        "coxswain_memory_used_bytes",
+        "Resident anonymous memory of the process. Load is shed above 80% of the budget.");
+    static auto& stored = base::metrics().gauge(
+        "coxswain_memory_stored_pressure",
+        "1 if the stored objects fill more than 80% of the memory budget, otherwise 0.");
+    constexpr int kLogEverySeconds = 60;
+    const bool shedding = shedding_.exchange(false);
+    if (sample() == Pressure::kNone)
+        stored_seconds_ = 0;
+    else if (!shedding && ++stored_seconds_ % kLogEverySeconds == kStoredAfterSeconds)
+        LOG_WARN("apiserver",
+                 "the stored objects are approaching the memory limit: {} of {} MiB are in use, "
+                 "and at {}% new objects are rejected. Delete objects, or raise --memory-limit",
+                 used_ >> 20, limit_ >> 20, kCriticalPercent);
+    used.set(static_cast<std::int64_t>(used_.load()));
+    stored.set(is_full_of_stored_objects() ? 1 : 0);
+}
+
+}  // namespace apiserver::flow

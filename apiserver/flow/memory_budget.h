@@ -1,0 +1,61 @@
+#pragma once
+// MemoryBudget: compares the memory of the process with --memory-limit. It measures what the kernel
+// would kill the process for, instead of adding up estimates. All API loops share one; any thread.
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+
+#include "base/loop.h"
+
+namespace apiserver::flow {
+
+enum class Pressure : std::uint8_t {
+    kNone,
+    kHigh,      // above 80% of the limit
+    kCritical,  // above 92%
+};
+
+class MemoryBudget {
+  public:
+    // The datastore's caches and buffers alone need most of this.
+    static constexpr std::size_t kMinLimit = std::size_t{256} << 20;
+    // Three quarters of the cgroup's or the machine's memory. The rest is for the controllers, the
+    // scheduler and socket buffers.
+    static std::size_t default_limit();
+
+    // `measure` returns the bytes in use.
+    MemoryBudget(std::size_t limit, std::function<std::size_t()> measure);
+
+    Pressure sample();
+    std::size_t limit() const { return limit_; }
+    // At the last sample.
+    std::size_t used() const { return used_; }
+    // Bytes above the mark of Pressure::kHigh.
+    std::size_t excess() const;
+
+    // Has the allocator return free pages to the kernel, in the background.
+    void release();
+    // Once a second, by one loop. Pressure that lasts while no loop calls note_shedding() comes
+    // from the stored objects.
+    void tick();
+    void note_shedding() { shedding_ = true; }
+    bool is_full_of_stored_objects() const { return stored_seconds_ >= kStoredAfterSeconds; }
+
+  private:
+    static constexpr int kStoredAfterSeconds = 3;
+
+    const std::size_t limit_;
+    const std::function<std::size_t()> measure_;
+    std::atomic<std::size_t> used_ = 0;
+    std::atomic<bool> releasing_ = false;
+    std::atomic<bool> shedding_ = false;
+    std::atomic<int> stored_seconds_ = 0;
+    std::once_flag releaser_started_;
+    std::unique_ptr<base::WorkerPool> releaser_;
+};
+
+}  // namespace apiserver::flow

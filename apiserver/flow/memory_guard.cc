@@ -1,0 +1,119 @@
+#include "apiserver/flow/memory_guard.h"
+
+#include "base/log.h"
+#include "base/metrics.h"
+
+namespace apiserver::flow {
+namespace {
+
+using std::chrono::steady_clock;
+using namespace std::chrono_literals;
+
+constexpr std::size_t kLargeBody = 64 << 10;
+
+// Whether it may make the stored objects much larger. Reviews and tokens are not stored, and a
+// Lease is needed to keep a node or a controller alive.
+bool may_grow_store(const RequestInfo& request, std::size_t body_bytes) {
+    if (!request.is_resource || is_long_running(request)) return false;
+    return body_bytes > kLargeBody ||
+           (request.verb == "create" && request.subresource.empty() &&
+            !request.resource.ends_with("reviews") && request.resource != "leases");
+}
+
+}  // namespace
+
+bool is_essential(const RequestInfo& request, std::size_t body_bytes) {
+    const bool renews =
+        request.resource == "leases" && (request.verb == "update" || request.verb == "patch");
+    return body_bytes <= kLargeBody && (renews || request.verb.starts_with("delete"));
+}
+
+void MemoryGuard::check(base::SteadyTime now) {
+    if (now < next_sample_) return;
+    next_sample_ = now + 10ms;
+    pressure_ = budget_.sample();
+    if (pressure_ == Pressure::kNone || now < next_shedding_) return;
+    const auto pause = shed() || pressure_ == Pressure::kCritical ? 50ms : 200ms;
+    budget_.release();
+    // Visiting every watch of a large cluster takes a while.
+    const auto end = steady_clock::now();
+    next_shedding_ = end + std::max<steady_clock::duration>(pause, 10 * (end - now));
+}
+
+bool MemoryGuard::shed() {
+    static auto& counter = base::metrics().counter(
+        "coxswain_memory_shed_total",
+        "Requests, watches and connections that were ended to stay within the memory budget.");
+    constexpr int kHeavyForSeconds = 2;
+    // A kubelet with 40 watches holds a quarter of this.
+    constexpr std::size_t kCriticalFloor = 1 << 20;
+    const bool critical = pressure_ == Pressure::kCritical;
+    const ShedLimits limits{.excess = budget_.excess(),
+                            .floor = critical ? kCriticalFloor : budget_.limit() / 128,
+                            .most = critical ? RetryCost::kHigh : RetryCost::kMedium};
+    std::vector<Consumer*> consumers;
+    std::vector<Holding> holdings;
+    for (Consumers* list : consumers_)
+        for (Consumer& consumer : *list) {
+            Holding holding = consumer.holding();
+            if (holding.cost > limits.most) continue;
+            holding.user = *consumer.payer().user;
+            consumers.push_back(&consumer);
+            holdings.push_back(holding);
+        }
+    const ShedPlan plan = plan_shedding(holdings, limits);
+    if (plan.victims.empty()) return false;
+    budget_.note_shedding();
+    counter.add(plan.victims.size());
+    for (const std::string& user : plan.heavy_users)
+        heavy_users_[user] = kHeavyForSeconds;
+    if (const auto now = steady_clock::now(); now >= next_log_) {
+        next_log_ = now + 10s;
+        LOG_WARN("apiserver",
+                 "shedding load: {} of {} MiB (--memory-limit) are in use. Ending {} requests, "
+                 "watches and connections, first those of user {:?}",
+                 budget_.used() >> 20, budget_.limit() >> 20, plan.victims.size(),
+                 holdings[plan.victims.front()].user);
+    }
+    // Ending one may destroy another.
+    std::vector<std::shared_ptr<Consumer>> victims;
+    victims.reserve(plan.victims.size());
+    for (const std::size_t index : plan.victims)
+        victims.push_back(consumers[index]->shared_from_this());
+    for (const auto& victim : victims)
+        victim->shed();
+    return true;
+}
+
+void MemoryGuard::tick() {
+    // A half-life of about ten minutes.
+    constexpr double kFade = 0.999;
+    constexpr double kForgottenPerSecond = 1 << 10;
+    for (auto it = heavy_users_.begin(); it != heavy_users_.end();)
+        it = --it->second == 0 ? heavy_users_.erase(it) : std::next(it);
+    if (pressure_ != Pressure::kNone) return;
+    for (auto it = written_.begin(); it != written_.end();) {
+        it->second = it->second * kFade - kForgottenPerSecond;
+        it = it->second <= 0 ? written_.erase(it) : std::next(it);
+    }
+}
+
+bool MemoryGuard::admits(const std::string& user, const RequestInfo& request,
+                         std::size_t body_bytes) const {
+    if (pressure_ == Pressure::kNone) return true;
+    const bool grows = may_grow_store(request, body_bytes);
+    if (grows && pressure_ == Pressure::kCritical) return false;
+    if (const auto it = written_.find(user); grows && it != written_.end())
+        if (it->second > static_cast<double>(budget_.limit()) / 32) return false;
+    return !heavy_users_.contains(user) || is_essential(request, body_bytes);
+}
+
+void MemoryGuard::note_write(const std::string& user, const RequestInfo& request,
+                             std::size_t body_bytes) {
+    // Keys, indexes and managedFields.
+    constexpr std::size_t kObjectBytes = 1 << 10;
+    if (may_grow_store(request, body_bytes))
+        written_[user] += static_cast<double>(body_bytes + kObjectBytes);
+}
+
+}  // namespace apiserver::flow

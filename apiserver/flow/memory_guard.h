@@ -1,0 +1,52 @@
+#pragma once
+// MemoryGuard: keeps the clients of one API loop within the MemoryBudget. Under pressure it drops
+// what the heaviest users hold, and rejects their further requests. API loop.
+
+#include <array>
+#include <string>
+#include <unordered_map>
+
+#include "apiserver/flow/consumer.h"
+#include "apiserver/flow/memory_budget.h"
+#include "apiserver/http/request_info.h"
+
+namespace apiserver::flow {
+
+// Deletions and Lease renewals. They need little memory, and are never rejected for it.
+bool is_essential(const RequestInfo& request, std::size_t body_bytes);
+
+class MemoryGuard {
+  public:
+    using Lists = std::array<Consumers*, 3>;
+
+    // Both outlive it.
+    MemoryGuard(MemoryBudget& budget, Lists consumers) : budget_(budget), consumers_(consumers) {}
+
+    // As often as the caller likes, but not from within a handler of a connection or a watch.
+    void check(base::SteadyTime now);
+    // Once a second.
+    void tick();
+
+    bool admits(const std::string& user, const RequestInfo& request, std::size_t body_bytes) const;
+    // Remembers who makes the stored objects grow.
+    void note_write(const std::string& user, const RequestInfo& request, std::size_t body_bytes);
+    Pressure pressure() const { return pressure_; }
+    const MemoryBudget& budget() const { return budget_; }
+
+  private:
+    // False if there was nothing to shed.
+    bool shed();
+
+    MemoryBudget& budget_;
+    Lists consumers_;
+    Pressure pressure_ = Pressure::kNone;
+    base::SteadyTime next_sample_;
+    base::SteadyTime next_shedding_;
+    base::SteadyTime next_log_;
+    // Each with the seconds for which it stays one.
+    std::unordered_map<std::string, int> heavy_users_;
+    // Bytes by user. They fade, except under pressure.
+    std::unordered_map<std::string, double> written_;
+};
+
+}  // namespace apiserver::flow

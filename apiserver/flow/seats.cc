@@ -1,0 +1,107 @@
+#include "apiserver/flow/seats.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace apiserver::flow {
+
+void Seats::set_levels(std::vector<LevelPtr> levels) {
+    levels_ = std::move(levels);
+    for (const auto& level : levels_)
+        grant_waiting(*level);
+}
+
+std::int64_t Seats::limit_of(const Level& level) const {
+    std::int64_t spare = 0;
+    // A level that has borrowed contributes a negative number.
+    for (const auto& other : levels_)
+        if (other.get() != &level && !other->limits.exempt)
+            spare += std::min(other->limits.lendable, other->limits.nominal - other->used);
+    // As upstream, a level without shares borrows nothing.
+    const std::int64_t most = level.limits.nominal > 0 ? level.limits.borrowable : 0;
+    return level.limits.nominal + std::clamp<std::int64_t>(spare, 0, most);
+}
+
+// The width of the request plays no part, so a wide one is not starved by narrow ones.
+bool Seats::may_seat(const Level& level, std::int64_t limit, const Flow& flow) {
+    return level.limits.exempt || level.executing == 0 || flow.used < limit - level.used;
+}
+
+void Seats::seat(Claim* claim) {
+    claim->level_->used += claim->width_;
+    ++claim->level_->executing;
+    claim->flow_->used += claim->width_;
+    ++claim->flow_->executing;
+}
+
+void Seats::dequeue(Claim* claim) {
+    Flow& flow = *claim->flow_;
+    flow.waiting.erase(claim->place_);
+    --claim->level_->waiting;
+    if (flow.waiting.empty()) claim->level_->backlog.erase(flow.place);
+}
+
+Seats::Outcome Seats::request(Claim* claim, LevelPtr level_ptr, const std::string& flow_name,
+                              std::int64_t width, base::UniqueFunction<void()> on_grant) {
+    CHECK(claim->flow_ == nullptr && width > 0);
+    Level& level = *level_ptr;
+    const auto [entry, is_new] = level.flows.try_emplace(flow_name);
+    Flow& flow = entry->second;
+    if (is_new) flow.name = flow_name;
+    const bool seated = flow.waiting.empty() && may_seat(level, limit_of(level), flow);
+    if (!seated &&
+        (flow.waiting.size() >= level.limits.per_flow || level.waiting >= level.limits.per_level)) {
+        if (is_new) level.flows.erase(entry);
+        return level.limits.per_level == 0 ? Outcome::kConcurrencyLimit : Outcome::kQueueFull;
+    }
+    claim->level_ = std::move(level_ptr);
+    claim->flow_ = &flow;
+    claim->width_ = width;
+    if (seated) {
+        seat(claim);
+        return Outcome::kGranted;
+    }
+    if (flow.waiting.empty()) flow.place = level.backlog.insert(level.backlog.end(), &flow);
+    claim->place_ = flow.waiting.insert(flow.waiting.end(), claim);
+    claim->on_grant_ = std::move(on_grant);
+    ++level.waiting;
+    return Outcome::kQueued;
+}
+
+void Seats::release(Claim* claim) {
+    if (claim->flow_ == nullptr) return;
+    Flow& flow = *claim->flow_;
+    const LevelPtr level = claim->level_;
+    if (claim->is_waiting()) {
+        dequeue(claim);
+    } else {
+        level->used -= claim->width_;
+        --level->executing;
+        flow.used -= claim->width_;
+        --flow.executing;
+    }
+    *claim = Claim();
+    if (flow.executing == 0 && flow.waiting.empty())
+        level->flows.erase(level->flows.find(flow.name));
+    grant_waiting(*level);
+    for (const auto& other : levels_)
+        if (other != level) grant_waiting(*other);
+}
+
+void Seats::grant_waiting(Level& level) const {
+    if (level.backlog.empty()) return;
+    const std::int64_t limit = limit_of(level);
+    while (level.executing == 0 || level.used < limit) {
+        const auto next = std::ranges::find_if(
+            level.backlog, [&](const Flow* flow) { return may_seat(level, limit, *flow); });
+        if (next == level.backlog.end()) return;
+        Claim* const claim = (*next)->waiting.front();
+        // Flows take turns.
+        level.backlog.splice(level.backlog.end(), level.backlog, next);
+        dequeue(claim);
+        seat(claim);
+        std::exchange(claim->on_grant_, nullptr)();
+    }
+}
+
+}  // namespace apiserver::flow

@@ -1,0 +1,363 @@
+#include "apiserver/flow/ticket.h"
+
+#include <fmt/format.h>
+
+#include <charconv>
+#include <numeric>
+
+#include "api/codec/scalars.h"
+#include "api/status.h"
+#include "apiserver/flow/client_connection.h"
+#include "apiserver/flow/flow_control.h"
+#include "apiserver/http/context.h"
+
+namespace apiserver::flow {
+namespace {
+
+using std::chrono::steady_clock;
+using namespace std::chrono_literals;
+
+// Coroutine frames, headers and the context.
+constexpr std::size_t kRequestBytes = 16 << 10;
+// A large write also loads the datastore, the disk and the peers, whose time is not charged to it.
+// With the default seats, a flow has about 3 MiB of writes in progress.
+constexpr std::size_t kBodyBytesPerSeat = 16 << 10;
+// A client that keeps its request waiting for longer gives up its seats.
+constexpr auto kSlowClient = 3s;
+constexpr const char* kTimedOut = "request did not complete within the allotted timeout";
+
+std::int64_t width_for(std::size_t body_bytes) {
+    return 1 + static_cast<std::int64_t>(std::min(body_bytes, kMaxBody) / kBodyBytesPerSeat);
+}
+
+std::size_t declared_length(const net::Exchange& exchange) {
+    const std::string_view text = exchange.header("content-length");
+    std::size_t out = 0;
+    std::from_chars(text.data(), text.data() + text.size(), out);
+    return out;
+}
+
+// Within a flow, short requests do not wait behind long ones.
+const char* size_class(std::chrono::nanoseconds used) {
+    if (used < 5ms) return "short";
+    return used < 100ms ? "medium" : "long";
+}
+
+}  // namespace
+
+Ticket::Ticket(FlowControl& control, RequestContext& context,
+               std::shared_ptr<ClientConnection> connection)
+    : Consumer(connection ? connection->payer() : control.own_payer()),
+      control_(control),
+      context_(&context),
+      connection_(std::move(connection)),
+      is_own_(connection_ == nullptr),
+      order_(payer_.turns->next_order()),
+      arrived_(steady_clock::now()) {}
+
+base::Status Ticket::set_deadline() {
+    base::Millis timeout = control_.options().request_timeout;
+    if (!is_long_running(context_->info)) {
+        const std::string_view text = context_->info.param("timeout");
+        const auto asked = api::codec::parse_go_duration(text.empty() ? "0" : text);
+        if (!asked)
+            return api::bad_request(fmt::format(
+                "invalid timeout specified in the request URL - time: invalid duration {:?}",
+                text));
+        if (*asked > 0)
+            timeout = std::min(timeout,
+                               std::chrono::ceil<base::Millis>(std::chrono::nanoseconds(*asked)));
+        deadline_ = arrived_ + timeout;
+    }
+    wait_limit_ = std::min<base::Millis>(timeout / 4, 1min);
+    return {};
+}
+
+void Ticket::identify(std::string_view user) {
+    if (is_own_) {
+        payer_.user = std::make_shared<const std::string>(user);
+        return;
+    }
+    connection_->identify(user.empty() || user == "system:anonymous" ? kNobody : user);
+    payer_ = connection_->payer();
+    if (user.empty()) {
+        ++payer_.usage->current.requests;
+        ++payer_.usage->current.rejected;
+    } else if (control_.should_rebalance() &&
+               context_->exchange->request().version == net::HttpVersion::kHttp2) {
+        connection_->retire();
+    }
+    connection_.reset();
+}
+
+// Flows are by user even where upstream's are by namespace, so that a DaemonSet in kube-system
+// cannot take the share of the controllers.
+void Ticket::join_flow(const std::string& resource) {
+    const RequestInfo& info = context_->info;
+    const std::string& user = context_->user.name;
+    schema_ = control_.priorities().classify(context_->user, info);
+    const std::string& method = schema_->method();
+    flow_ = method.empty() ? schema_->name() : schema_->name() + " " + user;
+    flow_node_ = schema_->level().cpu->child(flow_)->child(method.empty()       ? user
+                                                           : method == "ByUser" ? std::string()
+                                                                                : info.namespace_);
+    const bool is_nobody = *payer_.user == kNobody;
+    if (!is_nobody && *payer_.user != user) payer_.user = std::make_shared<const std::string>(user);
+    // The method of a non-resource request is any word that the client likes.
+    payer_.usage =
+        control_.ledger().find(*payer_.user, resource.empty() ? "get" : info.verb, resource);
+    payer_.usage->level = schema_->level().name;
+    ++payer_.usage->current.requests;
+}
+
+base::Task<void> Ticket::admit(std::string resource) {
+    join_flow(resource);
+    net::Exchange& exchange = *context_->exchange;
+    const RequestInfo& info = context_->info;
+    const std::size_t body_bytes = declared_length(exchange);
+    const bool needs_seats = info.verb == "watch" || !is_long_running(info);
+    if (needs_seats)
+        exchange.on_start([schema = schema_](int, net::Headers* headers) {
+            headers->add("x-kubernetes-pf-flowschema-uid", schema->object().metadata().uid());
+            headers->add("x-kubernetes-pf-prioritylevel-uid", schema->level().uid);
+        });
+    if (!is_own_ && !schema_->level().seats->limits.exempt &&
+        !control_.memory().admits(*payer_.user, info, body_bytes))
+        co_return reject("memory");
+    if (needs_seats && !is_own_) CO_TRY_VOID(co_await take_seats(width_for(body_bytes)));
+    if (needs_seats && is_own_) schema_->metrics().dispatched.add();
+    // Until here the connection has paid, so rejected requests slow down its reading.
+    base::charge_to(nullptr);
+    payer_.node = flow_node_->child(size_class(cpu_time_));
+    base::charge_to(shared_from_this());
+    if (!may_run()) co_await base::yield();
+    if (exchange.closed()) co_return base::cancelled("the client has gone");
+    co_return base::Status();
+}
+
+base::Task<void> Ticket::admit_body(std::size_t bytes) {
+    // The bytes, the decoded object, and their copies on the way to the datastore.
+    constexpr std::size_t kCopies = 4;
+    // It was rejected, or has timed out, while it waited for its turn.
+    if (context_->exchange->started()) co_return base::cancelled("the request has ended");
+    payer_.usage->current.bytes += static_cast<double>(bytes);
+    hold(kCopies * bytes);
+    if (is_own_ || schema_->level().seats->limits.exempt) co_return base::Status();
+    if (!control_.memory().admits(*payer_.user, context_->info, bytes)) co_return reject("memory");
+    control_.memory().note_write(*payer_.user, context_->info, bytes);
+    if (claim_.is_executing() && wanted_width_ >= width_for(bytes)) co_return base::Status();
+    release_seats();
+    co_return co_await take_seats(width_for(bytes));
+}
+
+base::Task<void> Ticket::pace_fan_out(std::size_t watches) {
+    // Queuing and sending an event, where several share a packet.
+    constexpr std::chrono::duration<double> kEventCost = 5us;
+    const bool is_limited = !is_own_ && !schema_->level().seats->limits.exempt;
+    const auto delay =
+        is_limited ? control_.fan_out().reserve(flow_, watches, steady_clock::now(), wait_limit_)
+                   : base::Millis(0);
+    if (!delay) co_return reject("time-out");
+    // Only to show who causes the load. The watches pay for the turns.
+    payer_.usage->current.cpu_seconds += kEventCost.count() * static_cast<double>(watches);
+    if (*delay == base::Millis(0)) co_return base::Status();
+    const PhaseScope phase(Phase::kQueue);
+    CO_TRY_VOID(co_await base::sleep_for(*delay));
+    co_await base::yield();
+    co_return base::Status();
+}
+
+void Ticket::count_seats(std::int64_t sign) {
+    schema_->metrics().executing.add(sign);
+    schema_->metrics().seats.add(sign * claim_.width());
+    control_.count_inflight(context_->info, sign);
+}
+
+base::Task<void> Ticket::take_seats(std::int64_t width) {
+    wanted_width_ = width;
+    // A few wide requests must not fill the level.
+    width =
+        std::clamp<std::int64_t>(control_.seats().limit_of(*schema_->level().seats) / 5, 1, width);
+    SchemaMetrics& metrics = schema_->metrics();
+    const auto outcome =
+        control_.seats().request(&claim_, schema_->level().seats, flow_, width, [this] {
+            schema_->metrics().queued.add(-1);
+            count_seats(1);
+            std::exchange(resume_, nullptr)("");
+        });
+    if (outcome == Seats::Outcome::kQueueFull) co_return reject("queue-full");
+    if (outcome == Seats::Outcome::kConcurrencyLimit) co_return reject("concurrency-limit");
+    std::chrono::duration<double> waited{0};
+    if (outcome == Seats::Outcome::kGranted) {
+        count_seats(1);
+    } else {
+        const PhaseScope phase(Phase::kQueue);
+        metrics.queued.add(1);
+        waits_since_ = steady_clock::now();
+        auto start = [this](base::UniqueFunction<void(std::string_view)> resume) {
+            resume_ = std::move(resume);
+        };
+        const auto reason = co_await base::suspend<std::string_view>(std::move(start));
+        waited = steady_clock::now() - waits_since_;
+        if (!reason.empty()) {
+            metrics.wait_of_rejected().observe(waited.count());
+            co_return reject(reason);
+        }
+    }
+    if (std::exchange(was_dispatched_, true)) co_return base::Status();
+    metrics.wait_of_executed.observe(waited.count());
+    metrics.dispatched.add();
+    ++schema_->level().dispatched;
+    co_return base::Status();
+}
+
+void Ticket::release_seats() {
+    if (claim_.is_waiting()) schema_->metrics().queued.add(-1);
+    if (claim_.is_executing()) count_seats(-1);
+    control_.seats().release(&claim_);
+}
+
+void Ticket::reject_if_waiting(std::string_view reason) {
+    if (!claim_.is_waiting()) return;
+    release_seats();
+    std::exchange(resume_, nullptr)(reason);
+}
+
+base::Error Ticket::reject(std::string_view reason) {
+    constexpr const char* kText = "Too many requests, please try again later.\n";
+    Level& level = schema_->level();
+    ++(reason == "time-out"    ? level.timed_out
+       : reason == "cancelled" ? level.cancelled
+                               : level.rejected);
+    schema_->metrics().rejected(reason).add();
+    if (reason != "cancelled") {
+        level.retry_after.note_rejection();
+        ++payer_.usage->current.rejected;
+        control_.request_log().note_rejection(*payer_.user, level.name, reason);
+    }
+    net::Response response = net::Response::of(429, kText);
+    response.headers.add("retry-after", std::to_string(level.retry_after.seconds()));
+    response.headers.add("x-content-type-options", "nosniff");
+    context_->exchange->respond(std::move(response));
+    return {base::Code::kResourceExhausted, kText};
+}
+
+void Ticket::check(base::SteadyTime now) {
+    net::Exchange& exchange = *context_->exchange;
+    if (claim_.is_waiting()) {
+        if (exchange.closed()) return reject_if_waiting("cancelled");
+        if (now - waits_since_ >= wait_limit_) return reject_if_waiting("time-out");
+    }
+    if (waits_for_client_since_ && turns_awaited_ == 0 &&
+        now - *waits_for_client_since_ + time_in(Phase::kClient) >= kSlowClient)
+        release_seats();
+    // An aggregated API server may upgrade any request, and then it is a stream like exec.
+    if (exchange.status() == 101) return release_seats();
+    if (now < deadline_) return;
+    deadline_ = base::SteadyTime::max();
+    has_timed_out_ = true;
+    if (exchange.closed()) return;
+    const auto error = api::timeout(kTimedOut);
+    context_->failure = error.message;
+    exchange.interrupt(error);
+    respond_error(*context_, error);
+}
+
+Payer Ticket::watch_payer() const {
+    Payer out = payer_;
+    out.node = flow_node_->child("watch");
+    return out;
+}
+
+void Ticket::count_response() {
+    // A watch counts its own.
+    if (context_ == nullptr || context_->info.verb == "watch") return;
+    const std::size_t sent = context_->exchange->response_bytes();
+    payer_.usage->current.bytes +=
+        static_cast<double>(sent - std::exchange(counted_response_bytes_, sent));
+}
+
+void Ticket::finish() {
+    if (context_ == nullptr) return;
+    release_seats();
+    count_response();
+    unlink();
+    context_ = nullptr;
+}
+
+void Ticket::charge(std::chrono::nanoseconds cpu_time) {
+    Consumer::charge(cpu_time);
+    cpu_time_ += cpu_time;
+    count_response();
+}
+
+// The oldest request of a flow goes first. If all shared the time evenly, all would time out.
+void Ticket::enqueue(base::UniqueFunction<void()> work) {
+    if (flow_node_) payer_.node = flow_node_->child(size_class(cpu_time_));
+    ++turns_awaited_;
+    enqueue_at(order_, [this, since = steady_clock::now(), run = std::move(work)]() mutable {
+        // Of requests that wait side by side, as in a deletecollection, one wait counts.
+        if (--turns_awaited_ == 0)
+            phases_[static_cast<std::size_t>(Phase::kQueue)] += steady_clock::now() - since;
+        run();
+    });
+}
+
+Holding Ticket::holding() const {
+    const RequestInfo& info = context_->info;
+    Holding out{kRequestBytes + held_bytes_};
+    const std::size_t body_bytes = std::min(declared_length(*context_->exchange), kMaxBody);
+    if (is_own_ || !schema_ || context_->exchange->closed() || is_essential(info, body_bytes))
+        return out;
+    const bool reads_body = waits_for_client_since_ && !context_->exchange->started();
+    if (reads_body) out.bytes += body_bytes;
+    if (claim_.is_waiting())
+        out.cost = RetryCost::kNone;
+    else if (is_long_running(info))
+        out.cost = info.verb == "watch" ? RetryCost::kInfinite : RetryCost::kHigh;
+    else if (reads_body || info.verb == "list" || info.verb == "get")
+        out.cost = RetryCost::kLow;
+    return out;
+}
+
+void Ticket::shed() {
+    if (context_ == nullptr) return;
+    if (claim_.is_waiting()) return reject_if_waiting("memory");
+    net::Exchange& exchange = *context_->exchange;
+    if (exchange.closed()) return;
+    exchange.interrupt(base::cancelled("the server is short of memory"));
+    if (!exchange.started()) {
+        reject("memory");
+        return;
+    }
+    ++payer_.usage->current.rejected;
+    exchange.reset(net::ResetCode::kEnhanceYourCalm);
+}
+
+std::chrono::nanoseconds Ticket::time_in_phases() const {
+    return std::accumulate(phases_.begin(), phases_.end(), std::chrono::nanoseconds(0));
+}
+
+base::Status check_deadline() {
+    const auto* ticket = dynamic_cast<const Ticket*>(base::current_account().get());
+    if (ticket == nullptr || !ticket->has_timed_out()) return {};
+    return api::timeout(kTimedOut);
+}
+
+PhaseScope::PhaseScope(Phase phase)
+    : ticket_(std::dynamic_pointer_cast<Ticket>(base::current_account())), phase_(phase) {
+    if (!ticket_) return;
+    began_ = steady_clock::now();
+    others_ = ticket_->time_in_phases();
+    if (phase == Phase::kBody || phase == Phase::kClient) ticket_->waits_for_client_since_ = began_;
+}
+
+PhaseScope::~PhaseScope() {
+    if (!ticket_) return;
+    const auto own = steady_clock::now() - began_ - (ticket_->time_in_phases() - others_);
+    if (own > own.zero()) ticket_->phases_.at(static_cast<std::size_t>(phase_)) += own;
+    if (phase_ == Phase::kBody || phase_ == Phase::kClient)
+        ticket_->waits_for_client_since_.reset();
+}
+
+}  // namespace apiserver::flow
