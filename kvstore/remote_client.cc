@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "base/log.h"
+#include "kvstore/drained.h"
 #include "kvstore/errors.h"
 
 namespace kvstore {
@@ -79,7 +80,10 @@ class RemoteWatcher final : public Watcher {
 class RemoteClient final : public Client {
   public:
     RemoteClient(base::Loop& loop, RemoteClientOptions options)
-        : timeout_(options.timeout), channel_(loop, channel_options(options)), mark_(loop) {}
+        : timeout_(options.timeout),
+          endpoint_count_(options.endpoints.size()),
+          channel_(loop, channel_options(options)),
+          mark_(loop) {}
 
     base::Task<pb::RangeResponse> range(pb::RangeRequest r) override {
         return read<pb::RangeResponse>("/etcdserverpb.KV/Range", r.SerializeAsString());
@@ -105,8 +109,15 @@ class RemoteClient final : public Client {
         return write<pb::LeaseRevokeResponse>("/etcdserverpb.Lease/LeaseRevoke",
                                               r.SerializeAsString());
     }
+    // A drained member still responds, so nothing else moves the channel away from it.
     base::Task<pb::StatusResponse> status() override {
-        return read<pb::StatusResponse>("/etcdserverpb.Maintenance/Status", {});
+        const std::string path = "/etcdserverpb.Maintenance/Status";
+        const std::string request;
+        for (std::size_t asked = 1;; ++asked) {
+            auto response = co_await read<pb::StatusResponse>(path, request);
+            if (!response || !is_drained(*response) || asked >= endpoint_count_) co_return response;
+            channel_.rotate();
+        }
     }
 
     base::Task<pb::LeaseKeepAliveResponse> lease_keep_alive(std::int64_t id) override {
@@ -218,6 +229,7 @@ class RemoteClient final : public Client {
     }
 
     base::Millis timeout_;
+    std::size_t endpoint_count_;
     net::GrpcChannel channel_;
     std::vector<std::weak_ptr<RemoteWatcher>> progress_;
     std::string marked_key_;  // "": the store tells of progress itself

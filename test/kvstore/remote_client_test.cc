@@ -4,6 +4,7 @@
 
 #include <atomic>
 
+#include "kvstore/drained.h"
 #include "net/grpc.h"
 #include "test/net/support.h"
 
@@ -21,6 +22,7 @@ class RemoteClientTest : public testing::Test {
                        [this](const std::shared_ptr<net::GrpcCall>& call, std::string_view) {
                            pb::StatusResponse response;
                            response.set_version(version_);
+                           if (drained_responses_-- > 0) response.add_errors(kDrained);
                            call->respond(response.SerializeAsString());
                        });
         service_.unary("/etcdserverpb.KV/Put", [this](const std::shared_ptr<net::GrpcCall>& call,
@@ -46,7 +48,7 @@ class RemoteClientTest : public testing::Test {
             const auto port = server_->listen();
             ASSERT_TRUE(port) << port.error().message;
             RemoteClientOptions options;
-            options.endpoints = {{"127.0.0.1", *port}};
+            options.endpoints = {{"127.0.0.1", *port}, {"127.0.0.1", *port}};
             client_ = make_remote_client(loop_, std::move(options));
         });
     }
@@ -112,6 +114,12 @@ class RemoteClientTest : public testing::Test {
         co_return answer && answer->kvs_size() == 1 ? answer->kvs(0).value().size() : 0;
     }
 
+    static base::Awaitable<bool> reports_drained(std::shared_ptr<Client> client) {
+        const auto status = co_await client->status();
+        EXPECT_TRUE(status);
+        co_return status&& is_drained(*status);
+    }
+
     static constexpr std::size_t kLarge = 70 << 20;
     base::Loop loop_;
     net::GrpcService service_;
@@ -121,6 +129,7 @@ class RemoteClientTest : public testing::Test {
     std::string version_ = "3.5.13";
     std::atomic<int> puts_ = 0;
     std::atomic<int> asked_ = 0;
+    std::atomic<int> drained_responses_ = 0;
 };
 
 TEST_F(RemoteClientTest, AWatchIsAsFarAsItsEvents) {
@@ -148,6 +157,14 @@ TEST_F(RemoteClientTest, AnOlderEtcdIsWrittenToInstead) {
         EXPECT_TRUE(net::test::eventually([&] { return puts_ == before + 1; })) << version;
     }
     EXPECT_EQ(asked_, 0);
+}
+
+TEST_F(RemoteClientTest, ADrainedMemberIsLeftForTheNextEndpoint) {
+    drained_responses_ = 1;
+    EXPECT_FALSE(net::test::run(loop_, reports_drained(client_)));
+    drained_responses_ = 3;
+    EXPECT_TRUE(net::test::run(loop_, reports_drained(client_)));
+    EXPECT_EQ(drained_responses_, 1) << "one request per endpoint";
 }
 
 TEST_F(RemoteClientTest, AnswersMayBeLarge) {
