@@ -124,7 +124,12 @@ Providers::Providers(const std::vector<Rule>& rules, const std::vector<ProviderC
     if (for_secrets.empty()) return;
     const Chain* configured = find(kSecretsPrefix);
     Chain chain = configured != nullptr ? *configured : Chain();
-    chain.insert(chain.end(), for_secrets.begin(), for_secrets.end());
+    // A file that starts with identity must not turn off the cluster's own encryption.
+    const bool stored_keys_write = !chain.empty() &&
+                                   chain.front().type == ProviderType::kIdentity &&
+                                   for_secrets.front().type != ProviderType::kIdentity;
+    chain.insert(stored_keys_write ? chain.begin() : chain.end(), for_secrets.begin(),
+                 for_secrets.end());
     chains_[""]["secrets"] = std::move(chain);
 }
 

@@ -26,7 +26,8 @@ using KmsPlugins = std::map<std::string, std::shared_ptr<KmsPlugin>>;
 
 class Providers {
   public:
-    // `for_secrets` follow the providers that `rules` give Secrets. `plugins` has those of `rules`.
+    // `for_secrets` follow the providers that `rules` give Secrets, but precede them if only
+    // `for_secrets` would encrypt. `plugins` has those of `rules`.
     Providers(const std::vector<Rule>& rules, const std::vector<ProviderConfig>& for_secrets,
               KmsPlugins plugins);
 

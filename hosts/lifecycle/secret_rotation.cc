@@ -205,17 +205,19 @@ class SecretRotation {
 
 base::Status apply_change(SecretRotation* rotation, const SecretsCluster& cluster,
                           SecretsChange change) {
+    const std::string unless = ", unless --encryption-provider-config encrypts them";
     hosts::SecretKeys& keys = rotation->keys();
     if (change == SecretsChange::kDisable) {
         keys.mode = SecretsMode::kDecrypting;
         TRY_VOID(rotation->store_keyring());
-        cluster.report("all API servers write Secrets in plaintext");
+        cluster.report("all API servers write Secrets in plaintext" + unless);
     } else {
         if (change == SecretsChange::kRotate || keys.mode != SecretsMode::kEncrypting) {
             keys.add_key();
             TRY_VOID(rotation->store_keyring());
         }
-        cluster.report("all API servers write Secrets with the key " + keys.keys.front().name);
+        cluster.report("all API servers write Secrets with the key " + keys.keys.front().name +
+                       unless);
     }
     TRY_VOID(rotation->rewrite_all());
     TRY_VOID(rotation->compact_history());

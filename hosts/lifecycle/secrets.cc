@@ -115,6 +115,8 @@ base::Status print_secrets_status(const std::string& directory, bool json) {
     fmt::print("{:<36} {:>8}\n", "STORED AS", "SECRETS");
     for (const auto& [storage, count] : counts)
         fmt::print("{:<36} {:>8}\n", storage, count);
+    say("If --encryption-provider-config encrypts Secrets, writes use its provider instead of the "
+        "cluster's keys.");
     return {};
 }
 

@@ -112,6 +112,17 @@ TEST_F(Encryption, WildcardsCoverOnlyApiObjects) {
     EXPECT_FALSE(covered("*.*", "/coxswain/keyring"));
 }
 
+TEST_F(Encryption, IdentityInTheFileDoesNotOverrideTheStoredKeys) {
+    const auto stored = parse_configuration(secretbox_with("a")).value().front().providers;
+    const auto written_with = [&](const std::string& file) {
+        const Providers providers(parse_configuration(file).value(), stored, {});
+        return run(providers.encrypt(kSecretPath, "plain")).value();
+    };
+    const std::string identity = config_with("{resources: ['*.*'], providers: [{identity: {}}]}");
+    EXPECT_HAS(written_with(identity), "k8s:enc:secretbox:v1:a:");
+    EXPECT_HAS(written_with(secretbox_with("b")), "k8s:enc:secretbox:v1:b:");
+}
+
 TEST_F(Encryption, RejectsInvalidConfigurations) {
     const auto names = [](const std::string& list) {
         return "{resources: [" + list + "], providers: [{identity: {}}]},";
