@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "hosts/api_names.h"
 #include "hosts/kubeconfig.h"
+#include "hosts/stored_keyring.h"
 #include "net/http.h"
 
 namespace hosts {
@@ -96,7 +97,7 @@ base::Result<HostFiles::ToConfiguration> HostFiles::secret_keys_reader() const {
     TRY(const Keyring own, open_keyring());
     return ToConfiguration(
         [key, secrets = own.secrets](std::string_view sealed) -> base::Result<std::string> {
-            const auto stored = hosts::open_keyring(sealed, key);
+            const auto stored = open_stored_keyring(sealed, key);
             if (stored) return stored->secrets.configuration();
             // Another cluster's keyring, as after an import, need not stop a node that does not
             // encrypt.

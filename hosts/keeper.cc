@@ -6,6 +6,7 @@
 #include "base/metrics.h"
 #include "hosts/join.h"
 #include "hosts/put_at.h"
+#include "hosts/stored_keyring.h"
 
 namespace hosts {
 
@@ -99,7 +100,7 @@ base::Task<Keyring> Keeper::follow() {
     }
     const auto& kv = stored->kvs(0);
     seen_revision_ = kv.mod_revision();
-    auto keyring = open_keyring(kv.value(), cluster_key);
+    auto keyring = open_stored_keyring(kv.value(), cluster_key);
     if (!keyring) co_return keyring.error().with_context("the keyring in the datastore");
     // If an older keyring has replaced the current one, this file may have the last copy of a key.
     const auto local = open_keyring(own, cluster_key);

@@ -9,6 +9,7 @@
 #include "hosts/join.h"
 #include "hosts/keyring.h"
 #include "hosts/put_at.h"
+#include "hosts/stored_keyring.h"
 
 namespace tools {
 
@@ -105,7 +106,7 @@ class SecretRotation {
         TRY(const auto found, read_range(cluster_, std::string(hosts::kKeyringKey)));
         if (found.kvs().empty())
             return base::not_found("the datastore has no keyring yet; try again in a few seconds");
-        TRY(keyring_, hosts::open_keyring(found.kvs(0).value(), cluster_.cluster_key));
+        TRY(keyring_, hosts::open_stored_keyring(found.kvs(0).value(), cluster_.cluster_key));
         revision_ = found.kvs(0).mod_revision();
         return {};
     }

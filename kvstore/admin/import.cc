@@ -260,10 +260,22 @@ class Import {
         return response.count();
     }
 
+    // The target's nodes cannot decrypt another cluster's keyring or front-proxy CA.
+    base::Result<bool> target_keeps(const std::string& key) {
+        if (key != "/coxswain/keyring" && key != "/coxswain/front-proxy") return false;
+        pb::RangeRequest request;
+        request.set_key(key);
+        request.set_count_only(true);
+        TRY(auto response, target_.call<pb::RangeResponse>("/etcdserverpb.KV/Range", request));
+        return response.count() > 0;
+    }
+
     base::Status write(std::vector<mvccpb::KeyValue> page) {
         pb::TxnRequest txn;
         std::size_t bytes = 0;
         for (auto& kv : page) {
+            TRY(const bool is_kept, target_keeps(kv.key()));
+            if (is_kept) continue;
             if (kv.lease() != 0) {
                 TRY(const bool lives, have_lease(kv.lease()));
                 if (!lives) {

@@ -77,6 +77,13 @@ def a_target_with_keys_is_refused_unless_it_is_forced():
 def a_prefix_is_copied_alone():
     one = Store("prefix").start()
     one.ready()
+    # A keyring is imported only into a target that has none.
+    for value in ("first", "second"):
+        etcd.etcdctl("put", "/coxswain/keyring", value)
+        imported("--prefix", "/coxswain/", "--force", target=[one])
+        equal(one.etcdctl("get", "/coxswain/keyring", "--print-value-only"), "first\n")
+    for store in (etcd, one):
+        store.etcdctl("del", "/coxswain/keyring")
     out = json.loads(imported("--prefix", "large/", "-o", "json", target=[one]))
     equal((out["keys"], out["leases"]), (3, 0))
     equal(content(one.client), content(etcd.client, "large/"))
