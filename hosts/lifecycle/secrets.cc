@@ -82,16 +82,34 @@ base::Result<SecretsCluster> open_secrets_cluster(const std::string& directory) 
     return cluster;
 }
 
+// An earlier release cannot start until the node's own file has the format of Mode::kOff.
+base::Status save_local_keyring(const std::string& directory) {
+    TRY(const MasterHost host, MasterHost::open(directory));
+    TRY(const hosts::Keyring local, host.files().open_keyring());
+    const auto check = [&local](hosts::Keyring* stored) -> base::Status {
+        // The file may have the last copy of a key, which the server is about to store again.
+        if (stored->secrets.merge(local.secrets) ||
+            stored->secrets.mode != hosts::SecretKeys::Mode::kOff)
+            return base::unavailable("the keyring has changed; run the command again");
+        return {};
+    };
+    TRY_VOID(change_keyring(host, check));
+    return {};
+}
+
 }  // namespace
 
 base::Status run_secrets_change(const std::string& directory, SecretsChange change) {
     TRY(const SecretsCluster cluster, open_secrets_cluster(directory));
     TRY_VOID(change_secrets(cluster, change));
-    if (change == SecretsChange::kDisable)
-        say("done: the cluster's keys encrypt no Secret");
-    else
+    if (change != SecretsChange::kDisable) {
         say("done: take a new snapshot, because earlier ones hold Secrets as they were stored "
             "then");
+        return {};
+    }
+    TRY_VOID(save_local_keyring(directory));
+    say("done: the cluster's keys encrypt no Secret. Before a rollback, keep all members and "
+        "standbys running for five more seconds, so that they update their keyring files");
     return {};
 }
 

@@ -83,7 +83,9 @@ def a_new_cluster_never_stores_plaintext():
 
 
 def enabling_needs_every_member_and_leaves_no_plaintext_in_the_history():
+    encrypting = (a.dir / "keyring").read_bytes()
     a.coxctl("secrets", "disable")
+    equal((a.dir / "keyring").read_bytes() != encrypting, True, "the node's file is written before the command ends")
     equal(a.status(), {"encryption": "disabled", "key": "", "secrets": {"plaintext": 70}})
     a.create("plain")
     equal(b"canary-plain" in a.snapshot(), True)
