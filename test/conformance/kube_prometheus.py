@@ -10,9 +10,8 @@ import urllib.parse
 import urllib.request
 
 import yaml
-from harness import SOURCE, Failure, eventually, free_port, run, scratch
+from harness import Failure, eventually, free_port, run, scratch
 
-REPOSITORY = "https://github.com/prometheus-operator/kube-prometheus"
 COMMIT = "4d719f1dea8853540b3823ab1fbe6be74a9953b3"
 SERVICE_MONITORS = {
     "apiserver": "Apiserver",
@@ -28,10 +27,9 @@ FOR = "4s"
 
 class Manifests:
     def __init__(self, repository):
-        self.directory = SOURCE / ".cache/conformance/kube-prometheus.git"
-        run("git", "init", "--quiet", "--bare", self.directory)
+        self.directory = repository
         if run("git", "-C", self.directory, "cat-file", "-e", COMMIT, check=False)[0] != 0:
-            run("git", "-C", self.directory, "fetch", "--quiet", "--depth=1", repository, COMMIT, timeout=600)
+            raise Failure(f"{repository} is not a clone of kube-prometheus that has commit {COMMIT}")
 
     def text(self, name):
         return run("git", "-C", self.directory, "show", f"{COMMIT}:manifests/{name}.yaml")

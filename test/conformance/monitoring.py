@@ -15,7 +15,7 @@ import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "integration"))
 from harness import Cluster, equal, eventually, free_port, main, run, scratch
-from kube_prometheus import REPOSITORY, Manifests, Prometheus
+from kube_prometheus import Manifests, Prometheus
 
 # Queries that have no data with upstream's components under this load either, except for the Go runtime's.
 WITHOUT_DATA = {
@@ -28,7 +28,7 @@ WITHOUT_DATA = {
 }
 
 options = argparse.ArgumentParser(description=__doc__)
-options.add_argument("--repository", default=REPOSITORY, help="URL or directory of kube-prometheus' Git repository")
+options.add_argument("--repository", required=True, metavar="DIR", help="a local clone of kube-prometheus")
 manifests = Manifests(options.parse_args().repository)
 cluster = Cluster("--members", "3", "--hollow-nodes", "3")
 cluster.expects_crashes = True
