@@ -6,6 +6,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "apiserver/cache/stored_object.h"
 
 namespace apiserver {
 
@@ -90,8 +91,12 @@ base::Task<FrontProxyAuthority> read_or_make(kvstore::Client* store) {
         std::optional<FrontProxyAuthority> present;
         if (found.kvs_size() > 0) {
             revision = found.kvs(0).mod_revision();
-            // One that cannot be read is replaced.
-            if (auto read = FrontProxyAuthority::from_json(found.kvs(0).value())) present = *read;
+            const std::string& value = found.kvs(0).value();
+            // A server without the key would replace it with one in plaintext.
+            if (is_encrypted(value) && value != kRejectedPlaintext)
+                co_return missing_key(kStoreKey, value);
+            // One that cannot be parsed is replaced.
+            if (auto read = FrontProxyAuthority::from_json(value)) present = *read;
         }
         if (present && !present->is_due(now)) co_return std::move(*present);
         CO_TRY(auto next, FrontProxyAuthority::make(present ? &*present : nullptr, now));
