@@ -117,7 +117,7 @@ class RemoteClientTest : public testing::Test {
     static base::Awaitable<bool> reports_drained(std::shared_ptr<Client> client) {
         const auto status = co_await client->status();
         EXPECT_TRUE(status);
-        co_return status&& is_drained(*status);
+        co_return status.has_value() && is_drained(*status);
     }
 
     static constexpr std::size_t kLarge = 70 << 20;
