@@ -274,7 +274,6 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
     auto info = parse_request(context->exchange->method(), context->exchange->target());
     if (!info) co_return api::bad_request(info.error().message);
     context->info = std::move(*info);
-    if (HeartbeatBatcher::is_heartbeat(context->info)) co_await heartbeats_.wait_for_group();
     // Who asks for errors in protobuf gets them so, even if nothing else is acceptable.
     if (auto accepted = negotiate(context->exchange->header("accept")))
         context->accepted = std::move(*accepted);
@@ -289,6 +288,7 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
         const api::ResourceInfo* const resource = resource_named(context->info);
         CO_TRY_VOID(co_await context->ticket->admit(resource ? resource->qualified() : ""));
     }
+    if (HeartbeatBatcher::is_heartbeat(context->info)) co_await heartbeats_.wait_for_group();
     // What a load balancer asks must be answered before there are any roles.
     const std::string& path = context->info.path;
     if (is_health_check(context->info) || path == "/version" || path == "/version/") {

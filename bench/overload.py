@@ -12,7 +12,8 @@ Scenarios:
   writes      one client for each node writes ConfigMaps of 1 MB
 
 The other floods obey Retry-After. During each, an administrator who is not in system:masters deletes five DaemonSets a
-second, each on a new connection, and rolls out a Deployment. Nodes turn NotReady after 25 s, half the default.
+second, each on a new connection from another address, and rolls out a Deployment.
+Nodes turn NotReady after 25 s, half the default.
 
 Prints a Markdown table for each server. Exits with 1 if a run could not finish, but not for bad figures.
 """

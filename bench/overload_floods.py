@@ -1,6 +1,7 @@
 """The scenarios of the overload benchmark, and the processes that send their floods."""
 
 import collections
+import contextlib
 import dataclasses
 import json
 import pathlib
@@ -175,7 +176,11 @@ class Flood:
             if clients.body:
                 (body := self.directory / f"body-{number}.json").write_text(json.dumps(clients.body))
                 flags.append(f"--body-file={body}")
-            self.processes.append(process := subprocess.Popen([*self.command, *flags], stdout=subprocess.PIPE))
+            process = subprocess.Popen([*self.command, *flags], stdout=subprocess.PIPE, start_new_session=True)
+            self.processes.append(process)
+            # Where the kernel schedules by session, nice(1) has no effect relative to the server.
+            with contextlib.suppress(OSError):
+                pathlib.Path(f"/proc/{process.pid}/autogroup").write_text("10")
             threading.Thread(target=self.read, args=(process,), daemon=True).start()
 
     def read(self, process: "subprocess.Popen[bytes]") -> None:

@@ -20,6 +20,8 @@ from cluster_planes import Api
 DAEMON_SETS = "/apis/apps/v1/namespaces/kube-system/daemonsets"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/team-0/deployments"
 PROBE_PERIOD_S = 0.2
+# The administrator has an address of their own. The nodes and the floods share 127.0.0.1.
+WORKSTATION = "127.0.0.99"
 GIVE_UP_S = 30
 CANARY_REPLICAS = 10
 
@@ -66,7 +68,9 @@ class Administrator:
         deadline = time.monotonic() + GIVE_UP_S
         content = "application/merge-patch+json" if method == "PATCH" else "application/json"
         while (left := deadline - time.monotonic()) > 0:
-            connection = http.client.HTTPSConnection(self.address, context=self.context, timeout=left)
+            connection = http.client.HTTPSConnection(
+                self.address, context=self.context, timeout=left, source_address=(WORKSTATION, 0)
+            )
             try:
                 with contextlib.closing(connection):
                     connection.request(method, path, json.dumps(body) if body else None, {"content-type": content})

@@ -146,8 +146,10 @@ class Testbed:
 
     def crash_server(self) -> None:
         """The nodes will list everything again, as after a long outage."""
-        os.kill(self.plane.server_pid(), signal.SIGKILL)
-        wait_until("the server has exited", lambda: not self.guard.check(), 60)
+        os.kill(pid := self.plane.server_pid(), signal.SIGKILL)
+        # Its files stay locked until its last thread has ended.
+        threads = pathlib.Path(f"/proc/{pid}/task")
+        wait_until("the server has exited", lambda: len(list(threads.glob("*"))) <= 1 and not self.guard.check(), 60)
         if isinstance(self.plane, Coxswain):
             self.plane.command("down")
         self.nodes.relist()

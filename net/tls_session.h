@@ -109,6 +109,7 @@ class TlsSession {
     // Appends the close_notify alert.
     void shutdown(std::string* wire);
 
+    bool is_server() const { return context_->server(); }
     bool open() const { return open_; }
     bool peer_closed() const { return peer_closed_; }
     // "h2", "http/1.1" or "". Once open().

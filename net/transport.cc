@@ -68,7 +68,7 @@ void Transport::start(std::shared_ptr<TransportOwner> owner) {
         open_ = true;
         auto keep = owner_;
         keep->on_open();
-    } else {
+    } else if (!tls_->is_server()) {
         deliver({});  // a client speaks first
     }
     if (owner_) flush();

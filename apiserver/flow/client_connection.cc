@@ -14,7 +14,7 @@ ClientConnection::ClientConnection(FlowControl& control, std::weak_ptr<net::Conn
     : Consumer(control.connection_payer(kNobody)),
       control_(control),
       connection_(std::move(connection)) {
-    payer_.node = control_.handshakes().child(source())->child("first");
+    payer_.node = control_.handshakes_from(source())->child("first");
     payer_.node->alternate_ends();
 }
 
@@ -30,7 +30,7 @@ bool ClientConnection::may_run() {
     // Handshakes that have begun go before new ones, so that the work on them is not lost.
     constexpr double kLaterWeight = 4;
     if (!is_identified_ && ++reads_ == 2) {
-        payer_.node = control_.handshakes().child(source())->child("later");
+        payer_.node = control_.handshakes_from(source())->child("later");
         payer_.node->set_weight(kLaterWeight);
         payer_.node->alternate_ends();
     } else if (!is_identified_ && reads_ > kMaxReads) {
@@ -43,6 +43,7 @@ void ClientConnection::identify(std::string_view user) {
     if (std::exchange(is_identified_, true) && *payer_.user == user) return;
     payer_ = control_.connection_payer(user);
     payer_.node = payer_.node->child(user == kNobody ? source() : "");
+    if (user != kNobody) control_.note_address(source(), *payer_.usage);
 }
 
 void ClientConnection::retire() {

@@ -4,13 +4,18 @@
 #include <utility>
 
 namespace apiserver::flow {
+namespace {
 
-FairQueue::NodePtr FairQueue::Node::child(std::string_view name) {
+constexpr double kMaxLevelDebtSeconds = 0.015;
+
+}  // namespace
+
+FairQueue::NodePtr FairQueue::Node::child(std::string name) {
     if (const auto it = children_.find(name); it != children_.end()) return it->second;
     CHECK(work_.empty());
     auto made = std::make_shared<Node>();
     made->parent_ = this;
-    children_.emplace(std::string(name), made);
+    children_.emplace(std::move(name), made);
     return made;
 }
 
@@ -39,6 +44,11 @@ void FairQueue::Node::charge(std::chrono::nanoseconds used) {
         if (parent.ready_.size() <= (node->has_work() ? 1U : 0U))
             parent.clock_ = node->virtual_time_;
         node->virtual_time_ += std::chrono::duration<double>(used).count() / node->weight_;
+        // Work is sometimes charged to another level than the one in whose turn it ran. All flows
+        // of a level would wait for its debt, so that is bounded.
+        if (parent.parent_ == nullptr)
+            node->virtual_time_ =
+                std::min(node->virtual_time_, parent.clock_ + kMaxLevelDebtSeconds / node->weight_);
         if (!node->has_work()) continue;
         auto entry = parent.ready_.extract(node->place_);
         entry.key() = node->virtual_time_;

@@ -10,7 +10,6 @@
 #include <map>
 #include <memory>
 #include <string>
-#include <string_view>
 
 #include "base/function.h"
 
@@ -26,7 +25,7 @@ class FairQueue {
     class Node {
       public:
         // Creates it at the first call, with weight 1. A node has either children or work.
-        NodePtr child(std::string_view name);
+        NodePtr child(std::string name);
         void set_weight(double weight);
         // For work whose owners are unknown: every other turn goes to the newest. In a long queue,
         // most newcomers are then served promptly, and nobody waits more than twice as long.
@@ -47,9 +46,7 @@ class FairQueue {
         double virtual_time_ = 0;
         // The virtual time of the child that ran last. An idle child saves up no credit beyond it.
         double clock_ = 0;
-        boost::unordered_flat_map<std::string, NodePtr, boost::hash<std::string_view>,
-                                  std::equal_to<>>
-            children_;
+        boost::unordered_flat_map<std::string, NodePtr> children_;
         // The children that have work, by virtual time.
         std::multimap<double, Node*> ready_;
         std::multimap<double, Node*>::iterator place_;  // in the parent's ready_, if has_work()

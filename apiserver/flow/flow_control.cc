@@ -15,8 +15,11 @@ using std::chrono::steady_clock;
 using namespace std::chrono_literals;
 
 // Beside the limited priority levels, whose weights add up to 1.
-constexpr double kHandshakeWeight = 0.15;
+constexpr double kHandshakeWeight = 0.3;
 constexpr double kInputWeight = 0.3;
+// A kubelet's heartbeats share a connection with its other requests, and get priority only once
+// they have been read.
+constexpr double kNodeInputWeight = 2;
 constexpr auto kCheckRequestsEvery = 100ms;
 constexpr auto kLedgerPeriod = 2500ms;
 
@@ -45,6 +48,7 @@ FlowControl::FlowControl(base::Loop& loop, CacheSet& caches, const Options& opti
       turns_(std::make_shared<Turns>(loop)),
       handshakes_(internal_level(*turns_, "handshakes", kHandshakeWeight)),
       input_(internal_level(*turns_, "input", kInputWeight)),
+      node_input_(internal_level(*turns_, "node input", kNodeInputWeight)),
       priorities_(caches, seats_, turns_->queue(),
                   options.max_requests_inflight + options.max_mutating_requests_inflight),
       own_payer_(connection_payer("system:apiserver")),
@@ -65,8 +69,20 @@ FlowControl::~FlowControl() {
 }
 
 Payer FlowControl::connection_payer(std::string_view user) {
-    return {turns_, input_->child(user), ledger_.find(user, "connect", ""),
+    FairQueue::Node& level = user.starts_with("system:node:") ? *node_input_ : *input_;
+    return {turns_, level.child(std::string(user)), ledger_.find(user, "connect", ""),
             std::make_shared<const std::string>(user)};
+}
+
+FairQueue::NodePtr FlowControl::handshakes_from(const std::string& address) {
+    const auto known = last_users_.find(address);
+    return handshakes_->child(known != last_users_.end() ? known->second : "")->child(address);
+}
+
+void FlowControl::note_address(const std::string& address, const Usage& of) {
+    constexpr std::size_t kMaxAddresses = 100'000;
+    if (last_users_.size() >= kMaxAddresses) last_users_.clear();
+    last_users_[address] = of.user;
 }
 
 base::AccountPtr FlowControl::add_connection(std::weak_ptr<net::Connection> connection,
@@ -185,7 +201,9 @@ LoadReport FlowControl::report() const {
     std::unordered_map<const Usage*, Holdings> holdings;
     const auto add = [&](const Consumer& consumer) -> Holdings& {
         Holdings& of_usage = holdings[consumer.payer().usage.get()];
-        of_usage.bytes += static_cast<double>(consumer.holding().bytes);
+        // What every healthy client holds would hide the ones that misbehave.
+        if (const Holding holding = consumer.holding(); holding.cost != RetryCost::kHigh)
+            of_usage.bytes += static_cast<double>(holding.bytes);
         return of_usage;
     };
     for (const Ticket* ticket : requests())

@@ -67,7 +67,10 @@ class FlowControl {
     Ledger& ledger() { return ledger_; }
     MemoryGuard& memory() { return memory_; }
     RequestLog& request_log() { return request_log_; }
-    FairQueue::Node& handshakes() { return *handshakes_; }
+    // The parent of the leaves for TLS handshakes from `address`. Addresses are grouped by the user
+    // who last authenticated from them, so a DaemonSet on every node counts as one client.
+    FairQueue::NodePtr handshakes_from(const std::string& address);
+    void note_address(const std::string& address, const Usage& of);
     // Its node is the parent of the user's leaves.
     Payer connection_payer(std::string_view user);
     // For the requests of the server's own components, until they are classified.
@@ -98,8 +101,10 @@ class FlowControl {
     Consumers connections_;
     FairQueue::NodePtr handshakes_;
     FairQueue::NodePtr input_;
+    FairQueue::NodePtr node_input_;
     Seats seats_;
     Priorities priorities_;
+    std::unordered_map<std::string, std::string> last_users_;  // by address
     FanOut fan_out_;
     Ledger ledger_;
     Payer own_payer_;

@@ -66,6 +66,14 @@ TEST_F(FairQueueTest, ANewcomerWaitsForOneTurnAndHasNeitherDebtNorCredit) {
     EXPECT_EQ(used_ms_.size(), 3U);
 }
 
+TEST_F(FairQueueTest, AFlowsDebtDoesNotStarveItsLevel) {
+    keep_busy("other", "flood", 1ms);
+    leaf("a", "debtor")->charge(10s);
+    keep_busy("a", "neighbor", 1ms);
+    run(100);
+    EXPECT_GT(used_ms_["neighbor"], 0);
+}
+
 TEST_F(FairQueueTest, ALeafRunsItsWorkInOrderOrFromBothEnds) {
     for (const auto& [alternates, wanted] : {std::pair(false, "12345"), std::pair(true, "51423")}) {
         std::string order;

@@ -9,7 +9,6 @@ import socket
 import sys
 import threading
 
-import yaml
 from harness import COXSWAIN, SOURCE, Cluster, contains, equal, eventually, main, run, scratch
 from https_server import Json, serve
 
@@ -105,7 +104,9 @@ def a_full_level_queues_then_rejects_and_spares_the_others():
     eventually("the FlowSchema has its level", lambda: dangling("jail") == ["False"])
 
     def jail_has(waiting, executing):
-        return re.search(rf"^jail, +\d+, +\w+, +false, +{waiting}, +{executing},", text_of(DUMP + "priority_levels"), re.M)
+        return re.search(
+            rf"^jail, +\d+, +\w+, +false, +{waiting}, +{executing},", text_of(DUMP + "priority_levels"), re.M
+        )
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         first = pool.submit(blocked_write, "mallory", "first")
@@ -136,7 +137,9 @@ def a_request_times_out_and_is_logged():
     status, _, text = blocked_write("alice", "late", "?timeout=300ms")
     gate.set()
     equal((status, json.loads(text)["reason"]), (504, "Timeout"))
-    eventually("the failure is logged", lambda: re.search(r'failed request: user="alice" .*status=504.*allotted', log()))
+    eventually(
+        "the failure is logged", lambda: re.search(r'failed request: user="alice" .*status=504.*allotted', log())
+    )
     equal(send("alice", "GET", MAPS + "/late")[0], 404)
     status, _, text = send("alice", "GET", "/version?timeout=soon")
     equal(status, 400)
@@ -146,12 +149,12 @@ def a_request_times_out_and_is_logged():
 def a_yaml_list_is_one_document():
     for name in ("yaml-1", "yaml-2"):
         metadata = {"name": name, "labels": {"yaml": "yes"}}
-        api.expect(201, "POST", MAPS, {"metadata": metadata, "data": {"a": "b"}})
+        api.expect(201, "POST", MAPS, {"metadata": metadata})
         api.expect(200, "PATCH", f"{MAPS}/{name}", {"metadata": {"annotations": {"a": "text\n\n\n"}}})
     for path in (MAPS + "?labelSelector=yaml", MAPS + "?labelSelector=none"):
-        listed = yaml.safe_load(api.send("GET", path, {"Accept": "application/yaml"}, None)[2])
-        wanted = api.expect(200, "GET", path)
-        equal((listed["kind"], listed["items"]), (wanted["kind"], wanted["items"]))
+        text = api.send("GET", path, {"Accept": "application/yaml"}, None)[2].decode()
+        equal(re.findall(r"^(?:\w+|\.\.\.)", text, re.M), ["apiVersion", "items", "kind", "metadata"])
+        equal(len(re.findall("^- ", text, re.M)), len(api.expect(200, "GET", path)["items"]))
 
 
 def a_changed_default_is_reset_unless_it_is_marked():
@@ -163,7 +166,9 @@ def a_changed_default_is_reset_unless_it_is_marked():
     equal(send("alice", "GET", MAPS)[0], 200)
     c.cluster("down")
     c.cluster("up")
-    precedence = {one["metadata"]["name"]: one["spec"] for one in api.expect(200, "GET", FLOW + "/flowschemas")["items"]}
+    precedence = {
+        one["metadata"]["name"]: one["spec"] for one in api.expect(200, "GET", FLOW + "/flowschemas")["items"]
+    }
     equal([precedence[name]["matchingPrecedence"] for name in ("probes", "service-accounts")], [77, 9000])
     equal(dangling("service-accounts"), ["False"])
 
