@@ -168,7 +168,7 @@ TEST_F(SeatsTest, EveryWaitingRequestGetsItsSeatsAndNoneAreLost) {
 
 TEST(Priorities, TheDefaultsClassifyAsUpstreamsDo) {
     base::Loop loop("test");
-    MemoryStore store;
+    test::MemoryStore store;
     CacheSet caches(loop, store);
     Seats seats;
     FairQueue cpu;
