@@ -60,6 +60,7 @@ struct PeerIdentity {
     std::string fingerprint_sha256;          // of the DER certificate, lower-case hex
     bool verified = false;                   // its chain leads to our client CA
     std::int64_t not_after = 0;              // when it expires, as Unix time in seconds
+    bool is_front_proxy = false;             // its chain leads to ServerTls::front_proxy_ca
 };
 
 // "a=b&c=%20d" → {{"a","b"},{"c"," d"}}, in order; '+' is a space. A bad escape stays as it is.

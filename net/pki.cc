@@ -18,7 +18,7 @@ using RequestPtr = std::unique_ptr<X509_REQ, Free<X509_REQ_free>>;
 using NamesPtr = std::unique_ptr<GENERAL_NAMES, Free<GENERAL_NAMES_free>>;
 using ExtensionPtr = std::unique_ptr<X509_EXTENSION, Free<X509_EXTENSION_free>>;
 
-constexpr long kClockSkewSeconds = 300;
+constexpr long kClockSkewSeconds = kBackdating.count();
 
 std::string bio_text(BIO* bio) {
     char* data = nullptr;

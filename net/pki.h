@@ -32,6 +32,9 @@ struct CertificateSpec {
     bool keep_request_details = false;
 };
 
+// How long before its issuance a certificate becomes valid, as with upstream's signer.
+inline constexpr std::chrono::seconds kBackdating{300};
+
 // A self-signed CA.
 base::Result<KeyPair> make_ca(const std::string& common_name,
                               std::chrono::seconds validity = std::chrono::hours(24 * 3650));

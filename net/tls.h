@@ -42,12 +42,14 @@ struct ServerTls {
     PemSource key;
     std::vector<PemSource> client_ca;  // each may hold several; needed unless client_auth is kNone
     ClientAuth client_auth = ClientAuth::kNone;
-    PemSource revoked;  // a list (CRL, PEM or DER) of certificates that do not verify, or none
+    PemSource revoked;  // a CRL in PEM or DER, net::Revocations, or none
     // Only certificates with one of these common names verify; empty: all do.
     std::vector<std::string> allowed_names;
     TlsLimits limits;
     // Certificates with one of these common names never verify.
     std::vector<std::string> denied_names;
+    // With kRequest: the CAs of authenticating proxies. They do not make a certificate `verified`.
+    PemSource front_proxy_ca;
 };
 
 struct ClientTls {

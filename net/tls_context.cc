@@ -92,14 +92,15 @@ base::Result<std::int64_t> use_certificate(SSL_CTX* ctx, const PemSource& cert_s
     return end;
 }
 
-base::Status use_ca(SSL_CTX* ctx, const PemSource& source, bool tell_clients) {
+base::Status use_ca(SSL_CTX* ctx, const PemSource& source, bool tell_clients,
+                    X509_STORE* store = nullptr) {
     TRY(const std::string pem, load_pem(source));
     const std::vector<CertPtr> list = all_certificates(pem);
     if (list.empty())
         return base::invalid_argument(
             fmt::format("{}: no PEM certificate found", source_name(source)));
     for (const CertPtr& cert : list) {
-        X509_STORE_add_cert(SSL_CTX_get_cert_store(ctx), cert.get());
+        X509_STORE_add_cert(store ? store : SSL_CTX_get_cert_store(ctx), cert.get());
         if (tell_clients) SSL_CTX_add_client_CA(ctx, cert.get());
     }
     ERR_clear_error();
@@ -110,7 +111,9 @@ base::Status use_limits(SSL_CTX* ctx, const TlsLimits& limits) {
     SSL_CTX_set_min_proto_version(ctx, limits.only_tls13 ? TLS1_3_VERSION : TLS1_2_VERSION);
     std::string of_tls12, of_tls13;
     for (const std::string& name : limits.cipher_suites) {
-        const std::string own = OPENSSL_cipher_name(name.c_str());
+        // Go also accepts two of the names without their hash.
+        const std::string iana = name.ends_with("_POLY1305") ? name + "_SHA256" : name;
+        const std::string own = OPENSSL_cipher_name(iana.c_str());
         if (own == "(NONE)")
             return base::invalid_argument(
                 fmt::format("OpenSSL does not support the cipher suite \"{}\"", name));
@@ -201,11 +204,18 @@ base::Status TlsContext::load_server(SSL_CTX* ctx) {
     TRY_VOID(use_end(server_tls_.certificate, end));
     SSL_CTX_set_alpn_select_cb(ctx, choose_alpn, nullptr);
     if (server_tls_.client_auth == ClientAuth::kNone) return {};
-    if (server_tls_.client_ca.empty())
+    if (server_tls_.client_ca.empty() && server_tls_.front_proxy_ca.empty())
         return base::invalid_argument("verifying client certificates requires a CA");
     for (const PemSource& ca : server_tls_.client_ca)
         TRY_VOID(use_ca(ctx, ca, true));
     TRY_VOID(load_revoked());
+    if (!server_tls_.front_proxy_ca.empty()) {
+        decltype(front_proxy_cas_) store(X509_STORE_new());
+        CHECK(store != nullptr);
+        X509_STORE_set_flags(store.get(), X509_V_FLAG_PARTIAL_CHAIN);
+        TRY_VOID(use_ca(ctx, server_tls_.front_proxy_ca, true, store.get()));
+        front_proxy_cas_ = std::move(store);
+    }
     int mode = SSL_VERIFY_PEER;
     if (server_tls_.client_auth == ClientAuth::kRequire) mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     SSL_CTX_set_verify(ctx, mode, nullptr);
@@ -237,6 +247,10 @@ base::Status TlsContext::load_client(SSL_CTX* ctx) {
 base::Status TlsContext::load_revoked() {
     if (server_tls_.revoked.empty()) return {};
     TRY(const std::string bytes, load_pem(server_tls_.revoked));
+    if (auto own = Revocations::decode(bytes)) {
+        revocations_ = std::move(*own);
+        return {};
+    }
     CrlPtr list(PEM_read_bio_X509_CRL(reader(bytes).get(), nullptr, nullptr, nullptr));
     if (!list) list.reset(d2i_X509_CRL_bio(reader(bytes).get(), nullptr));
     ERR_clear_error();
@@ -255,13 +269,14 @@ int TlsContext::verify_client(X509_STORE_CTX* chain, void* self) {
     return context.verify_chain(chain) ? 1 : 0;
 }
 
-std::optional<std::int64_t> TlsContext::trusted_until(X509* certificate,
-                                                      STACK_OF(X509) * sent) const {
+std::optional<std::int64_t> TlsContext::trusted_until(X509* certificate, STACK_OF(X509) * sent,
+                                                      bool as_front_proxy) const {
     CHECK(server_, "only a server verifies client certificates");
+    X509_STORE* store = as_front_proxy ? front_proxy_cas_.get() : SSL_CTX_get_cert_store(context_);
+    if (store == nullptr) return std::nullopt;
     const std::unique_ptr<X509_STORE_CTX, Free<X509_STORE_CTX_free>> chain(X509_STORE_CTX_new());
     const bool is_trusted = chain &&
-                            X509_STORE_CTX_init(chain.get(), SSL_CTX_get_cert_store(context_),
-                                                certificate, sent) == 1 &&
+                            X509_STORE_CTX_init(chain.get(), store, certificate, sent) == 1 &&
                             X509_STORE_CTX_set_default(chain.get(), "ssl_client") == 1 &&
                             verify_chain(chain.get());
     ERR_clear_error();
@@ -279,11 +294,23 @@ bool TlsContext::verify_chain(X509_STORE_CTX* chain) const {
     return X509_verify_cert(chain) == 1 && admits(chain);
 }
 
+bool TlsContext::is_revoked(X509* certificate) const {
+    if (revocations_.empty()) return false;
+    unsigned char* der = nullptr;
+    const int size = i2d_X509_PUBKEY(X509_get_X509_PUBKEY(certificate), &der);
+    if (size <= 0) return true;
+    const std::string key(der, der + size);
+    OPENSSL_free(der);
+    return revocations_.contains(identity_of(certificate).common_name, key,
+                                 seconds_of(X509_get0_notBefore(certificate)));
+}
+
 bool TlsContext::admits(X509_STORE_CTX* chain) const {
     const auto refuse = [chain](int why) {
         X509_STORE_CTX_set_error(chain, why);
         return false;
     };
+    if (is_revoked(X509_STORE_CTX_get0_cert(chain))) return refuse(X509_V_ERR_CERT_REVOKED);
     const auto& names = server_tls_.allowed_names;
     const std::string name = identity_of(X509_STORE_CTX_get0_cert(chain)).common_name;
     if (!names.empty() && std::find(names.begin(), names.end(), name) == names.end())
@@ -331,6 +358,7 @@ std::string TlsContext::stamp() const {
     std::vector<const PemSource*> sources = {&server_tls_.certificate, &server_tls_.key,
                                              &client_tls_.ca,          &client_tls_.certificate,
                                              &client_tls_.key,         &server_tls_.revoked};
+    sources.push_back(&server_tls_.front_proxy_ca);
     for (const PemSource& ca : server_tls_.client_ca)
         sources.push_back(&ca);
     for (const PemSource* source : sources) {

@@ -9,6 +9,7 @@ net::ServerTls TlsFiles::server(net::ClientAuth auth, const std::string& others)
     out.client_ca = {net::PemSource::from_file(ca)};
     if (!others.empty()) out.client_ca.push_back(net::PemSource::from_file(others));
     out.client_auth = auth;
+    out.revoked = net::PemSource::from_file(revoked);
     out.limits = limits;
     return out;
 }

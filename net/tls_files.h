@@ -16,6 +16,7 @@ struct TlsFiles {
     std::string client_certificate;
     std::string client_key;
     net::TlsLimits limits;
+    std::string revoked;  // see ServerTls::revoked
 
     // `others`: a file of further authorities whose certificates clients may show, or "".
     net::ServerTls server(net::ClientAuth auth, const std::string& others = {}) const;

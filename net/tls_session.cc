@@ -143,8 +143,17 @@ TlsSession::~TlsSession() {
     SSL_free(ssl_);
 }
 
+base::Status TlsSession::check_not_revoked() {
+    if (!was_verified_ || unrevoked_generation_ == context_->generation()) return {};
+    if (context_->is_revoked(SSL_get0_peer_certificate(ssl_)))
+        return base::unavailable("the client's certificate was revoked");
+    unrevoked_generation_ = context_->generation();
+    return {};
+}
+
 base::Status TlsSession::feed(std::string_view bytes, std::string_view* plain, std::string* wire) {
     *plain = {};
+    TRY_VOID(check_not_revoked());
     in_ = bytes;
     out_ = wire;
     forget_errors();
@@ -184,6 +193,7 @@ base::Status TlsSession::feed(std::string_view bytes, std::string_view* plain, s
 }
 
 base::Status TlsSession::write(std::string_view plain, std::string* wire) {
+    TRY_VOID(check_not_revoked());
     out_ = wire;
     forget_errors();
     while (!plain.empty()) {
@@ -227,9 +237,13 @@ std::shared_ptr<const PeerIdentity> TlsSession::peer() {
     if (context_->server()) {
         const auto until = context_->trusted_until(cert, SSL_get_peer_cert_chain(ssl_));
         id->verified = until.has_value();
+        const auto as_proxy = context_->trusted_until(cert, SSL_get_peer_cert_chain(ssl_), true);
+        id->is_front_proxy = as_proxy.has_value();
         // A certificate that is not yet valid may be in a second.
-        peer_valid_until_s_ = until.value_or(now + 1);
+        peer_valid_until_s_ = until.value_or(as_proxy.value_or(now + 1));
+        if (as_proxy) peer_valid_until_s_ = std::min(peer_valid_until_s_, *as_proxy);
     }
+    was_verified_ = was_verified_ || id->verified;
     peer_ = std::move(id);
     return peer_;
 }

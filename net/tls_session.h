@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "net/revocations.h"
 #include "net/tls.h"
 
 namespace net {
@@ -54,7 +55,10 @@ class TlsContext {
     // Verifies a client's certificate against the current CAs, CRL and clock. `sent` holds the
     // intermediates that the client presented and may be null. Returns the earliest expiry in the
     // chain, in seconds since 1970, or nullopt if the certificate is not trusted.
-    std::optional<std::int64_t> trusted_until(X509* certificate, STACK_OF(X509) * sent) const;
+    std::optional<std::int64_t> trusted_until(X509* certificate, STACK_OF(X509) * sent,
+                                              bool as_front_proxy = false) const;
+    // Whether the current net::Revocations contain it.
+    bool is_revoked(X509* certificate) const;
     // Increases whenever the files are loaded again.
     std::uint64_t generation() const { return generation_; }
 
@@ -85,6 +89,8 @@ class TlsContext {
     std::string alpn_wire_;
     std::string stamp_;
     CrlPtr revoked_;
+    Revocations revocations_;
+    std::unique_ptr<X509_STORE, Free<X509_STORE_free>> front_proxy_cas_;
     std::uint64_t generation_ = 0;
     // Seconds since 1970; 0: no certificate.
     std::int64_t end_ = 0;
@@ -124,6 +130,8 @@ class TlsSession {
     static int bio_write(BIO* bio, const char* data, int n);
     static long bio_control(BIO* bio, int command, long number, void* pointer);
     static BIO_METHOD* bio_method();
+    // Fails once a certificate that verified on this connection is revoked, which ends its streams.
+    base::Status check_not_revoked();
 
     std::shared_ptr<TlsContext> context_;
     SSL* ssl_ = nullptr;
@@ -131,6 +139,8 @@ class TlsSession {
     std::string* out_ = nullptr;
     bool open_ = false;
     bool peer_closed_ = false;
+    bool was_verified_ = false;
+    std::uint64_t unrevoked_generation_ = 0;  // of the context, at the last check that passed
     // The last verification. It holds for this generation of the context, until this time.
     std::shared_ptr<const PeerIdentity> peer_;
     std::uint64_t peer_generation_ = 0;
