@@ -16,16 +16,23 @@ class ClaimWriter {
     ClaimWriter(std::shared_ptr<api::Client> client, OnWritten on_written)
         : client_(std::move(client)), on_written_(std::move(on_written)) {}
 
-    // The claim gets its devices, if it has none yet, and is kept for the pod.
+    // The claim gets its devices, if it has none yet, and is kept for the pod. A claim for extended
+    // resources is created first, and recorded in the pod's status last.
     base::Task<void> reserve(PodPtr pod, DeviceGrant grant);
     // Takes that back.
     base::Task<void> release(PodPtr pod, DeviceGrant grant);
     // Its devices are for others. Nothing when somebody else has changed it.
     base::Task<void> free(api::Ptr<devices::ResourceClaim> claim);
+    // Deletes the claim for the pod's extended resources, unless the pod is bound.
+    base::Task<void> discard(PodPtr pod, std::string claim_name);
 
   private:
     using ClaimPtr = api::Ptr<devices::ResourceClaim>;
     base::Task<void> write_reservation(PodPtr pod, ClaimPtr claim, DeviceGrant grant);
+    base::Task<void> create_reserved(PodPtr pod, DeviceGrant grant);
+    base::Task<void> reserve_existing(PodPtr pod, DeviceGrant grant);
+    // Sets status.extendedResourceClaimStatus, or removes it if `grant` is nullopt.
+    base::Task<void> record(PodPtr pod, std::optional<DeviceGrant> grant);
     base::Task<ClaimPtr> protect(ClaimPtr claim);
     base::Task<void> write_status(std::shared_ptr<devices::ResourceClaim> claim);
 

@@ -12,6 +12,7 @@ sources = files(
   'binder.cc', 'claim_writer.cc', 'cluster.cc', 'configuration.cc', 'extender_messages.cc', 'extender_options.cc', 'extenders.cc', 'filtering.cc',
   'framework.cc', 'node_info.cc', 'pod_counts.cc', 'pod_info.cc', 'pod_writer.cc', 'preemption.cc', 'queue.cc', 'resources.cc', 'scheduler.cc', 'view.cc',
   'metrics.cc', 'resource_metrics.cc', 'images.cc', 'trim.cc', 'score_shape.cc', 'volume_plan.cc', 'volume_writer.cc', 'plugins/node_declared_features.cc',
+  'devices/capacity.cc', 'devices/extended_resources.cc',
   'devices/allocator.cc', 'devices/counters.cc', 'devices/inventory.cc', 'devices/pod_claims.cc', 'devices/requests.cc', 'devices/result.cc',
   'devices/selectors.cc', 'plugins/balanced_allocation.cc', 'plugins/claims.cc', 'plugins/csi_volume.cc', 'plugins/default_preemption.cc',
   'plugins/dynamic_resources.cc', 'plugins/image_locality.cc', 'plugins/node_affinity.cc', 'plugins/node_name.cc', 'plugins/node_ports.cc',

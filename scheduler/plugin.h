@@ -29,10 +29,11 @@ struct Change {
         kPodRemoved = 32,   // or it has ended
         kVolume = 64,       // PVs, PVCs, StorageClasses, CSIStorageCapacities
         kAttachment = 128,  // what nodes can attach, and have attached
-        kDevices = 256,     // claims of devices, slices, classes
+        kDevices = 256,     // claims of devices, slices
+        kDeviceClass = 512,
         kNodes = kNodeAdded | kNodeChanged | kNodeRemoved,
         kPods = kPodPlaced | kPodChanged | kPodRemoved,
-        kAll = 511,
+        kAll = 1023,
     };
     Kind kind = kNodeAdded;
     const NodeInfo* node = nullptr;  // or that of the pod, as it is now; null when it is gone

@@ -37,7 +37,8 @@ const char* event_of_change(Change::Kind kind) {
         {Change::kPodPlaced, "AssignedPodAdd"},
         {Change::kPodChanged, "AssignedPodUpdate"},
         {Change::kPodRemoved, "AssignedPodDelete"},
-        {Change::kDevices, "DeviceChange"}};
+        {Change::kDevices, "DeviceChange"},
+        {Change::kDeviceClass, "DeviceChange"}};
     for (const auto& [known, event] : kEvents)
         if (known == kind) return event;
     return "StorageChange";

@@ -5,11 +5,13 @@
 #include <set>
 
 #include "api/status.h"
+#include "api/util.h"
 #include "base/activity.h"
 #include "base/log.h"
 #include "client/elected.h"
 #include "client/events.h"
 #include "scheduler/binder.h"
+#include "scheduler/devices/extended_resources.h"
 #include "scheduler/framework.h"
 #include "scheduler/metrics.h"
 #include "scheduler/view.h"
@@ -224,9 +226,9 @@ class Term {
             // If room was reserved for it on another node, other pods may use that room.
             if (view_.cluster().nominated(pod->key) != outcome.node) view_.give_up_nomination(pod);
             view_.cluster().nominate(pod, "");
-            for (const auto& [claim, allocation] : outcome.devices)
-                if (allocation) view_.cluster().devices().assume(api::key_of(*claim), *allocation);
             Binding binding{pod, outcome.node, outcome.devices};
+            for (auto& grant : binding.devices)
+                assume_devices(&grant);
             write("bind", bind(std::move(binding), outcome.volumes,
                                volumes_.assume(outcome.volumes, outcome.node), attempt));
             return;
@@ -248,11 +250,26 @@ class Term {
             view_.give_up_nomination(pod);
         write("report", report(pod, std::move(why)));
         if (outcome.preemption.unused_claim != nullptr)
-            write("free", free(outcome.preemption.unused_claim));
+            write("free", free(pod, outcome.preemption.unused_claim));
     }
 
-    base::Awaitable<void> free(api::Ptr<devices::ResourceClaim> claim) {
-        const auto freed = co_await claims_.free(claim);
+    void assume_devices(DeviceGrant* grant) {
+        if (grant->extended) {
+            // The inventory needs the claim's name before the claim exists.
+            auto named = api::copy(*grant->claim);
+            named->mutable_metadata()->set_name(named->metadata().generatename() +
+                                                api::random_suffix(5));
+            grant->claim = std::move(named);
+        }
+        if (grant->allocation)
+            view_.cluster().devices().assume(api::key_of(*grant->claim), *grant->allocation);
+    }
+
+    base::Awaitable<void> free(PodInfoPtr pod, api::Ptr<devices::ResourceClaim> claim) {
+        auto task = is_extended_claim_of(*claim, *pod->pod)
+                        ? claims_.discard(pod->pod, claim->metadata().name())
+                        : claims_.free(claim);
+        const auto freed = co_await std::move(task);
         write_done();
         if (!freed)
             LOG_DEBUG("scheduler", "failed to deallocate ResourceClaim {}: {}", api::key_of(*claim),
@@ -260,8 +277,8 @@ class Term {
     }
 
     void take_back(const std::vector<DeviceGrant>& devices) {
-        for (const auto& [claim, allocation] : devices)
-            view_.forget_devices(api::key_of(*claim));
+        for (const auto& grant : devices)
+            view_.forget_devices(api::key_of(*grant.claim));
     }
 
     // The same once in five minutes: where thousands wait, their events would be most of all
@@ -293,17 +310,35 @@ class Term {
         return {};
     }
 
-    base::Task<void> bind_volumes(PodInfoPtr pod, std::string node, VolumePlan plan,
-                                  std::vector<VolumeWriter::Write> writes) {
-        CO_TRY_VOID(co_await volumes_.write(std::move(writes)));
+    // Provisioning may take minutes: pods that wait for it must not use up the write slots.
+    base::Task<void> wait_nominated(PodInfoPtr pod, std::string node, base::Task<void> wait) {
         if (const auto told = co_await writer_.nominate(pod->pod, node); !told)
             LOG_DEBUG("scheduler", "failed to set the nominated node of pod {}: {}", pod->key,
                       told.error().to_string());
-        // Provisioning may take minutes: pods that wait for it must not use up the write slots.
         write_done();
-        std::function<base::Status()> check = [this, pod] { return check_still_wanted(*pod); };
-        auto done = co_await volumes_.wait(std::move(plan), std::move(node), std::move(check));
+        auto done = co_await std::move(wait);
         ++writes_;
+        co_return done;
+    }
+
+    base::Task<void> bind_volumes(PodInfoPtr pod, std::string node, VolumePlan plan,
+                                  std::vector<VolumeWriter::Write> writes) {
+        CO_TRY_VOID(co_await volumes_.write(std::move(writes)));
+        auto wait =
+            volumes_.wait(std::move(plan), node, [this, pod] { return check_still_wanted(*pod); });
+        co_return co_await wait_nominated(pod, node, std::move(wait));
+    }
+
+    base::Task<void> await_devices(Binding binding) {
+        const PodInfoPtr pod = binding.pod;
+        profile_of(*pod->pod)->events.normal(
+            *pod->pod, "BindingConditionsPending",
+            "waiting for binding conditions for device on node " + binding.node);
+        auto wait = wait_for_devices(binding, &view_.cluster().objects(),
+                                     [this, pod] { return check_still_wanted(*pod); });
+        in_pre_bind_.insert(pod->uid());
+        auto done = co_await wait_nominated(pod, binding.node, std::move(wait));
+        in_pre_bind_.erase(pod->uid());
         co_return done;
     }
 
@@ -314,15 +349,16 @@ class Term {
         if (!volumes.items.empty()) {
             const auto began = steady_now();
             const std::string uid = binding.pod->uid();
-            binding_volumes_.insert(uid);
+            in_pre_bind_.insert(uid);
             bound = co_await bind_volumes(binding.pod, binding.node, std::move(volumes),
                                           std::move(writes));
-            binding_volumes_.erase(uid);
+            in_pre_bind_.erase(uid);
             metrics.point_ended(Point::kPreBind, bound.has_value(), steady_now() - began);
         }
         if (bound) {
             const auto began = steady_now();
-            bound = co_await binder_.bind(binding);
+            Binder::Wait wait = [this](const Binding& one) { return await_devices(one); };
+            bound = co_await binder_.bind(binding, std::move(wait));
             metrics.point_ended(Point::kBind, bound.has_value(), steady_now() - began);
         } else {
             bound = bound.error().with_context(
@@ -382,8 +418,8 @@ class Term {
         cluster.nominate(pod, preemption.node);
         for (const auto& victim : preemption.victims) {
             cluster.set_preempted(*victim, true);
-            // A victim that waits for its volumes is not deleted: it gives up the node.
-            if (binding_volumes_.contains(victim->uid())) continue;
+            // A victim that waits for volumes or devices is not deleted: it gives up the node.
+            if (in_pre_bind_.contains(victim->uid())) continue;
             if (!victim->shape->deleting) write("preempt", remove(victim, pod, preemption.node));
         }
     }
@@ -428,7 +464,7 @@ class Term {
     base::Random random_;
     base::UniqueFunction<void(bool)> waiter_;
     std::map<std::string, Told> told_;       // why a pod waits, by its key
-    std::set<std::string> binding_volumes_;  // UIDs of pods
+    std::set<std::string> in_pre_bind_;      // UIDs of pods
     int writes_ = 0;                         // under way
     bool stopping_ = false;
 };

@@ -75,9 +75,9 @@ std::optional<Change::Kind> kind_of_change(const api::Message& object) {
         return Change::kAttachment;
     if (kind == devices::ResourceClaim::descriptor() ||
         kind == devices::ResourceSlice::descriptor() ||
-        kind == devices::DeviceClass::descriptor() ||
         kind == devices::DeviceTaintRule::descriptor())
         return Change::kDevices;
+    if (kind == devices::DeviceClass::descriptor()) return Change::kDeviceClass;
     return std::nullopt;
 }
 

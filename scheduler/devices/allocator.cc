@@ -34,8 +34,6 @@ bool keeps_away(const devices::DeviceTaint& taint, const Wish& wish) {
 
 // What only newer schedulers can allocate; "" for all else.
 std::string_view beyond_us(const devices::Device& device) {
-    if (!device.bindingconditions().empty()) return "devices with binding conditions";
-    if (device.allowmultipleallocations()) return "devices with allowMultipleAllocations";
     if (!device.nodeallocatableresources().empty()) return "devices with nodeAllocatableResources";
     return "";
 }
@@ -81,6 +79,7 @@ class Combining {
     bool next(std::size_t claim, std::size_t request);
     bool fill(std::size_t claim, std::size_t request, const Wish& wish, std::size_t from,
               std::size_t missing);
+    bool has_room(const Wish& wish, const Offer& offer);
     bool is_free(std::size_t claim, const Wish& wish, const Offer& offer);
     bool keeps_constraints(std::size_t claim, const Wish& wish, const Offer& offer) const;
 
@@ -93,6 +92,7 @@ class Combining {
     std::vector<std::vector<Chosen>> chosen_;  // by claim
     // A selector that fails on a device is an error only if the search reaches that device.
     std::map<std::pair<const Wish*, const Offer*>, base::Error> selector_errors_;
+    std::map<std::pair<const Wish*, const Offer*>, Capacities> consumption_;
     const base::Error* error_ = nullptr;  // the one that was reached
     std::string_view beyond_us_;
     int steps_ = 0;
@@ -133,6 +133,12 @@ base::Status Combining::match(const WantedClaim& claim, const Wish& wish) {
             continue;
         }
         if (!*fits) continue;
+        if (!wish.capacity.empty() || offer.device->allowmultipleallocations()) {
+            *budget_ -= kStepCost * offer.device->capacity_size();
+            auto amounts = consumption_of(*offer.device, wish.capacity);
+            if (!amounts) continue;
+            consumption_[{&wish, &offer}] = std::move(*amounts);
+        }
         if (const auto what = scheduler::beyond_us(*offer.device); !what.empty())
             beyond_us_ = what;
         else
@@ -141,12 +147,30 @@ base::Status Combining::match(const WantedClaim& claim, const Wish& wish) {
     return {};
 }
 
+// Of a device that allows multiple allocations.
+bool Combining::has_room(const Wish& wish, const Offer& offer) {
+    auto sum = inventory_.consumed(offer.id);
+    if (!sum) return wish.as_admin;
+    const auto add = [&](const Wish* user) {
+        *budget_ -= kStepCost * offer.device->capacity_size();
+        for (const auto& [name, amount] : consumption_[{user, &offer}])
+            (*sum)[name] += amount;
+    };
+    add(&wish);
+    for (const auto& of_claim : chosen_)
+        for (const auto& other : of_claim)
+            if (other.offer == &offer) add(other.wish);
+    return is_within_capacity(*offer.device, *sum);
+}
+
 bool Combining::is_free(std::size_t claim, const Wish& wish, const Offer& offer) {
-    if (!wish.as_admin && inventory_.is_taken(offer.id)) return false;
+    const bool is_shared = offer.device->allowmultipleallocations();
+    if (is_shared ? !has_room(wish, offer) : !wish.as_admin && inventory_.is_taken(offer.id))
+        return false;
     std::vector<const Offer*> others;
     for (std::size_t i = 0; i < chosen_.size(); ++i)
         for (const auto& other : chosen_[i]) {
-            if (other.offer == &offer && (!wish.as_admin || i == claim)) return false;
+            if (!is_shared && other.offer == &offer && (!wish.as_admin || i == claim)) return false;
             if (!other.wish->as_admin) others.push_back(other.offer);
         }
     *budget_ -= std::ssize(others);
@@ -225,7 +249,7 @@ base::Result<std::vector<devices::AllocationResult>> Allocator::allocate(
     }
     std::vector<devices::AllocationResult> out;
     for (std::size_t i = 0; i < claims_.size(); ++i)
-        out.push_back(result_of(claims_[i], search.chosen()[i]));
+        out.push_back(result_of(claims_[i], search.chosen()[i], node.metadata().name()));
     return out;
 }
 

@@ -33,7 +33,8 @@ class Allocator {
     std::shared_ptr<const DevicePools> pools_;
 };
 
-// What the claim's status says of them.
-devices::AllocationResult result_of(const WantedClaim& claim, const std::vector<Chosen>& chosen);
+// What the claim's status says of them. The shareID of a shared device is present but empty.
+devices::AllocationResult result_of(const WantedClaim& claim, const std::vector<Chosen>& chosen,
+                                    const std::string& node);
 
 }  // namespace scheduler

@@ -1,5 +1,7 @@
 #include "scheduler/devices/counters.h"
 
+#include <set>
+
 namespace scheduler {
 namespace {
 
@@ -37,10 +39,13 @@ const SharedCounters::Amounts& SharedCounters::taken_of(const DevicePool& pool) 
 
 bool SharedCounters::suffice(const Offer& offer, const std::vector<const Offer*>& others) {
     if (offer.device->consumescounters().empty()) return true;
+    // A shared device takes its counters once.
+    const std::set<const Offer*> distinct(others.begin(), others.end());
+    if (inventory_.is_taken(offer.id) || distinct.contains(&offer)) return true;
     Amounts sum = taken_of(*offer.pool);
     add(*offer.device, &sum);
-    for (const auto* other : others)
-        if (other->pool == offer.pool) add(*other->device, &sum);
+    for (const auto* other : distinct)
+        if (other->pool == offer.pool && !inventory_.is_taken(other->id)) add(*other->device, &sum);
     for (const auto& part : offer.device->consumescounters())
         for (const auto& [name, counter] : part.counters()) {
             const auto size = size_of(*offer.pool, part.counterset(), name);

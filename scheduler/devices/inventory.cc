@@ -67,8 +67,11 @@ DevicePools::DevicePools(const Slices& slices) {
             std::ssize(pool.slices) == pool.slices.front()->spec().pool().resourceslicecount();
         pool.is_valid = has_names_once(pool);
         std::set<std::string> nodes;
-        for (const auto& slice : pool.slices)
+        for (const auto& slice : pool.slices) {
             nodes.insert(slice->spec().nodename());
+            for (const auto& device : slice->spec().devices())
+                if (!device.bindingconditions().empty()) pool.has_binding_conditions = true;
+        }
         for (const auto& node : nodes)
             (node.empty() ? others_ : of_node_[node]).push_back(key);
     }
@@ -90,6 +93,8 @@ std::vector<Offer> DevicePools::within_reach(const api::core::Node& node) const 
                         {{pool.driver, pool.name, device.name()}, &device, slice.get(), &pool});
         }
     }
+    const auto is_immediate = [](const Offer& one) { return !one.pool->has_binding_conditions; };
+    std::stable_partition(out.begin(), out.end(), is_immediate);
     return out;
 }
 
@@ -100,6 +105,10 @@ void Inventory::change(const api::ObjectPtr& before, const api::ObjectPtr& now) 
         keep(before, now, &slices_);
     }
     if (is<DeviceTaintRule>(object)) keep(before, now, &rules_);
+    if (is<devices::DeviceClass>(object)) {
+        keep(before, now, &classes_);
+        index_classes();
+    }
     if (!is<ResourceClaim>(object)) return;
     const auto* had = allocation_of(before);
     const auto* has = allocation_of(now);
@@ -113,8 +122,41 @@ void Inventory::count(const devices::AllocationResult& allocation, int sign) {
         // Who only watches over a device does not keep others from it.
         if (result.adminaccess()) continue;
         const DeviceId id{result.driver(), result.pool(), result.device()};
-        if ((taken_[id] += sign) == 0) taken_.erase(id);
+        Usage& usage = taken_[id];
+        if (result.has_shareid()) usage.shares += sign;
+        for (const auto& [name, message] : result.consumedcapacity()) {
+            const auto amount = api::Quantity::from(message);
+            usage.consumed[name] += sign > 0 ? amount : -amount;
+        }
+        usage.results += sign;
+        if (usage.results == 0) taken_.erase(id);
     }
+}
+
+std::optional<Capacities> Inventory::consumed(const DeviceId& device) const {
+    const auto it = taken_.find(device);
+    if (it == taken_.end()) return Capacities();
+    if (it->second.shares < it->second.results) return std::nullopt;
+    return it->second.consumed;
+}
+
+// Of classes that name the same resource, the newest wins, and then the first by name.
+void Inventory::index_classes() {
+    const auto created = [](const auto& one) {
+        return one->metadata().creationtimestamp().seconds();
+    };
+    class_by_resource_.clear();
+    for (const auto& [name, one] : classes_) {
+        class_by_resource_["deviceclass.resource.kubernetes.io/" + name] = one.get();
+        if (!one->spec().has_extendedresourcename()) continue;
+        auto& best = class_by_resource_[one->spec().extendedresourcename()];
+        if (best == nullptr || created(one) > created(best)) best = one.get();
+    }
+}
+
+const devices::DeviceClass* Inventory::class_of(const std::string& resource) const {
+    const auto it = class_by_resource_.find(resource);
+    return it == class_by_resource_.end() ? nullptr : it->second;
 }
 
 std::vector<const devices::DeviceTaint*> Inventory::taints_of(const Offer& offer) const {

@@ -11,6 +11,7 @@
 #include "api/object.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/resource_v1.pb.h"
+#include "scheduler/devices/capacity.h"
 #include "scheduler/devices/selectors.h"
 
 namespace scheduler {
@@ -30,6 +31,7 @@ struct DevicePool {
     std::vector<api::Ptr<devices::ResourceSlice>> slices;  // of the newest generation
     bool is_complete = false;
     bool is_valid = false;  // no two devices have one name
+    bool has_binding_conditions = false;
 };
 
 // A device within reach of a node.
@@ -45,7 +47,8 @@ class DevicePools {
     using Slices = std::map<std::string, api::Ptr<devices::ResourceSlice>>;
     explicit DevicePools(const Slices& slices);
 
-    // In the order of their pools' names. Valid as long as this is.
+    // In the order of their pools' names, but pools with binding conditions last. Valid as long as
+    // this is.
     std::vector<Offer> within_reach(const api::core::Node& node) const;
 
   private:
@@ -57,13 +60,17 @@ class DevicePools {
 
 class Inventory {
   public:
-    // A slice, a claim or a taint's rule came, changed or went; others are ignored. Null: there
-    // was, or is, none.
+    // A slice, a claim, a class or a taint's rule came, changed or went; others are ignored. Null:
+    // there was, or is, none.
     void change(const api::ObjectPtr& before, const api::ObjectPtr& now);
 
     std::shared_ptr<const DevicePools> pools() const;
     const DeviceSelectors& selectors() const { return selectors_; }
     bool is_taken(const DeviceId& device) const { return taken_.contains(device); }
+    // What the claims that share the device consume. Nullopt if a claim has it exclusively.
+    std::optional<Capacities> consumed(const DeviceId& device) const;
+    // The class that backs an extended resource; null if there is none.
+    const devices::DeviceClass* class_of(const std::string& resource) const;
     // Its own, and those that rules put on it.
     std::vector<const devices::DeviceTaint*> taints_of(const Offer& offer) const;
 
@@ -74,11 +81,19 @@ class Inventory {
     bool is_assumed(const std::string& claim) const { return assumed_.contains(claim); }
 
   private:
+    struct Usage {
+        int results = 0;
+        int shares = 0;  // of the results
+        Capacities consumed;
+    };
+    void index_classes();
     void count(const devices::AllocationResult& allocation, int sign);
 
     DevicePools::Slices slices_;
     std::map<std::string, api::Ptr<devices::DeviceTaintRule>> rules_;
-    std::map<DeviceId, int> taken_;  // by how many claims
+    std::map<std::string, api::Ptr<devices::DeviceClass>> classes_;
+    std::map<std::string, const devices::DeviceClass*> class_by_resource_;
+    std::map<DeviceId, Usage> taken_;
     std::map<std::string, devices::AllocationResult> assumed_;
     mutable std::shared_ptr<const DevicePools> pools_;  // null: to be made
     mutable DeviceSelectors selectors_;

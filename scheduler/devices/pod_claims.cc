@@ -23,6 +23,18 @@ std::optional<Name> name_of(const api::core::Pod& pod, const api::core::PodResou
     return std::nullopt;
 }
 
+// Null unless the driver reports it as True.
+const api::meta::Condition* true_condition(const ResourceClaim& claim,
+                                           const devices::DeviceRequestAllocationResult& result,
+                                           const std::string& type) {
+    for (const auto& device : claim.status().devices())
+        if (device.driver() == result.driver() && device.pool() == result.pool() &&
+            device.device() == result.device())
+            for (const auto& condition : device.conditions())
+                if (condition.type() == type && condition.status() == "True") return &condition;
+    return nullptr;
+}
+
 }  // namespace
 
 DeviceClaims device_claims_of(const api::core::Pod& pod, const Objects& objects) {
@@ -59,6 +71,26 @@ bool is_reserved_for(const ResourceClaim& claim, const api::core::Pod& pod) {
     return std::any_of(consumers.begin(), consumers.end(), [&](const auto& consumer) {
         return consumer.uid() == pod.metadata().uid();
     });
+}
+
+bool has_binding_conditions(const devices::AllocationResult& allocation) {
+    return std::ranges::any_of(allocation.devices().results(), [](const auto& result) {
+        return !result.bindingconditions().empty();
+    });
+}
+
+base::Result<bool> is_ready_to_bind(const ResourceClaim& claim) {
+    bool is_ready = true;
+    for (const auto& result : claim.status().allocation().devices().results()) {
+        for (const auto& type : result.bindingfailureconditions())
+            if (const auto* failure = true_condition(claim, result, type))
+                return base::unavailable(
+                    fmt::format("device binding failed: claim={}, reason={}, message={:?}",
+                                claim.metadata().name(), failure->reason(), failure->message()));
+        for (const auto& type : result.bindingconditions())
+            if (true_condition(claim, result, type) == nullptr) is_ready = false;
+    }
+    return is_ready;
 }
 
 }  // namespace scheduler

@@ -1,6 +1,7 @@
 #pragma once
 // The ResourceClaims that a pod uses. Pure.
 
+#include <chrono>
 #include <optional>
 #include <string>
 #include <vector>
@@ -24,6 +25,14 @@ bool is_reserved_for(const devices::ResourceClaim& claim, const api::core::Pod& 
 struct DeviceGrant {
     api::Ptr<devices::ResourceClaim> claim;
     std::optional<devices::AllocationResult> allocation;  // none: it has one already
+    std::chrono::milliseconds binding_timeout{0};         // from the allocationTimestamp
+    // Set if the claim backs the pod's extended resources. It is then still to be created.
+    std::optional<api::core::PodExtendedResourceClaimStatus> extended;
 };
+
+bool has_binding_conditions(const devices::AllocationResult& allocation);
+// Whether the drivers report all binding conditions of the claim's devices as True. Unavailable if
+// they report a failure condition.
+base::Result<bool> is_ready_to_bind(const devices::ResourceClaim& claim);
 
 }  // namespace scheduler

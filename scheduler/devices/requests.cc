@@ -18,9 +18,8 @@ base::Result<Wish> read(const From& from, const std::string& request, const std:
     if (out.kind == nullptr)
         return base::invalid_argument(fmt::format("request {}: device class {} does not exist",
                                                   name, from.deviceclassname()));
-    if (!from.capacity().requests().empty())
-        return base::invalid_argument(
-            fmt::format("request {}: capacity requests are not supported", name));
+    for (const auto& [capacity, amount] : from.capacity().requests())
+        out.capacity[capacity] = api::Quantity::from(amount);
     for (const auto* selectors : {&out.kind->spec().selectors(), &from.selectors()})
         for (const auto& selector : *selectors)
             out.selectors.push_back(selector.cel().expression());

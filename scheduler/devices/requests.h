@@ -19,6 +19,7 @@ struct Wish {
     std::int64_t count = 1;
     bool as_admin = false;  // beside others that have the device
     std::vector<devices::DeviceToleration> tolerations;
+    Capacities capacity;  // of each device
 };
 
 struct WantedClaim {

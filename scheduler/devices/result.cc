@@ -21,19 +21,19 @@ void add_new(const google::protobuf::RepeatedPtrField<NodeSelectorRequirement>& 
 }
 
 // Which nodes can reach all of them; no terms: any.
-NodeSelector nodes_of(const std::vector<Chosen>& chosen) {
+NodeSelector nodes_of(const std::vector<Chosen>& chosen, const std::string& node) {
     NodeSelector out;
     auto* term = out.add_nodeselectorterms();
     for (const auto& [wish, offer] : chosen) {
         const auto& spec = offer->slice->spec();
         const bool each = spec.perdevicenodeselection();
         const auto& name = each ? offer->device->nodename() : spec.nodename();
-        if (!name.empty()) {
+        if (!name.empty() || offer->device->bindstonode()) {
             term->Clear();
             auto* field = term->add_matchfields();
             field->set_key("metadata.name");
             field->set_operator_("In");
-            field->add_values(name);
+            field->add_values(node);
             return out;
         }
         const auto& selector = each ? offer->device->nodeselector() : spec.nodeselector();
@@ -88,7 +88,8 @@ void add_configuration(const WantedClaim& claim, const std::vector<Chosen>& chos
 
 }  // namespace
 
-devices::AllocationResult result_of(const WantedClaim& claim, const std::vector<Chosen>& chosen) {
+devices::AllocationResult result_of(const WantedClaim& claim, const std::vector<Chosen>& chosen,
+                                    const std::string& node) {
     devices::AllocationResult out;
     for (const auto& [wish, offer] : chosen) {
         auto* result = out.mutable_devices()->add_results();
@@ -99,9 +100,16 @@ devices::AllocationResult result_of(const WantedClaim& claim, const std::vector<
         if (wish->as_admin) result->set_adminaccess(true);
         for (const auto& toleration : wish->tolerations)
             *result->add_tolerations() = toleration;
+        *result->mutable_bindingconditions() = offer->device->bindingconditions();
+        *result->mutable_bindingfailureconditions() = offer->device->bindingfailureconditions();
+        if (!offer->device->allowmultipleallocations()) continue;
+        result->set_shareid("");
+        const Capacities amounts = consumption_of(*offer->device, wish->capacity).value();
+        for (const auto& [name, amount] : amounts)
+            (*result->mutable_consumedcapacity())[name] = amount.to_message();
     }
     add_configuration(claim, chosen, out.mutable_devices());
-    if (auto nodes = nodes_of(chosen); nodes.nodeselectorterms_size() > 0)
+    if (auto nodes = nodes_of(chosen, node); nodes.nodeselectorterms_size() > 0)
         *out.mutable_nodeselector() = std::move(nodes);
     return out;
 }

@@ -8,8 +8,10 @@
 
 #include "api/node_affinity.h"
 #include "api/util.h"
+#include "base/duration.h"
 #include "scheduler/configuration.pb.h"
 #include "scheduler/devices/allocator.h"
+#include "scheduler/devices/extended_resources.h"
 #include "scheduler/devices/pod_claims.h"
 #include "scheduler/plugins/plugins.h"
 
@@ -30,21 +32,30 @@ bool is_within_reach(const ResourceClaim& claim, const api::core::Node& node) {
     return !allocation.has_nodeselector() || api::matches_node(allocation.nodeselector(), node);
 }
 
+bool may_need_extended_claim(const PodInfo& pod, const Inventory& inventory) {
+    return pod.pod->status().has_extendedresourceclaimstatus() ||
+           std::ranges::any_of(pod.shape->requests.others, [&](const auto& request) {
+               return inventory.class_of(request.first) != nullptr;
+           });
+}
+
 class Filter final : public NodeFilter {
   public:
     Filter(std::vector<ClaimPtr> allocated, std::vector<WantedClaim> wanted, const PodInfo& pod,
-           const Inventory& inventory)
+           const Cluster& cluster, base::Millis binding_timeout)
         : allocated_(std::move(allocated)),
           wanted_(std::move(wanted)),
           pod_(pod),
-          allocator_(wanted_, inventory) {}
+          cluster_(cluster),
+          binding_timeout_(binding_timeout) {}
 
     Verdict check(const NodeInfo& node) const override {
         if (!std::all_of(allocated_.begin(), allocated_.end(),
                          [&](const auto& claim) { return is_within_reach(*claim, node.node()); }))
             return Verdict::never("resourceclaim not available on the node");
-        if (wanted_.empty()) return {};
-        const auto results = allocator_.allocate(node.node(), &budget_);
+        const auto& wanted = needs_on(node).wanted;
+        if (wanted.empty()) return {};
+        const auto results = Allocator(wanted, cluster_.devices()).allocate(node.node(), &budget_);
         if (results) return {};
         Verdict out = Verdict::never(results.error().message);
         out.aborts = results.error().code == base::Code::kInvalidArgument;
@@ -52,20 +63,49 @@ class Filter final : public NodeFilter {
     }
     void grant(const NodeInfo& node, std::vector<DeviceGrant>* out) const override {
         for (const auto& claim : allocated_)
-            if (!is_reserved_for(*claim, *pod_.pod)) out->push_back({claim, std::nullopt});
-        if (wanted_.empty()) return;
+            if (!is_reserved_for(*claim, *pod_.pod) ||
+                has_binding_conditions(claim->status().allocation()))
+                out->push_back({claim, std::nullopt, binding_timeout_});
+        const auto& [wanted, extended] = needs_on(node);
+        if (wanted.empty()) return;
         // check() accepted this node, so the same search succeeds and ends.
         auto unlimited = std::numeric_limits<std::int64_t>::max();
-        auto results = allocator_.allocate(node.node(), &unlimited).value();
-        for (std::size_t i = 0; i < wanted_.size(); ++i)
-            out->push_back({wanted_[i].claim, std::move(results[i])});
+        auto results =
+            Allocator(wanted, cluster_.devices()).allocate(node.node(), &unlimited).value();
+        for (std::size_t i = 0; i < wanted.size(); ++i)
+            out->push_back({wanted[i].claim, std::move(results[i]), binding_timeout_});
+        out->back().extended = extended;
     }
 
   private:
+    struct Needs {
+        std::vector<WantedClaim> wanted;
+        // If set, it belongs to the last claim.
+        std::optional<api::core::PodExtendedResourceClaimStatus> extended;
+    };
+
+    const Needs& needs_on(const NodeInfo& node) const {
+        std::vector<std::string> resources;
+        for (const auto& [name, amount] : pod_.shape->requests.others)
+            if (is_backed_by_devices(name, node, cluster_.devices())) resources.push_back(name);
+        const auto [it, is_new] = needs_.try_emplace(resources);
+        Needs& out = it->second;
+        if (!is_new) return out;
+        out.wanted = wanted_;
+        if (auto made = extended_resource_claim(*pod_.pod, resources, cluster_.devices())) {
+            out.wanted.push_back(read_claim(made->claim, cluster_.objects()).value());
+            out.extended = std::move(made->extended);
+        }
+        return out;
+    }
+
     std::vector<ClaimPtr> allocated_;
     std::vector<WantedClaim> wanted_;
     const PodInfo& pod_;
-    Allocator allocator_;
+    const Cluster& cluster_;
+    const base::Millis binding_timeout_;
+    // By the extended resources that devices must provide.
+    mutable std::map<std::vector<std::string>, Needs> needs_;
     mutable std::int64_t budget_ = kBudget;
 };
 
@@ -98,17 +138,19 @@ std::int64_t rank_alternatives(const ResourceClaim& claim,
 
 class DynamicResources final : public FilterPlugin, public PostFilterPlugin, public ScorePlugin {
   public:
+    explicit DynamicResources(base::Millis binding_timeout) : binding_timeout_(binding_timeout) {}
+
     std::string_view name() const override { return "DynamicResources"; }
     int default_weight() const override { return 2; }
     unsigned wakes_on() const override {
-        return Change::kNodeAdded | Change::kNodeChanged | Change::kDevices;
+        return Change::kNodeAdded | Change::kNodeChanged | Change::kDevices | Change::kDeviceClass;
     }
     bool may_help(const Change& change, const PodInfo& pod, const Cluster& cluster) const override {
         if (change.kind != Change::kDevices) return true;
         const auto found = device_claims_of(*pod.pod, cluster.objects());
         if (!found.missing.empty()) return false;
         const auto* now = change.now<ResourceClaim>();
-        if (now == nullptr) return true;
+        if (now == nullptr || is_extended_claim_of(*now, *pod.pod)) return true;
         const auto* before = change.old_object == nullptr
                                  ? nullptr
                                  : &api::as<ResourceClaim>(*change.old_object).status();
@@ -124,7 +166,10 @@ class DynamicResources final : public FilterPlugin, public PostFilterPlugin, pub
     }
 
     FilterSetup set_up(const PodInfo& pod, const Cluster& cluster) const override {
-        if (pod.pod->spec().resourceclaims().empty()) return {};
+        const bool extended = may_need_extended_claim(pod, cluster.devices());
+        if (!extended && pod.pod->spec().resourceclaims().empty()) return {};
+        if (extended && leftover_claim_of(*pod.pod, cluster.objects()) != nullptr)
+            return Verdict::never("cannot schedule extended resource claim");
         if (pod.pod->spec().resourceclaims_size() > kMaxListSize)
             return too_many("resource claims");
         auto found = device_claims_of(*pod.pod, cluster.objects());
@@ -151,9 +196,9 @@ class DynamicResources final : public FilterPlugin, public PostFilterPlugin, pub
             if (!read) return Verdict::never(read.error().message);
             wanted.push_back(std::move(*read));
         }
-        if (allocated.empty() && wanted.empty()) return {};
+        if (!extended && allocated.empty() && wanted.empty()) return {};
         return FilterSetup(std::make_unique<Filter>(std::move(allocated), std::move(wanted), pod,
-                                                    cluster.devices()));
+                                                    cluster, binding_timeout_));
     }
 
     std::unique_ptr<NodeScorer> scorer(const PodInfo& pod, const Cluster& cluster,
@@ -168,8 +213,8 @@ class DynamicResources final : public FilterPlugin, public PostFilterPlugin, pub
             std::int64_t sum = 0;
             for (const auto& claim : claims)
                 sum += rank_alternatives(*claim, claim->status().allocation());
-            for (const auto& [claim, allocation] : grants)
-                if (allocation) sum += rank_alternatives(*claim, *allocation);
+            for (const auto& one : grants)
+                if (one.allocation) sum += rank_alternatives(*one.claim, *one.allocation);
             return sum;
         };
         return score_by(score, Scale::kGreatestIsBest);
@@ -180,6 +225,12 @@ class DynamicResources final : public FilterPlugin, public PostFilterPlugin, pub
                            base::Random*) const override {
         Preemption out;
         const auto& pod = *filtering->pod().pod;
+        if (may_need_extended_claim(filtering->pod(), filtering->cluster().devices()))
+            out.unused_claim = leftover_claim_of(pod, filtering->cluster().objects());
+        if (out.unused_claim != nullptr) {
+            out.message = "deletion of ResourceClaim completed";
+            return out;
+        }
         if (pod.spec().resourceclaims().empty()) return out;
         out.message = "still not schedulable";
         for (const auto& claim : device_claims_of(pod, filtering->cluster().objects()).claims)
@@ -192,13 +243,22 @@ class DynamicResources final : public FilterPlugin, public PostFilterPlugin, pub
                 }
         return out;
     }
+
+  private:
+    const base::Millis binding_timeout_;
 };
 
 }  // namespace
 
 base::Result<std::shared_ptr<const Plugin>> make_dynamic_resources(std::string_view arguments) {
-    TRY_VOID(read_arguments<file::DynamicResourcesArgs>(arguments, "DynamicResourcesArgs"));
-    return std::make_shared<DynamicResources>();
+    TRY(const auto args,
+        read_arguments<file::DynamicResourcesArgs>(arguments, "DynamicResourcesArgs"));
+    TRY(const base::Millis timeout,
+        base::parse_duration("bindingTimeout",
+                             args.has_bindingtimeout() ? args.bindingtimeout() : "10m"));
+    if (timeout < std::chrono::seconds(1))
+        return base::invalid_argument("bindingTimeout: must be at least 1 second");
+    return std::make_shared<DynamicResources>(timeout);
 }
 
 }  // namespace scheduler

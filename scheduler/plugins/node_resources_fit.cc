@@ -8,6 +8,7 @@
 #include <cmath>
 
 #include "scheduler/configuration.pb.h"
+#include "scheduler/devices/extended_resources.h"
 #include "scheduler/plugins/plugins.h"
 #include "scheduler/score_shape.h"
 
@@ -57,7 +58,8 @@ const Verdict& verdict_of_shortages(unsigned shortages, bool is_unresolvable) {
     return kVerdicts[shortages][is_unresolvable ? 1 : 0];
 }
 
-Verdict check_room(const Options& options, const Resources& wanted, const NodeInfo& node) {
+Verdict check_room(const Options& options, const Resources& wanted, const NodeInfo& node,
+                   const Inventory& inventory) {
     bool is_unresolvable = false;
     const auto lacks = [&](Amount asked, Amount all, Amount taken) {
         if (asked <= 0 || asked <= all - taken) return false;
@@ -78,6 +80,7 @@ Verdict check_room(const Options& options, const Resources& wanted, const NodeIn
     if (shortages != 0) reasons = *verdict_of_shortages(shortages, is_unresolvable).reasons;
     for (const auto& [what, asked] : wanted.others) {
         if (is_unresolvable && reasons.size() == kMaxReasons) break;
+        if (is_backed_by_devices(what, node, inventory)) continue;
         if (!options.ignores(what) && lacks(asked, has.other(what), used.other(what)) &&
             reasons.size() < kMaxReasons)
             reasons.push_back("Insufficient " + what);
@@ -110,18 +113,20 @@ std::int64_t score_one(const Options& options, Amount used, Amount all) {
 struct Demand {
     const Options::Resource* resource = nullptr;
     Amount asked = 0;
+    bool has_device_class = false;
 };
 
 std::int64_t score_all(const Options& options, const std::vector<Demand>& demands,
-                       const NodeInfo& node) {
+                       const NodeInfo& node, const Inventory& inventory) {
     const bool ratio = options.strategy == Options::Strategy::kRatio;
     std::int64_t sum = 0;
     std::int64_t weights = 0;
-    for (const auto& [resource, asked] : demands) {
+    for (const auto& [resource, asked, has_device_class] : demands) {
         const auto& [name, weight] = *resource;
-        const auto all = node.allocatable().of(name);
-        if (all == 0) continue;
-        const auto score = score_one(options, node.scored().of(name) + asked, all);
+        DeviceCount count{node.allocatable().of(name), node.scored().of(name)};
+        if (count.all == 0 && has_device_class) count = count_devices(name.text, node, inventory);
+        if (count.all == 0) continue;
+        const auto score = score_one(options, count.allocated + asked, count.all);
         if (ratio && score == 0) continue;
         sum += score * weight;
         weights += weight;
@@ -138,34 +143,36 @@ class NodeResourcesFit final : public FilterPlugin, public ScorePlugin {
     std::string_view name() const override { return "NodeResourcesFit"; }
     unsigned wakes_on() const override {
         return Change::kNodeAdded | Change::kNodeChanged | Change::kPodRemoved |
-               Change::kPodChanged;
+               Change::kPodChanged | Change::kDeviceClass;
     }
-    bool may_help(const Change& change, const PodInfo& pod, const Cluster&) const override {
+    bool may_help(const Change& change, const PodInfo& pod, const Cluster& cluster) const override {
+        if (change.kind == Change::kDeviceClass) return !pod.shape->requests.others.empty();
         if (change.node == nullptr) return false;
         const auto& wanted = pod.shape->requests;
-        if (!check_room(options_, wanted, *change.node).fits()) return false;
+        if (!check_room(options_, wanted, *change.node, cluster.devices()).fits()) return false;
         if (change.node->nominated() == nullptr) return true;
         // Room that preemption makes for one pod must not wake all others. When a nomination ends
         // unused, View reports that as a removed pod.
         NodeInfo reserved = *change.node;
         for (const auto& [key, other] : *change.node->nominated())
             if (yields_to(pod, *other)) reserved.add(other);
-        return check_room(options_, wanted, reserved).fits();
+        return check_room(options_, wanted, reserved, cluster.devices()).fits();
     }
 
-    FilterSetup set_up(const PodInfo& pod, const Cluster&) const override {
-        return filter_by([this, &pod](const NodeInfo& node) {
-            return check_room(options_, pod.shape->requests, node);
+    FilterSetup set_up(const PodInfo& pod, const Cluster& cluster) const override {
+        return filter_by([this, &pod, &inventory = cluster.devices()](const NodeInfo& node) {
+            return check_room(options_, pod.shape->requests, node, inventory);
         });
     }
-    std::unique_ptr<NodeScorer> scorer(const PodInfo& pod, const Cluster&,
+    std::unique_ptr<NodeScorer> scorer(const PodInfo& pod, const Cluster& cluster,
                                        const Nodes&) const override {
         std::vector<Demand> demands;
         for (const auto& resource : options_.resources)
             if (counts_in_score(resource.name, pod.shape->scored))
-                demands.push_back({&resource, pod.shape->scored.of(resource.name)});
-        return score_by([this, demands = std::move(demands)](const NodeInfo& node) {
-            return score_all(options_, demands, node);
+                demands.push_back({&resource, pod.shape->scored.of(resource.name),
+                                   cluster.devices().class_of(resource.name.text) != nullptr});
+        return score_by([this, &cluster, demands = std::move(demands)](const NodeInfo& node) {
+            return score_all(options_, demands, node, cluster.devices());
         });
     }
 

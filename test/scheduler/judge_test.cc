@@ -67,7 +67,7 @@ class Both {
         ASSERT_EQ(outcome.node.empty(), best < 0);
         if (best < 0) return;
         ASSERT_EQ(expected.at(outcome.node).total, best);
-        for (const auto& [claim, allocation] : outcome.devices)
+        for (const auto& [claim, allocation, timeout, extended] : outcome.devices)
             take_devices(*claim, *allocation, outcome.node);
         place(pod, outcome.node);
     }

@@ -80,9 +80,14 @@ class Case {
         }
         const auto outcome = framework.schedule(pod, cluster_, &random);
         if (!outcome.message.empty()) out += outcome.message + "\n";
-        for (const auto& [claim, allocation] : outcome.devices)
-            out += fmt::format("{} gets {}\n", api::key_of(*claim),
-                               allocation ? api::to_json(*allocation) : "no more");
+        for (const auto& [claim, allocation, timeout, extended] : outcome.devices) {
+            out +=
+                fmt::format("{}{} gets {}\n", api::key_of(*claim), claim->metadata().generatename(),
+                            allocation ? api::to_json(*allocation) : "no more");
+            if (!extended) continue;
+            for (const auto& one : extended->requestmappings())
+                out += fmt::format("{} uses {}\n", one.containername(), one.requestname());
+        }
         for (const auto& item : outcome.volumes.items)
             out += fmt::format("{} gets {}\n", api::key_of(*item.claim),
                                item.volume ? item.volume->metadata().name() : "a new volume");

@@ -1,0 +1,168 @@
+"""DRA on a real control plane: extended resources, shared devices and binding conditions."""
+
+import json
+import pathlib
+
+from harness import Cluster, contains, equal, eventually, main, scratch
+
+DRA = "resource.k8s.io/v1"
+NODE = "hollow-node-1"
+config = pathlib.Path(scratch(), "scheduler.yaml")
+config.write_text("""
+apiVersion: kubescheduler.config.k8s.io/v1
+kind: KubeSchedulerConfiguration
+podMaxBackoffSeconds: 1
+profiles:
+- schedulerName: default-scheduler
+- schedulerName: impatient
+  pluginConfig: [{name: DynamicResources, args: {bindingTimeout: 1s}}]
+""")
+cluster = Cluster("--members", "1", "--hollow-nodes", "2", "--set", f"scheduler-config: {config}")
+
+
+def create(version, kind, name, spec, **metadata):
+    body = {"apiVersion": version, "kind": kind, "metadata": {"name": name, **metadata}, "spec": spec}
+    return json.loads(cluster.kubectl("create", "-f", "-", "-o", "json", stdin=json.dumps(body)))
+
+
+def get(kind, name):
+    return cluster.kubectl_json("get", kind, name)
+
+
+def publish(name, *devices, where=None):
+    driver = name + ".example.com"
+    pool = {"name": name, "generation": 1, "resourceSliceCount": 1}
+    where = where or {"nodeName": NODE}
+    create(DRA, "ResourceSlice", name, {"driver": driver, "pool": pool, "devices": devices, **where})
+    selector = {"cel": {"expression": f'device.driver == "{driver}"'}}
+    create(DRA, "DeviceClass", name, {"extendedResourceName": "example.com/" + name, "selectors": [selector]})
+
+
+def pod(name, resource=None, **spec):
+    container = {"name": "c", "image": "i", "resources": {"limits": {resource: 1} if resource else {}}}
+    return create("v1", "Pod", name, {"terminationGracePeriodSeconds": 0, "containers": [container], **spec})
+
+
+def pod_with_claim(name, **request):
+    create(DRA, "ResourceClaim", name, {"devices": {"requests": [{"name": "r", "exactly": request}]}})
+    pod(name, resourceClaims=[{"name": "r", "resourceClaimName": name}])
+
+
+def bound(name):
+    eventually(name + " is bound", lambda: get("pod", name)["spec"]["nodeName"])
+    return get("pod", name)
+
+
+def reports(name, text):
+    eventually(text, lambda: text in cluster.kubectl("get", "events", "--field-selector=involvedObject.name=" + name))
+    equal(get("pod", name)["spec"].get("nodeName"), None)
+
+
+def claims_of(name):
+    claims = cluster.kubectl_json("get", "resourceclaims")["items"]
+    return [claim for claim in claims if claim["metadata"]["name"].startswith(name + "-")]
+
+
+def result_of(claim):
+    return claim["status"]["allocation"]["devices"]["results"][0]
+
+
+def a_new_class_backs_a_pending_extended_resource():
+    eventually("the default service account", lambda: get("serviceaccount", "default"))
+    pod("first", "example.com/gpu")
+    reports("first", "Insufficient example.com/gpu")
+    publish("gpu", {"name": "gpu-0"})
+    placed = bound("first")
+    (claim,) = claims_of("first")
+    equal((placed["spec"]["nodeName"], result_of(claim)["device"]), (NODE, "gpu-0"))
+    equal(claim["status"]["reservedFor"][0]["uid"], placed["metadata"]["uid"])
+    mapping = {"containerName": "c", "resourceName": "example.com/gpu", "requestName": "container-0-request-0"}
+    wanted = {"resourceClaimName": claim["metadata"]["name"], "requestMappings": [mapping]}
+    equal(placed["status"]["extendedResourceClaimStatus"], wanted)
+
+
+def the_device_passes_to_the_next_pod():
+    pod("second", "deviceclass.resource.kubernetes.io/gpu")
+    reports("second", "cannot allocate all claims")
+    cluster.kubectl("delete", "pod", "first")
+    bound("second")
+    eventually("the first claim is deleted", lambda: not claims_of("first"))
+
+
+def simultaneous_pods_get_different_devices():
+    container = {"name": "c", "image": "i", "resources": {"limits": {"example.com/tpu": 1}}}
+    template = {"metadata": {"labels": {"app": "many"}}, "spec": {"containers": [container]}}
+    create("v1", "ReplicationController", "many", {"replicas": 12, "template": template})
+    devices = [f"tpu-{i}" for i in range(8)]
+    publish("tpu", *({"name": name} for name in devices))
+    eventually("eight pods run", lambda: get("rc", "many")["status"]["readyReplicas"] == 8)
+    equal(sorted(result_of(claim)["device"] for claim in claims_of("many")), devices)
+
+
+def claims_share_a_device_up_to_its_capacity():
+    publish("nic", {"name": "nic-0", "allowMultipleAllocations": True, "capacity": {"rate": {"value": "10G"}}})
+    for name in "abc":
+        pod_with_claim(name, deviceClassName="nic", capacity={"requests": {"rate": "4G"}})
+        if name != "c":
+            bound(name)
+    reports("c", "cannot allocate all claims")
+    results = [result_of(get("resourceclaim", name)) for name in "ab"]
+    equal([result["consumedCapacity"] for result in results], [{"rate": "4G"}] * 2)
+    equal(len({result["shareID"] for result in results}), 2)
+    cluster.kubectl("delete", "pod", "a")
+    bound("c")
+
+
+def set_condition(name, condition):
+    result = eventually("an allocation", lambda: result_of(get("resourceclaim", name)))
+    device = {key: result[key] for key in ("driver", "pool", "device")}
+    details = {"reason": "Test", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z"}
+    patch = {"status": {"devices": [{**device, "conditions": [{"type": condition, "status": "True", **details}]}]}}
+    cluster.kubectl("patch", "resourceclaim", name, "--subresource=status", "--type=merge", "-p", json.dumps(patch))
+
+
+def a_failed_device_is_released():
+    late = {"bindsToNode": True, "bindingConditions": ["Attached"], "bindingFailureConditions": ["Broken"]}
+    publish("fpga", *({"name": f"fpga-{i}", **late} for i in range(2)), where={"allNodes": True})
+    pod_with_claim("late", deviceClassName="fpga")
+    reports("late", "BindingConditionsPending")
+    set_condition("late", "Broken")
+    reports("late", "device binding failed: claim=late, reason=Test")
+    eventually("a new allocation", lambda: set(get("resourceclaim", "late")["status"]) == {"allocation", "reservedFor"})
+
+
+def the_wait_for_a_device_times_out():
+    pod("hasty", "example.com/fpga", schedulerName="impatient")
+    reports("hasty", "device binding timeout")
+    cluster.kubectl("delete", "pod", "hasty")
+    eventually("no claim is left", lambda: not claims_of("hasty"))
+
+
+def waiting_pods_are_bound_after_a_crash():
+    def recorded():
+        return get("pod", "cut")["status"]["extendedResourceClaimStatus"]["resourceClaimName"]
+
+    pod("cut", "example.com/fpga")
+    before = eventually("a claim", recorded)
+    cluster.cluster("kill-member", "leader")
+    cluster.cluster("up")
+    eventually("the interrupted claim is replaced", lambda: recorded() != before, seconds=60)
+    equal([claim["metadata"]["name"] for claim in claims_of("cut")], [recorded()])
+    for name, claim in (("late", "late"), ("cut", recorded())):
+        reports(name, "BindingConditionsPending")
+        set_condition(claim, "Attached")
+        node = bound(name)["spec"]["nodeName"]
+        contains(json.dumps(get("resourceclaim", claim)["status"]["allocation"]["nodeSelector"]), node)
+
+
+main(
+    [
+        a_new_class_backs_a_pending_extended_resource,
+        the_device_passes_to_the_next_pod,
+        simultaneous_pods_get_different_devices,
+        claims_share_a_device_up_to_its_capacity,
+        a_failed_device_is_released,
+        the_wait_for_a_device_times_out,
+        waiting_pods_are_bound_after_a_crash,
+    ]
+)
