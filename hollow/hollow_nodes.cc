@@ -15,6 +15,7 @@
 #include "client/workqueue.h"
 #include "hollow/hollow_objects.h"
 #include "hollow/hollow_pods.h"
+#include "hollow/ip_families.h"
 #include "scheduler/resources.h"
 
 namespace tools {
@@ -131,8 +132,21 @@ struct HollowNodes::Impl {
         co_return base::Status();
     }
 
+    // An API server that is starting, or lacks the ServiceCIDR, leaves the families at IPv4.
+    base::Task<void> read_families() {
+        const auto found = co_await client->get<api::networking::ServiceCIDR>("", "kubernetes");
+        if (found) {
+            families = IpFamilies(**found);
+            knows_families = true;
+        } else if (!api::is_not_found(found.error()) && api::http_status(found.error()) != 403) {
+            co_return found.error();
+        }
+        co_return base::Status();
+    }
+
     // Registers the node if need be, and writes its status.
     base::Task<void> report(HollowNode* node, int index) {
+        if (!knows_families) CO_TRY_VOID(co_await read_families());
         auto found = co_await client->get<Node>("", node->name);
         if (!found) {
             if (!api::is_not_found(found.error())) co_return found.error();
@@ -149,6 +163,7 @@ struct HollowNodes::Impl {
             auto next = api::copy(**found);
             set_node_status(next.get(), index, api::wall_now());
             kubelets.describe(index, next.get());
+            families.add_ipv6(hollow_node_ip(index), next.get());
             found = co_await client->update_status<Node>(std::move(next));
             if (!found) co_return found.error();
         }
@@ -231,7 +246,7 @@ struct HollowNodes::Impl {
         std::string out;
         do {
             next_ip = (next_ip + 1) % (1U << 24);
-            out = hollow_pod_ip(next_ip);
+            out = families.primary(hollow_pod_ip(next_ip));
         } while ((next_ip & 255) == 0 || (next_ip & 255) == 255 || used_ips.count(out) != 0);
         used_ips.insert(out);
         return out;
@@ -265,16 +280,19 @@ struct HollowNodes::Impl {
     }
 
     std::string host_ip_of(const Pod& pod) const {
-        return hollow_node_ip(by_name.at(pod.spec().nodename()));
+        return families.primary(hollow_node_ip(by_name.at(pod.spec().nodename())));
     }
 
     // Whether it begins to, or its spec has changed since.
     base::Task<void> run(api::Ptr<Pod> pod) {
+        if (!knows_families) CO_TRY_VOID(co_await read_families());
+        knows_families = true;
         const std::string host_ip = host_ip_of(*pod);
         std::string ip = pod->status().podip();
         if (ip.empty()) ip = pod->spec().hostnetwork() ? host_ip : free_ip();
         auto next = api::copy(*pod);
         set_running(next.get(), ip, host_ip, api::wall_now());
+        families.add_secondary(next->mutable_status());
         auto written = co_await client->update_status<Pod>(std::move(next));
         if (!written && !pod->spec().hostnetwork() && pod->status().podip().empty())
             used_ips.erase(ip);
@@ -352,6 +370,8 @@ struct HollowNodes::Impl {
     std::vector<HollowNode> nodes;
     std::unordered_map<std::string, int> by_name;
     std::set<std::string> used_ips;
+    IpFamilies families;
+    bool knows_families = false;
     std::uint32_t next_ip = 0;
     int registered = 0;
 };

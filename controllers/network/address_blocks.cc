@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "base/ascii.h"
+
 namespace controllers {
 
 AddressBlocks::AddressBlocks(const kinds::Address& first, int prefix, int length)
@@ -78,7 +80,9 @@ base::Result<std::vector<AddressBlocks>> node_blocks(const NodeRangeFlags& range
         const bool v6 = cidr.find(':') != cidr.npos;
         auto blocks = AddressBlocks::make(cidr, v6 ? ranges.mask_v6 : ranges.mask_v4);
         if (!blocks) return blocks.error().with_context("--cluster-cidr");
-        blocks->take(ranges.services);
+        const auto comma = ranges.services.find(',');
+        blocks->take(base::trim(ranges.services.substr(0, comma)));
+        if (comma != std::string::npos) blocks->take(base::trim(ranges.services.substr(comma + 1)));
         out.push_back(std::move(*blocks));
     }
     if (out.empty() || out.size() > 2 || (out.size() == 2 && out[0].is_v4() == out[1].is_v4()))

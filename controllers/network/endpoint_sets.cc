@@ -4,6 +4,7 @@
 #include <map>
 #include <unordered_map>
 
+#include "api/ip.h"
 #include "api/util.h"
 #include "controllers/network/endpoints.h"
 #include "controllers/network/topology_hints.h"
@@ -39,10 +40,22 @@ int target_port(const ServicePort& port, const Pod& pod) {
     return 0;
 }
 
+// Pods may report legacy spellings, which the API rejects in endpoints.
+std::string canonical_ip(const std::string& text) {
+    const auto ip = api::read_ip(text);
+    return !ip || (ip->address.v4 && !ip->has_zeros && !ip->is_mapped) ? text : ip->address.text();
+}
+
+bool is_ipv6(const std::string& text) {
+    if (text.find(':') == std::string::npos) return false;
+    const auto ip = api::read_ip(text);
+    return ip && !ip->address.v4;
+}
+
 // The pod's address of this type; null if it has none, or has finished.
 const std::string* address_of(const Pod& pod, std::string_view address_type) {
     const auto fits = [&](const std::string& ip) {
-        return !ip.empty() && (ip.find(':') != std::string::npos) == (address_type == "IPv6");
+        return !ip.empty() && is_ipv6(ip) == (address_type == "IPv6");
     };
     if (api::is_terminal(pod)) return nullptr;
     for (const auto& one : pod.status().podips())
@@ -119,7 +132,7 @@ Subsets subsets_of(const Service& service, const PodList& pods) {
         if (subset.ports().empty()) fill_ports(service, ports, subset.mutable_ports());
         auto* address =
             is_ready(*pod) || all ? subset.add_addresses() : subset.add_notreadyaddresses();
-        address->set_ip(*address_of(*pod, address_type));
+        address->set_ip(canonical_ip(*address_of(*pod, address_type)));
         if (!pod->spec().nodename().empty()) address->set_nodename(pod->spec().nodename());
         if (sets_hostname(service, *pod)) address->set_hostname(pod->spec().hostname());
         fill_target(*pod, address->mutable_targetref());
@@ -134,7 +147,7 @@ namespace {
 Endpoint endpoint_of(const Service& service, const Pod& pod, const std::string& address,
                      const std::string& zone) {
     Endpoint out;
-    out.add_addresses(address);
+    out.add_addresses(canonical_ip(address));
     auto* conditions = out.mutable_conditions();
     const bool serving = is_ready(pod);
     const bool terminating = api::is_deleting(pod);

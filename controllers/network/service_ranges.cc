@@ -21,6 +21,15 @@ std::vector<WrittenNetwork> networks_of(const ServiceRange& range) {
     return out;
 }
 
+// Services never get the network address, nor an IPv4 broadcast address.
+bool can_allocate(const WrittenNetwork& network, const kinds::Address& ip) {
+    if (!network.holds(ip) || ip == ip.network(network.length)) return false;
+    kinds::Address inverse = ip;
+    for (std::size_t i = 0; i < 4; ++i)
+        inverse.bytes[i] ^= 0xFF;
+    return !ip.v4 || inverse != inverse.network(network.length);
+}
+
 class ServiceRanges final : public api::Controller {
   public:
     ServiceRanges(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
@@ -98,7 +107,8 @@ bool is_dispensable(const ServiceRange& range, const std::vector<api::Ptr<Servic
             for (const auto& network : networks_of(*other))
                 others.push_back(network);
     const auto hold = [](const std::vector<WrittenNetwork>& networks, const kinds::Address& ip) {
-        return std::ranges::any_of(networks, [&](const auto& one) { return one.holds(ip); });
+        return std::ranges::any_of(networks,
+                                   [&](const auto& one) { return can_allocate(one, ip); });
     };
     const auto own = networks_of(range);
     return std::ranges::none_of(addresses, [&](const auto& one) {

@@ -63,6 +63,8 @@ TEST(NodeRanges, AreWhatTheFlagsSay) {
         // Services' addresses are no pod's.
         {{.cidrs = {"10.96.0.0/16"}, .services = "10.96.0.0/20"}, "240"},
         {{.cidrs = {"10.0.0.0/16", "fd00::/56"}, .mask_v4 = 20, .services = ""}, "16 256"},
+        {{.cidrs = {"10.96.0.0/16", "fd00::/56"}, .services = "fd00::/112,10.96.0.0/20"},
+         "240 255"},
         {{.cidrs = {}, .services = ""}, rule.c_str()},
         {{.cidrs = {"10.0.0.0/16", "10.1.0.0/16"}, .services = ""}, rule.c_str()},
         {{.cidrs = {"10.0.0.0/24"}, .mask_v4 = 20, .services = ""},
