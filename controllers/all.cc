@@ -78,7 +78,7 @@ std::vector<Row> all() {
         {"node_lifecycle", "node-controller",
          [](const Parts& p) {
              return make_node_lifecycle(p.loop, p.client, p.informers, p.events("node-controller"),
-                                        p.options.node_grace);
+                                        p.options.node_grace, p.options.settings.eviction);
          }},
         {"taint_eviction", "node-controller",
          with_events(make_taint_eviction, "taint-eviction-controller")},
@@ -90,7 +90,12 @@ std::vector<Row> all() {
                         : make_node_ranges(p.loop, p.client, p.informers, p.events("cidrAllocator"),
                                            p.options.node_ranges);
          }},
-        {"pod_gc", "pod-garbage-collector", plain(make_pod_gc, kNodeQuarantine, kMaxFinishedPods)},
+        {"pod_gc", "pod-garbage-collector",
+         [](const Parts& p) {
+             const int limit = p.options.settings.terminated_pod_threshold;
+             return make_pod_gc(p.loop, p.client, p.informers, kNodeQuarantine,
+                                limit > 0 ? static_cast<std::size_t>(limit) : SIZE_MAX);
+         }},
         {"disruption", "disruption-controller", with_events(make_disruption, "controllermanager")},
         {"cluster_role_aggregation", "clusterrole-aggregation-controller",
          plain(make_cluster_role_aggregation)},
@@ -102,14 +107,21 @@ std::vector<Row> all() {
          [](const Parts& p) {
              return make_volume_protection(
                  p.loop,
-                 {p.client, p.client_of("pv-protection-controller"),
-                  p.client_of("volumeattributesclass-protection-controller")},
+                 {p.runs("pvc_protection") ? p.client : nullptr,
+                  p.runs("pv_protection") ? p.client_of("pv-protection-controller") : nullptr,
+                  p.runs("vac_protection")
+                      ? p.client_of("volumeattributesclass-protection-controller")
+                      : nullptr},
                  p.informers);
          }},
         {"ephemeral_volumes", "ephemeral-volume-controller",
          with_events(make_ephemeral_volumes, "ephemeral_volume")},
         {"attach_detach", "attachdetach-controller",
-         with_events(make_attach_detach, "attachdetach-controller")},
+         [](const Parts& p) {
+             return make_attach_detach(p.loop, p.client, p.informers,
+                                       p.events("attachdetach-controller"),
+                                       !p.options.settings.disable_force_detach);
+         }},
         {"volume_expansion", "expand-controller",
          with_events(make_volume_expansion, "volume_expand")},
         {"resource_claims", "resource-claim-controller",
@@ -120,11 +132,17 @@ std::vector<Row> all() {
         {"legacy_tokens", "legacy-service-account-token-cleaner", with_clock(make_legacy_tokens)},
         {"certificates", "certificate-controller",
          [](const Parts& p) {
-             return make_certificates(p.loop, p.client, p.informers, p.options.sign_certificate);
+             return make_certificates(p.loop, p.client, p.informers,
+                                      p.runs("csr_signer") ? p.options.sign_certificate : nullptr,
+                                      {.approves = p.runs("csr_approver"),
+                                       .cleans = p.runs("csr_cleaner"),
+                                       .max_validity = p.options.settings.signing_duration});
          }},
         {"bootstrap_tokens", "bootstrap-signer",
          [](const Parts& p) {
-             return make_bootstrap_tokens(p.loop, p.client, p.client_of("token-cleaner"));
+             return make_bootstrap_tokens(
+                 p.loop, p.client, p.runs("token_cleaner") ? p.client_of("token-cleaner") : nullptr,
+                 p.runs("bootstrap_signer"));
          }},
         {"pod_certificate_cleaner", "podcertificaterequestcleaner",
          with_clock(make_pod_certificate_cleaner)},

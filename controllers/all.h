@@ -30,6 +30,7 @@ struct Parts {
     std::shared_ptr<api::Client> client_of(std::string_view account) const {
         return other_client ? other_client(account) : client;
     }
+    bool runs(std::string_view part) const { return !options.disabled.contains(part); }
 };
 
 struct Row {

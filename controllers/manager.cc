@@ -34,6 +34,7 @@ class Term {
             return own;
         };
         for (const Row& row : all()) {
+            if (options.disabled.contains(row.name)) continue;
             const auto own = client_of(row.service_account);
             const auto recorder = [&](const char* component) -> api::EventRecorder& {
                 api::EventRecorderOptions o;

@@ -12,6 +12,7 @@
 #include "client/leader_election.h"
 #include "controllers/auth/certificates.h"
 #include "controllers/network/address_blocks.h"
+#include "controllers/settings.h"
 #include "controllers/workloads/autoscaler.h"
 
 namespace controllers {
@@ -36,6 +37,8 @@ struct ManagerOptions {
     // Signs certificates that were approved; without it they wait.
     SignCertificate sign_certificate;
     AutoscalerOptions autoscaler;
+    Settings settings;
+    DisabledControllers disabled;
     // For the pods of each node, one of each family; none: others give them addresses.
     std::vector<AddressBlocks> node_ranges;
 };

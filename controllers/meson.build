@@ -1,7 +1,7 @@
 # controllers: one folder per subject. The manager and shared helpers are at the top.
 sources = files(
   'all.cc', 'cache_options.cc', 'controller_accounts.cc', 'custom_resources.cc', 'manager.cc', 'own_writes.cc', 'patches.cc', 'pod_util.cc',
-  'selector_index.cc',
+  'selector_index.cc', 'settings.cc',
   'auth/bootstrap_tokens.cc', 'auth/certificates.cc', 'auth/cluster_role_aggregation.cc', 'auth/legacy_tokens.cc', 'auth/root_ca.cc',
   'auth/service_account.cc', 'auth/token_secrets.cc', 'auth/trust_bundles.cc',
   'housekeeping/aggregated_apis.cc', 'housekeeping/dynamic_informers.cc', 'housekeeping/garbage_collector.cc', 'housekeeping/namespace.cc',

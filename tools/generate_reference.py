@@ -42,6 +42,7 @@ LABEL_HELPERS = {
     "request_labels(": ("component", "group", "resource", "scope", "subresource", "verb", "version"),
     "pod_labels(": ("namespace", "node", "pod", "priority", "resource", "scheduler", "unit"),
 }
+UPSTREAM_COMPONENTS = {"a": "kube-apiserver", "c": "kube-controller-manager", "s": "kube-scheduler"}
 STRING = r'"(?:[^"\\]|\\.)*"'
 DEFINITION = re.compile(rf'\b(counter|gauge|histogram)(?:_callback)?\(\s*"(\w+)",\s*((?:{STRING}\s*)+)')
 CALL = re.compile(r"(?:[.>](?:counter|gauge|histogram)(?:_callback)?\((?!name, help\b)|\b(?:counter|gauge)\(\s*\")")
@@ -61,6 +62,18 @@ class Metric:
     type: str
     labels: tuple[str, ...]
     help: str
+
+
+@dataclasses.dataclass(frozen=True)
+class UpstreamFlag:
+    """hosts/upstream_flags/table.h explains the fields."""
+
+    component: str
+    name: str
+    support: str
+    type: str
+    argument: str = ""
+    note: str = ""
 
 
 def paragraph(text: str) -> str:
@@ -171,8 +184,54 @@ def metrics_page() -> str:
     return "\n\n".join(blocks) + "\n"
 
 
+def read_upstream_table(name: str) -> list[list[str]]:
+    lines = (ROOT / "hosts/upstream_flags" / name).read_text().splitlines()
+    return [line.split("\t") for line in lines if not line.startswith("#")]
+
+
+def read_upstream_flags() -> list[UpstreamFlag]:
+    return [
+        UpstreamFlag(UPSTREAM_COMPONENTS[letter], name, support, kind, *rest)
+        for letters, support, kind, names, *rest in read_upstream_table("flags.tsv")
+        for letter in letters
+        for name in names.split()
+    ]
+
+
+def support_text(flag: UpstreamFlag) -> str:
+    values = [code(value) for value in flag.argument.split()]
+    return {
+        "same": f"Supported, except {', '.join(values)}" if values else "Supported",
+        "renamed": f"Supported, as `--{flag.argument}`",
+        "separate": "Supported when run separately",
+        "checked": "Some values",
+        "fixed": f"Only {' or '.join(values)}",
+        "ignored": "No effect",
+        "rejected": "Rejected",
+    }[flag.support]
+
+
+def upstream_flags_page() -> str:
+    introduction = (
+        "What `coxswain` does with each flag of the Kubernetes 1.37 control plane. "
+        "See [Configuration](../configuration.md#upstream-flags) for how to use them."
+    )
+    blocks = ["# Upstream flags reference", NOTICE, paragraph(introduction)]
+    flags = sorted(read_upstream_flags(), key=lambda flag: flag.name)
+    for component in UPSTREAM_COMPONENTS.values():
+        rows = [[f"`--{f.name}`", support_text(f), escaped(f.note)] for f in flags if f.component == component]
+        blocks += [f"## {component}", table(["Flag", "In Coxswain", "Notes"], rows)]
+    gates = [name for row in read_upstream_table("feature_gates.tsv") if row[0] == "any" for name in row[1].split()]
+    rule = (
+        "`--feature-gates` changes nothing. It accepts each gate at its Kubernetes 1.37 default, even one that "
+        "[Features](../features.md) lists as not supported. These gates affect only nodes, and may have any value: "
+    )
+    return "\n\n".join([*blocks, "## Feature gates", paragraph(rule + ", ".join(gates) + ".")]) + "\n"
+
+
 def pages(binaries: pathlib.Path) -> dict[pathlib.Path, str]:
     texts = {name: command_page(binaries / name) for name in INTRODUCTIONS} | {"metrics": metrics_page()}
+    texts["upstream-flags"] = upstream_flags_page()
     return {ROOT / f"docs/reference/{name}.md": text for name, text in texts.items()}
 
 

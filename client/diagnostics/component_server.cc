@@ -6,8 +6,22 @@
 #include "api/codec/json.h"
 #include "api/status.h"
 #include "base/log.h"
+#include "net/pki.h"
 
 namespace api {
+
+base::Result<net::ServerTls> with_serving_defaults(net::ServerTls tls) {
+    std::erase_if(tls.client_ca, std::mem_fn(&net::PemSource::empty));
+    if (tls.client_ca.empty()) tls.client_auth = net::ClientAuth::kNone;
+    if (!tls.certificate.empty()) return tls;
+    TRY(const net::KeyPair ca, net::make_ca("localhost-ca"));
+    TRY(const net::KeyPair pair,
+        net::issue_certificate(
+            ca, {.common_name = "localhost", .dns_names = {"localhost"}, .server = true}));
+    tls.certificate = net::PemSource::from_text(pair.certificate);
+    tls.key = net::PemSource::from_text(pair.key);
+    return tls;
+}
 
 ComponentServer::ComponentServer(base::Loop& loop, std::string component, ServingOptions options,
                                  std::optional<net::ServerTls> tls, std::shared_ptr<Client> client)

@@ -17,6 +17,10 @@
 
 namespace api {
 
+// Generates a certificate for localhost if `tls` has none, and requests no client certificates if
+// it has no CA for them.
+base::Result<net::ServerTls> with_serving_defaults(net::ServerTls tls);
+
 class ComponentServer {
   public:
     // Serves base::component_metrics(). Without `tls`, it serves plain HTTP to everybody. `client`

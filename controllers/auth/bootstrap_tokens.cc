@@ -35,10 +35,11 @@ api::InformerOptions only(const char* ns, const char* fields) {
 class BootstrapTokens final : public api::Controller {
   public:
     BootstrapTokens(base::Loop& loop, std::shared_ptr<api::Client> client,
-                    std::shared_ptr<api::Client> cleaner)
+                    std::shared_ptr<api::Client> cleaner, bool signs)
         : Controller("bootstrap-tokens", loop, 1),
           client_(client),
           cleaner_(std::move(cleaner)),
+          signs_(signs),
           infos_(loop, client, api::resource_of<ConfigMap>(),
                  only("kube-public", "metadata.name=cluster-info")),
           tokens_(loop, client, api::resource_of<Secret>(),
@@ -65,6 +66,7 @@ class BootstrapTokens final : public api::Controller {
     base::Task<void> reconcile(std::string key) override {
         if (wait_for(infos_, queue(), key) || wait_for(tokens_, queue(), key))
             co_return base::Status();
+        if (key == kInfo ? !signs_ : cleaner_ == nullptr) co_return base::Status();
         if (key == kInfo) co_return co_await sign();
         co_return co_await end(key);
     }
@@ -103,6 +105,7 @@ class BootstrapTokens final : public api::Controller {
 
     std::shared_ptr<api::Client> client_;
     std::shared_ptr<api::Client> cleaner_;
+    const bool signs_;
     api::Informer infos_;
     api::Informer tokens_;
 };
@@ -126,8 +129,9 @@ std::map<std::string, std::string> signed_info(const ConfigMap& info,
 
 std::unique_ptr<api::Controller> make_bootstrap_tokens(base::Loop& loop,
                                                        std::shared_ptr<api::Client> client,
-                                                       std::shared_ptr<api::Client> cleaner) {
-    return std::make_unique<BootstrapTokens>(loop, std::move(client), std::move(cleaner));
+                                                       std::shared_ptr<api::Client> cleaner,
+                                                       bool signs) {
+    return std::make_unique<BootstrapTokens>(loop, std::move(client), std::move(cleaner), signs);
 }
 
 }  // namespace controllers

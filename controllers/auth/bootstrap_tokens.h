@@ -18,9 +18,10 @@ std::map<std::string, std::string> signed_info(const api::core::ConfigMap& info,
                                                const std::vector<api::Ptr<api::core::Secret>>& all,
                                                WallTime now);
 
-// `client` signs; `cleaner` deletes expired tokens.
+// `client` watches, and signs if `signs`. `cleaner` deletes expired tokens, unless it is null.
 std::unique_ptr<api::Controller> make_bootstrap_tokens(base::Loop& loop,
                                                        std::shared_ptr<api::Client> client,
-                                                       std::shared_ptr<api::Client> cleaner);
+                                                       std::shared_ptr<api::Client> cleaner,
+                                                       bool signs);
 
 }  // namespace controllers

@@ -22,7 +22,6 @@ constexpr const char* kClients = "kubernetes.io/kube-apiserver-client";
 constexpr const char* kNodeClients = "kubernetes.io/kube-apiserver-client-kubelet";
 constexpr const char* kNodeServers = "kubernetes.io/kubelet-serving";
 constexpr std::string_view kNodeName = "system:node:";
-constexpr std::chrono::seconds kLongest = std::chrono::hours(24 * 365);
 constexpr std::chrono::seconds kShortest = std::chrono::minutes(10);
 constexpr std::chrono::hours kKeepAnswered{1};
 constexpr std::chrono::hours kKeepPending{24};
@@ -97,11 +96,12 @@ std::chrono::system_clock::time_point cleanup_time(const CertificateSigningReque
 class Certificates final : public api::Controller {
   public:
     Certificates(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
-                 SignCertificate sign)
+                 SignCertificate sign, CertificateOptions options)
         : Controller("certificate-controller", loop, kWorkers),
           client_(std::move(client)),
           requests_(informers.of<CertificateSigningRequest>()),
-          sign_(std::move(sign)) {
+          sign_(std::move(sign)),
+          options_(options) {
         watch_own(requests_);
     }
 
@@ -114,8 +114,10 @@ class Certificates final : public api::Controller {
         // First, because approval and signing may fail forever.
         const auto wait =
             std::chrono::ceil<base::Millis>(cleanup_time(*request, is_answered) - api::wall_now());
-        if (wait <= base::Millis(0)) co_return co_await remove(request);
-        queue().add_after(name, wait);
+        if (options_.cleans) {
+            if (wait <= base::Millis(0)) co_return co_await remove(request);
+            queue().add_after(name, wait);
+        }
         if (is_answered) co_return base::Status();
         if (!condition(*request, "Approved")) co_return co_await maybe_approve(request);
         if (sign_) co_return co_await sign(request);
@@ -125,7 +127,7 @@ class Certificates final : public api::Controller {
     // Those of nodes for themselves, and of who may ask for new ones.
     base::Task<void> maybe_approve(api::Ptr<CertificateSigningRequest> request) {
         const auto asked = kinds::read_signing_request(request->spec().request());
-        if (request->spec().signername() != kNodeClients || !asked ||
+        if (!options_.approves || request->spec().signername() != kNodeClients || !asked ||
             !bad_node_client(*asked, usages_of(*request)).empty())
             co_return base::Status();
         struct Case {
@@ -194,11 +196,13 @@ class Certificates final : public api::Controller {
                                asked->ip_addresses,
                                usages.contains("server auth"),
                                usages.contains("client auth"),
-                               kLongest};
-        if (spec.has_expirationseconds())
-            order.validity =
-                std::clamp(std::chrono::seconds(spec.expirationseconds()), kShortest, kLongest);
+                               std::chrono::ceil<std::chrono::seconds>(options_.max_validity),
+                               signer};
+        if (const std::chrono::seconds wanted(spec.expirationseconds());
+            spec.has_expirationseconds() && wanted <= order.validity)
+            order.validity = std::max(wanted, kShortest);
         CO_TRY(std::string certificate, sign_(order));
+        if (certificate.empty()) co_return base::Status();
         next->mutable_status()->set_certificate(std::move(certificate));
         co_return co_await write(std::move(next), "status");
     }
@@ -223,15 +227,17 @@ class Certificates final : public api::Controller {
     std::shared_ptr<api::Client> client_;
     api::Informer& requests_;
     SignCertificate sign_;
+    const CertificateOptions options_;
 };
 
 }  // namespace
 
 std::unique_ptr<api::Controller> make_certificates(base::Loop& loop,
                                                    std::shared_ptr<api::Client> client,
-                                                   api::Informers& informers,
-                                                   SignCertificate sign) {
-    return std::make_unique<Certificates>(loop, std::move(client), informers, std::move(sign));
+                                                   api::Informers& informers, SignCertificate sign,
+                                                   CertificateOptions options) {
+    return std::make_unique<Certificates>(loop, std::move(client), informers, std::move(sign),
+                                          options);
 }
 
 }  // namespace controllers

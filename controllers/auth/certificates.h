@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "client/controller.h"
+#include "controllers/settings.h"
 
 namespace controllers {
 
@@ -22,13 +23,21 @@ struct CertificateOrder {
     bool server = false;
     bool client = false;
     std::chrono::seconds validity{0};
+    std::string signer;  // spec.signerName
 };
-// The certificate, PEM.
+// The certificate, PEM. Empty if there is no CA for the signer.
 using SignCertificate = std::function<base::Result<std::string>(const CertificateOrder&)>;
+
+struct CertificateOptions {
+    bool approves = true;
+    bool cleans = true;
+    base::Millis max_validity = kDefaultSigningDuration;
+};
 
 // `sign`: null: there is no authority here, and what was approved waits.
 std::unique_ptr<api::Controller> make_certificates(base::Loop& loop,
                                                    std::shared_ptr<api::Client> client,
-                                                   api::Informers& informers, SignCertificate sign);
+                                                   api::Informers& informers, SignCertificate sign,
+                                                   CertificateOptions options = {});
 
 }  // namespace controllers

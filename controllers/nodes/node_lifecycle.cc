@@ -38,8 +38,6 @@ const api::core::NodeCondition* condition_of(const Node& node, std::string_view 
     return nullptr;
 }
 
-// For a node that has never reported its status.
-constexpr base::Millis kStartupGrace{60'000};
 constexpr const char* kExcludeDisruption = "node.kubernetes.io/exclude-disruption";
 constexpr const char* kNodeLeases = "kube-node-lease";
 
@@ -95,16 +93,20 @@ bool has_own_eviction_taint(const Node& node) {
 class NodeLifecycle final : public api::Controller {
   public:
     NodeLifecycle(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
-                  api::EventRecorder& events, base::Millis grace)
+                  api::EventRecorder& events, base::Millis grace, NodeEvictionSettings eviction)
         : Controller("node-lifecycle-controller", loop, 8),
           client_(std::move(client)),
           nodes_(informers.of<Node>()),
           leases_(informers.of<Lease>()),
           pods_(informers.of<Pod>()),
           events_(events),
-          grace_(grace) {
+          grace_(grace),
+          eviction_(eviction) {
         index_by_node(pods_);
         watch_own(nodes_);
+        leases_.on_change([this](const api::ObjectPtr&, const api::ObjectPtr& now) {
+            if (now != nullptr && api::meta_of(*now).namespace_() == kNodeLeases) on_renewal(*now);
+        });
         nodes_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
             const std::string name = api::key_of(now != nullptr ? *now : *before);
             recount(name, api::as<Node>(now).get());
@@ -136,6 +138,14 @@ class NodeLifecycle final : public api::Controller {
         bool lost = false;
     };
 
+    void on_renewal(const api::Message& lease) {
+        const auto known = health_.find(api::meta_of(lease).name());
+        if (known == health_.end()) return;
+        known->second.lease_version = api::meta_of(lease).resourceversion();
+        known->second.seen = std::chrono::steady_clock::now();
+        known->second.alive = true;
+    }
+
     // `node` is null when it is gone.
     void recount(const std::string& name, const Node* node) {
         if (const auto old = counted_.extract(name)) count(old.mapped(), -1);
@@ -155,12 +165,12 @@ class NodeLifecycle final : public api::Controller {
     base::Task<void> reconcile(std::string key) override {
         const auto node = nodes_.get_as<Node>(key);
         if (node == nullptr) co_return base::Status();
-        queue().add_after(key, time_to_next_check());
         if (!health_.contains(key))
             events_.normal(*node, "RegisteredNode",
                            fmt::format("Node {0} event: Registered Node {0} in Controller", key));
         const bool silent = is_silent(*node);
         const Health health = health_.at(key);
+        queue().add_after(key, time_to_next_check(*node, health));
         if (silent && ready_status(*node) != "Unknown") {
             // Our cache of Leases may be what has stalled.
             const auto live = co_await client_->get<Lease>(std::string(kNodeLeases), key);
@@ -187,11 +197,15 @@ class NodeLifecycle final : public api::Controller {
         co_return base::Status();
     }
 
-    // Checks fall on a common grid, so that one wakeup of the loop serves many nodes.
-    base::Millis time_to_next_check() const {
+    // A ready node needs no check before its grace period ends. Checks fall on a common grid, so
+    // that one wakeup of the loop serves many nodes.
+    base::Millis time_to_next_check(const Node& node, const Health& health) const {
         const auto period = std::clamp(grace_ / 8, base::Millis(50), base::Millis(5000));
-        const auto now = std::chrono::steady_clock::now().time_since_epoch();
-        return period - std::chrono::floor<base::Millis>(now) % (period / 20);
+        const auto now = std::chrono::steady_clock::now();
+        const auto deadline = health.seen + grace_;
+        const auto due = ready_status(node) == "True" && deadline > now ? deadline : now + period;
+        const auto grid = period / 20;
+        return std::chrono::ceil<base::Millis>(due - now + grid - due.time_since_epoch() % grid);
     }
 
     base::Task<void> patch_taints_and_labels(const Node& changed) {
@@ -219,7 +233,7 @@ class NodeLifecycle final : public api::Controller {
         const std::string zone = failure_zone(node);
         const Tally tally = zones_.contains(zone) ? zones_.at(zone) : Tally();
         const auto pause = eviction_pause(static_cast<std::size_t>(tally.nodes),
-                                          static_cast<std::size_t>(tally.lost));
+                                          static_cast<std::size_t>(tally.lost), eviction_);
         if (!pause || now < no_eviction_before_) return false;
         if (!had_turn) {
             const auto [last, first] = last_eviction_.try_emplace(zone, now);
@@ -251,7 +265,8 @@ class NodeLifecycle final : public api::Controller {
             health.seen = now;
             health.alive = !fresh;
         }
-        const bool silent = now - health.seen > (ready == nullptr ? kStartupGrace : grace_);
+        const bool silent =
+            now - health.seen > (ready == nullptr ? eviction_.startup_grace : grace_);
         if (silent) health.alive = false;
         return silent;
     }
@@ -306,6 +321,7 @@ class NodeLifecycle final : public api::Controller {
     api::Informer& pods_;
     api::EventRecorder& events_;
     base::Millis grace_;
+    const NodeEvictionSettings eviction_;
     std::map<std::string, Health> health_;
     // Of the cached nodes without kExcludeDisruption.
     std::map<std::string, Counted> counted_;
@@ -317,13 +333,15 @@ class NodeLifecycle final : public api::Controller {
 
 }  // namespace
 
-// As upstream: a node every 10 s; when most but not all nodes are lost, far fewer in a large zone
-// and none in a small one.
-std::optional<std::chrono::seconds> eviction_pause(std::size_t nodes, std::size_t lost) {
-    constexpr std::size_t kLarge = 50;
-    if (lost <= 2 || lost == nodes || lost * 100 < nodes * 55) return std::chrono::seconds(10);
-    if (nodes > kLarge) return std::chrono::seconds(100);
-    return std::nullopt;
+std::optional<base::Millis> eviction_pause(std::size_t nodes, std::size_t lost,
+                                           const NodeEvictionSettings& settings) {
+    constexpr double kMinRate = 1e-9;  // its pause still fits the clock's range
+    double rate = settings.rate;
+    if (lost > 2 && lost < nodes &&
+        static_cast<double>(lost) / static_cast<double>(nodes) >= settings.unhealthy_zone_fraction)
+        rate = nodes > settings.large_zone_nodes ? settings.secondary_rate : 0;
+    if (!(rate >= kMinRate)) return std::nullopt;
+    return std::chrono::round<base::Millis>(std::chrono::duration<double>(1 / rate));
 }
 
 bool set_condition_taints(Node* node, WallTime now, bool may_evict) {
@@ -368,9 +386,10 @@ bool set_condition_taints(Node* node, WallTime now, bool may_evict) {
 std::unique_ptr<api::Controller> make_node_lifecycle(base::Loop& loop,
                                                      std::shared_ptr<api::Client> client,
                                                      api::Informers& informers,
-                                                     api::EventRecorder& events,
-                                                     base::Millis grace) {
-    return std::make_unique<NodeLifecycle>(loop, std::move(client), informers, events, grace);
+                                                     api::EventRecorder& events, base::Millis grace,
+                                                     NodeEvictionSettings eviction) {
+    return std::make_unique<NodeLifecycle>(loop, std::move(client), informers, events, grace,
+                                           eviction);
 }
 
 }  // namespace controllers

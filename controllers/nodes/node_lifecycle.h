@@ -12,12 +12,14 @@
 #include "client/controller.h"
 #include "client/events.h"
 #include "controllers/pod_util.h"
+#include "controllers/settings.h"
 
 namespace controllers {
 
 // The interval between NoExecute taints in a zone of `nodes`, of which `lost` are not ready;
 // nullopt when eviction stops. Pure.
-std::optional<std::chrono::seconds> eviction_pause(std::size_t nodes, std::size_t lost);
+std::optional<base::Millis> eviction_pause(std::size_t nodes, std::size_t lost,
+                                           const NodeEvictionSettings& settings = {});
 // The taints that the node's conditions and spec ask for, in place of those it has of their kind;
 // NoExecute only where its pods may be evicted. True when that changes something. Pure.
 bool set_condition_taints(api::core::Node* node, WallTime now, bool may_evict = true);
@@ -29,8 +31,8 @@ std::optional<std::chrono::seconds> toleration_period(const api::core::Pod& pod,
 std::unique_ptr<api::Controller> make_node_lifecycle(base::Loop& loop,
                                                      std::shared_ptr<api::Client> client,
                                                      api::Informers& informers,
-                                                     api::EventRecorder& events,
-                                                     base::Millis grace);
+                                                     api::EventRecorder& events, base::Millis grace,
+                                                     NodeEvictionSettings eviction = {});
 std::unique_ptr<api::Controller> make_taint_eviction(base::Loop& loop,
                                                      std::shared_ptr<api::Client> client,
                                                      api::Informers& informers,

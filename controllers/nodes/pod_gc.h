@@ -8,10 +8,11 @@
 #include <memory>
 
 #include "client/controller.h"
+#include "controllers/settings.h"
 
 namespace controllers {
 
-inline constexpr std::size_t kMaxFinishedPods = 12500;
+inline constexpr std::size_t kMaxFinishedPods = Settings().terminated_pod_threshold;
 
 // Upstream's quarantine is 40 s.
 std::unique_ptr<api::Controller> make_pod_gc(base::Loop& loop, std::shared_ptr<api::Client> client,

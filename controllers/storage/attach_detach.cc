@@ -50,10 +50,11 @@ std::set<std::string> reported_by(const Node& node) {
 class AttachDetach final : public api::Controller {
   public:
     AttachDetach(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
-                 api::EventRecorder& events)
+                 api::EventRecorder& events, bool force_after_timeout)
         : Controller("attachdetach-controller", loop, kWorkers),
           client_(std::move(client)),
           events_(events),
+          force_after_timeout_(force_after_timeout),
           nodes_(informers.of<Node>()),
           view_(informers) {
         informers.of<Pod>().on_change([this](const auto& before, const auto& now) {
@@ -192,13 +193,15 @@ class AttachDetach final : public api::Controller {
             state.unneeded_since.reset();
         } else {
             if (!state.unneeded_since) state.unneeded_since = now;
-            const Detach when = when_to_detach(node, unique_name, now - *state.unneeded_since);
+            const auto waited =
+                force_after_timeout_ ? now - *state.unneeded_since : Clock::duration::zero();
+            const Detach when = when_to_detach(node, unique_name, waited);
             if (when == Detach::kNow || when == Detach::kForce) {
                 if (attachment != nullptr)
                     plan->detach.push_back({unique_name, attachment, when == Detach::kForce});
                 return;
             }
-            if (when == Detach::kAfterTimeout)
+            if (when == Detach::kAfterTimeout && force_after_timeout_)
                 wake_after(name, *state.unneeded_since + kMaxUnmountWait - now);
         }
         const auto wanted = plan->demand.volumes.find(unique_name);
@@ -333,6 +336,7 @@ class AttachDetach final : public api::Controller {
 
     std::shared_ptr<api::Client> client_;
     api::EventRecorder& events_;
+    const bool force_after_timeout_;
     api::Informer& nodes_;
     AttachmentView view_;
     Written reported_;
@@ -348,8 +352,10 @@ class AttachDetach final : public api::Controller {
 std::unique_ptr<api::Controller> make_attach_detach(base::Loop& loop,
                                                     std::shared_ptr<api::Client> client,
                                                     api::Informers& informers,
-                                                    api::EventRecorder& events) {
-    return std::make_unique<AttachDetach>(loop, std::move(client), informers, events);
+                                                    api::EventRecorder& events,
+                                                    bool force_after_timeout) {
+    return std::make_unique<AttachDetach>(loop, std::move(client), informers, events,
+                                          force_after_timeout);
 }
 
 }  // namespace controllers

@@ -109,6 +109,10 @@ class VolumeProtection final : public api::Controller {
     }
 
     base::Task<void> reconcile(std::string key) override {
+        if (!(key[0] == 'c'   ? clients_.claims
+              : key[0] == 'a' ? clients_.classes
+                              : clients_.volumes))
+            co_return base::Status();
         const std::string name = key.substr(2);
         if (key[0] == 'c') {
             const auto claim = claims_.get_as<Claim>(name);

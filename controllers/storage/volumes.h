@@ -19,7 +19,7 @@ std::unique_ptr<api::Controller> make_volume_binder(base::Loop& loop,
                                                     std::shared_ptr<api::Client> client,
                                                     api::Informers& informers,
                                                     api::EventRecorder& events);
-// Who writes the finalizers of each kind.
+// Who writes the finalizers of each kind. Null: that kind is left alone.
 struct ProtectionClients {
     std::shared_ptr<api::Client> claims;
     std::shared_ptr<api::Client> volumes;
@@ -31,10 +31,12 @@ std::unique_ptr<api::Controller> make_ephemeral_volumes(base::Loop& loop,
                                                         std::shared_ptr<api::Client> client,
                                                         api::Informers& informers,
                                                         api::EventRecorder& events);
+// Without `force_after_timeout`, only the out-of-service taint detaches a mounted volume.
 std::unique_ptr<api::Controller> make_attach_detach(base::Loop& loop,
                                                     std::shared_ptr<api::Client> client,
                                                     api::Informers& informers,
-                                                    api::EventRecorder& events);
+                                                    api::EventRecorder& events,
+                                                    bool force_after_timeout = true);
 std::unique_ptr<api::Controller> make_volume_expansion(base::Loop& loop,
                                                        std::shared_ptr<api::Client> client,
                                                        api::Informers& informers,

@@ -124,6 +124,12 @@ TEST(EvictionPause, GrowsWithThePartOfTheNodesThatIsLost) {
     EXPECT_EQ(controllers::eviction_pause(100, 60), seconds(100));
     EXPECT_EQ(controllers::eviction_pause(4, 4), seconds(10));
     EXPECT_EQ(controllers::eviction_pause(100, 100), seconds(10));
+    EXPECT_EQ(controllers::eviction_pause(20, 11), std::nullopt);
+    EXPECT_EQ(controllers::eviction_pause(10, 1, {.rate = 0}), std::nullopt);
+    EXPECT_EQ(controllers::eviction_pause(10, 6, {.rate = 1, .unhealthy_zone_fraction = 0.7}),
+              seconds(1));
+    EXPECT_EQ(controllers::eviction_pause(10, 6, {.secondary_rate = 0.5, .large_zone_nodes = 9}),
+              seconds(2));
 }
 
 class ZoneTest : public NodeLifecycleTest {

@@ -50,18 +50,6 @@ void add_kubelet_flags(CLI::App& app, ApiConfig& c) {
             CLI::IsMember({"InternalIP", "ExternalIP", "Hostname", "InternalDNS", "ExternalDNS"}));
 }
 
-void duration_flag(CLI::App& app, const std::string& name, base::Millis& value,
-                   const std::string& help, const std::string& default_text) {
-    const auto read = [name, &value](const std::string& text) {
-        const auto parsed = base::parse_duration(("--" + name).c_str(), text);
-        if (!parsed) throw CLI::ValidationError(parsed.error().message);
-        value = *parsed;
-    };
-    app.add_option_function<std::string>("--" + name, read, help)
-        ->envname(variable_of(name))
-        ->default_str(default_text);
-}
-
 std::size_t memory_limit_of(const std::string& text) {
     const auto limit = api::Quantity::parse(text);
     if (!limit || limit->as_double() < apiserver::flow::MemoryBudget::kMinLimit)

@@ -22,18 +22,25 @@ net::CertificateSpec spec_of(const controllers::CertificateOrder& order) {
     return out;
 }
 
+base::Result<std::string> sign_with(const SignerFiles& files,
+                                    const controllers::CertificateOrder& order) {
+    if (files.certificate.empty()) return std::string();
+    net::KeyPair ca;
+    TRY(ca.certificate, base::read_file(files.certificate));
+    TRY(ca.key, base::read_file(files.key));
+    return net::sign_request(ca, spec_of(order), order.request);
+}
+
 }  // namespace
 
 // Both are read each time: authorities are replaced while the process runs.
 controllers::SignCertificate certificate_signer(const Config& config) {
-    if (!config.controllers.signing_certificate.empty())
-        return [certificate = config.controllers.signing_certificate,
-                key = config.controllers.signing_key](
-                   const controllers::CertificateOrder& order) -> base::Result<std::string> {
-            net::KeyPair authority;
-            TRY(authority.certificate, base::read_file(certificate));
-            TRY(authority.key, base::read_file(key));
-            return net::sign_request(authority, spec_of(order), order.request);
+    const ControllersConfig& c = config.controllers;
+    if (!c.signing_certificate.empty())
+        return std::bind_front(sign_with, SignerFiles{c.signing_certificate, c.signing_key});
+    if (std::ranges::any_of(c.signers, [](const auto& one) { return !one.second.key.empty(); }))
+        return [signers = c.signers](const controllers::CertificateOrder& order) {
+            return sign_with(signers.at(order.signer), order);
         };
     if (!config.host_dir.empty())
         return [files = hosts::HostFiles(config.host_dir)](

@@ -60,7 +60,7 @@ base::Result<hosts::Lifetimes> lifetimes(const Config& c) {
 
 base::Status complete(Config* c, FlagGroups groups) {
     use_host_files(c);
-    c->tls.limits.only_tls13 = c->tls_min_version == "TLS1.3";
+    c->tls.limits.only_tls13 = c->tls_min_version.ends_with('3');
     c->tls.limits.cipher_suites = c->cipher_suites;
     if (c->store.auto_tls && !c->insecure) TRY_VOID(use_auto_tls(c));
     const std::string scheme = c->insecure ? "http://" : "https://";
@@ -94,7 +94,8 @@ base::Status complete(Config* c, FlagGroups groups) {
 
 base::Status validate(const Config& c, FlagGroups groups) {
     if (c.name.empty()) return base::invalid_argument("--name must not be empty");
-    if (!c.insecure) {
+    const bool has_other_credentials = (groups.api && !groups.store) || !c.kubeconfig.empty();
+    if (!c.insecure && !(has_other_credentials && c.tls.ca.empty() && c.tls.certificate.empty())) {
         TRY_VOID(check_file(c.tls.ca, "--ca-file"));
         TRY_VOID(check_file(c.tls.certificate, "--cert-file"));
         TRY_VOID(check_file(c.tls.key, "--key-file"));
@@ -104,7 +105,9 @@ base::Status validate(const Config& c, FlagGroups groups) {
     TRY_VOID(base::parse_duration("--shutdown-delay-duration", c.shutdown_delay));
     for (const auto& endpoint : c.store_endpoints)
         TRY_VOID(check_address(endpoint, "--store"));
-    if (groups.api_client) TRY_VOID(check_address(c.api_endpoint, "--server"));
+    if (groups.api_client && c.api_endpoint.empty() && c.kubeconfig.empty())
+        return base::invalid_argument("--server is required");
+    if (!c.api_endpoint.empty()) TRY_VOID(check_address(c.api_endpoint, "--server"));
     if (groups.store) TRY_VOID(check(c.store, c.name, c.insecure));
     if (groups.api) TRY_VOID(check(c.api, c.insecure));
     if (groups.controllers) TRY_VOID(check(c.controllers));

@@ -9,6 +9,7 @@
 
 #include "hosts/host_files.h"
 #include "hosts/lifecycle/role_serving.h"
+#include "hosts/upstream_flags/arguments.h"
 #include "tools/coxswain/api_config.h"
 #include "tools/coxswain/control_config.h"
 #include "tools/coxswain/flag_values.h"
@@ -25,6 +26,9 @@ struct Config {
     net::TlsFiles tls;
     std::string tls_min_version = "TLS1.2";
     std::vector<std::string> cipher_suites;
+    // Of the controllers' and the scheduler's ports. Empty: as above.
+    std::string component_tls_min_version;
+    std::vector<std::string> component_cipher_suites;
     // What `coxctl init` and `join` made on this host (hosts/host_files.h); "": nothing.
     std::string host_dir;
     std::string certificate_lifetime = hosts::kDefaultCertificateLifetime;
@@ -37,6 +41,9 @@ struct Config {
     // Where the store and the API are when they are not in this process.
     std::vector<std::string> store_endpoints;
     std::string api_endpoint;
+    std::string kubeconfig;
+    // Set by add_flags(), and valid as long as its App.
+    std::shared_ptr<hosts::upstream_flags::FlagAdapter> upstream_flags;
 
     StoreConfig store;
     ApiConfig api;

@@ -12,9 +12,12 @@
 namespace tools {
 namespace {
 
+using hosts::upstream_flags::FlagAdapter;
+
 class YamlConfig : public CLI::Config {
   public:
-    explicit YamlConfig(const CLI::App* app) : app_(app) {}
+    YamlConfig(const CLI::App* app, std::shared_ptr<FlagAdapter> upstream)
+        : app_(app), upstream_(std::move(upstream)) {}
 
     std::string to_config(const CLI::App*, bool, bool, std::string) const override { return {}; }
 
@@ -24,7 +27,8 @@ class YamlConfig : public CLI::Config {
         if (!settings) throw CLI::ConfigError(settings.error().message);
         std::vector<CLI::ConfigItem> out;
         std::map<std::string, std::pair<int, std::vector<std::string>>> seen;  // line and values
-        for (const auto& setting : settings->entries) {
+        for (Setting setting : settings->entries) {
+            if (upstream_->adapts(setting.key) && !adapt(&setting)) continue;
             CLI::ConfigItem item;
             item.name = setting.key;
             item.inputs = read_values(setting);
@@ -46,6 +50,20 @@ class YamlConfig : public CLI::Config {
 
     CLI::ConfigError error(const Setting& at, const std::string& problem) const {
         return CLI::ConfigError(fmt::format("{}:{}: {}", file(), at.line, problem));
+    }
+
+    // False if the setting has no effect.
+    bool adapt(Setting* setting) const {
+        std::string list;
+        for (const auto& value : setting->values) {
+            if (!value) throw error(*setting, setting->key + " takes plain values");
+            list += (list.empty() ? "" : ",") + *value;
+        }
+        const auto own = upstream_->adapt(setting->key, list);
+        if (!own) throw error(*setting, own.error().message);
+        setting->key = own->key;
+        setting->values = {own->value};
+        return !own->key.empty();
     }
 
     const CLI::Option& find_flag(const Setting& setting) const {
@@ -84,15 +102,16 @@ class YamlConfig : public CLI::Config {
     }
 
     const CLI::App* app_;
+    std::shared_ptr<FlagAdapter> upstream_;
 };
 
 }  // namespace
 
-void add_config_file_flag(CLI::App& app) {
+void add_config_file_flag(CLI::App& app, std::shared_ptr<FlagAdapter> upstream) {
     app.set_config(
         "--config", "",
         "YAML configuration file. Its keys are the flag names without the leading dashes.");
-    app.config_formatter(std::make_shared<YamlConfig>(&app));
+    app.config_formatter(std::make_shared<YamlConfig>(&app, std::move(upstream)));
     app.allow_config_extras(CLI::config_extras_mode::error);
 }
 

@@ -1,9 +1,11 @@
 #pragma once
 // The file of --config: one YAML mapping whose keys are the long flags without their dashes.
 
+#include <memory>
 #include <string>
 
 #include "base/result.h"
+#include "hosts/upstream_flags/arguments.h"
 
 namespace CLI {
 class App;
@@ -13,7 +15,8 @@ namespace tools {
 
 // Adds --config to `app`. Parsing throws CLI::ConfigError, with file and line, for anything that
 // would otherwise be dropped: an unknown key, a key with two different values, a second document.
-void add_config_file_flag(CLI::App& app);
+void add_config_file_flag(CLI::App& app,
+                          std::shared_ptr<hosts::upstream_flags::FlagAdapter> upstream);
 
 // Whether `coxswain server` can read `file`; InvalidArgument with its message.
 base::Status check_server_config_file(const std::string& file);

@@ -13,6 +13,23 @@ namespace tools {
 
 namespace {
 
+CLI::Validator is_tls_version() {
+    return CLI::IsMember({"TLS1.2", "TLS1.3", "VersionTLS12", "VersionTLS13"});
+}
+
+auto upstream_flags_of(const CLI::App& app, FlagGroups groups) {
+    using hosts::upstream_flags::Component;
+    std::vector<Component> components;
+    if (groups.api) components.push_back(Component::kApiServer);
+    if (groups.controllers) components.push_back(Component::kControllerManager);
+    if (groups.election && groups.api == groups.controllers)
+        components.push_back(Component::kScheduler);
+    return std::make_shared<hosts::upstream_flags::FlagAdapter>(
+        std::move(components), [&app](const std::string& name) {
+            return app.get_option_no_throw("--" + name) != nullptr;
+        });
+}
+
 // Certificates by what they are for, and what TLS may be; the names are etcd's.
 void add_tls_flags(CLI::App& app, Config& c) {
     flag(app, "client-cert-file", c.tls.client_certificate,
@@ -23,8 +40,8 @@ void add_tls_flags(CLI::App& app, Config& c) {
          "Allowed TLS cipher suites, by IANA name, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256. "
          "Default: OpenSSL's list.")
         ->delimiter(',');
-    flag(app, "tls-min-version", c.tls_min_version, "Minimum TLS version: TLS1.2 or TLS1.3.")
-        ->check(CLI::IsMember({"TLS1.2", "TLS1.3"}));
+    flag(app, "tls-min-version", c.tls_min_version, "Minimum TLS version.")
+        ->check(is_tls_version());
 }
 
 void add_host_flags(CLI::App& app, Config& c) {
@@ -61,9 +78,20 @@ void add_serving_flags(CLI::App& app, Config& c, FlagGroups groups) {
     flag(app, "authorization-always-allow-paths", c.serving.always_allow_paths,
          "Paths on --bind-address that need no credentials. A trailing * matches any suffix.")
         ->delimiter(',');
+    flag(app, "component-tls-min-version", c.component_tls_min_version,
+         "Minimum TLS version on --bind-address. Default: --tls-min-version.")
+        ->check(is_tls_version());
+    flag(app, "component-cipher-suites", c.component_cipher_suites,
+         "Allowed TLS cipher suites on --bind-address. Default: --cipher-suites.")
+        ->delimiter(',');
     if (groups.api) return;
+    flag(app, "kubeconfig", c.kubeconfig,
+         "Kubeconfig file for the Kubernetes API, instead of --server and the certificate flags.");
+    if (groups.controllers)
+        flag(app, "service-cluster-ip-range", c.api.service_range,
+             "CIDRs of Service cluster IPs, which are left out of the nodes' pod CIDRs.");
     flag(app, "tls-cert-file", c.serving.certificate,
-         "Certificate (PEM) of --secure-port. Default: --cert-file.");
+         "Certificate (PEM) of --secure-port. Default: --cert-file, or a generated one.");
     flag(app, "tls-private-key-file", c.serving.key, "Private key (PEM) for --tls-cert-file.");
     flag(app, "client-ca-file", c.api.client_ca, "CA file (PEM) for the clients of --secure-port.");
 }
@@ -85,7 +113,8 @@ void apply_diagnostics(const CLI::App& app, const Config& c, const std::string& 
 }
 
 void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
-    add_config_file_flag(app);
+    c.upstream_flags = upstream_flags_of(app, groups);
+    add_config_file_flag(app, c.upstream_flags);
     flag(app, "log-level", c.log_level, "Log level: debug, info, warn, error or off.")
         ->check(CLI::IsMember({"debug", "info", "warn", "error", "off"}));
     flag(app, "logging-format", c.logging_format, "Log format: text or json.")
@@ -120,7 +149,7 @@ void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
                "Run each controller as its own service account in kube-system, with a token that "
                "this process requests. coxswain server always uses these identities.");
     if (groups.api_client)
-        flag(app, "server", c.api_endpoint, "URL of the Kubernetes API.")->required();
+        flag(app, "server", c.api_endpoint, "URL of the Kubernetes API.")->required(groups.hollow);
     if (groups.election) add_flags(app, c.election);
     if (groups.election) add_serving_flags(app, c, groups);
     if (groups.hollow) add_flags(app, c.hollow);

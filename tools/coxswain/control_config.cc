@@ -7,6 +7,42 @@ namespace tools {
 
 namespace {
 
+// The start of each signer's flags, and its name.
+constexpr std::pair<const char*, const char*> kSigners[] = {
+    {"cluster-signing-kube-apiserver-client", "kubernetes.io/kube-apiserver-client"},
+    {"cluster-signing-kubelet-client", "kubernetes.io/kube-apiserver-client-kubelet"},
+    {"cluster-signing-kubelet-serving", "kubernetes.io/kubelet-serving"}};
+
+void add_signer_flags(CLI::App& app, ControllersConfig& c) {
+    for (const auto& [start, signer] : kSigners) {
+        const std::string name = start;
+        flag(app, name + "-cert-file", c.signers[signer].certificate,
+             std::string("CA certificate (PEM) of the signer ") + signer + ".")
+            ->excludes("--cluster-signing-cert-file");
+        flag(app, name + "-key-file", c.signers[signer].key,
+             "Private key (PEM) for --" + name + "-cert-file.");
+    }
+    duration_flag(app, "cluster-signing-duration", c.settings.signing_duration,
+                  "Maximum lifetime of signed certificates, as a duration.", "8760h");
+}
+
+void add_eviction_flags(CLI::App& app, controllers::NodeEvictionSettings& c) {
+    flag(app, "node-eviction-rate", c.rate,
+         "Failed nodes per second and zone whose pods are evicted. 0 disables eviction.")
+        ->check(CLI::Range(0.0, 1e6));
+    flag(app, "secondary-node-eviction-rate", c.secondary_rate,
+         "Replaces --node-eviction-rate in a large, unhealthy zone.")
+        ->check(CLI::Range(0.0, 1e6));
+    flag(app, "large-cluster-size-threshold", c.large_zone_nodes,
+         "Eviction stops in an unhealthy zone that has at most this many nodes.")
+        ->check(CLI::Range(0, INT32_MAX));
+    flag(app, "unhealthy-zone-threshold", c.unhealthy_zone_fraction,
+         "A zone is unhealthy when this fraction of its nodes, and at least 3, are not ready.")
+        ->check(CLI::Range(0.0, 1e6));
+    duration_flag(app, "node-startup-grace-period", c.startup_grace,
+                  "How long a new node may take to report its status, as a duration.", "1m");
+}
+
 void add_autoscaler_flags(CLI::App& app, ControllersConfig& c) {
     flag(app, "horizontal-pod-autoscaler-sync-period", c.autoscaler_sync_period,
          "Interval at which each HorizontalPodAutoscaler is evaluated, as a duration.");
@@ -38,6 +74,12 @@ void add_node_range_flags(CLI::App& app, ControllersConfig& c) {
     flag(app, "node-cidr-mask-size-ipv6", c.node_mask_v6,
          "Prefix length of each node's IPv6 pod CIDR.")
         ->check(CLI::Range(1, 128));
+    app.add_option_function<int>(
+           "--node-cidr-mask-size", [&c](int size) { c.node_mask_v4 = c.node_mask_v6 = size; },
+           "Prefix length of each node's pod CIDR in a single-stack cluster.")
+        ->envname(variable_of("node-cidr-mask-size"))
+        ->check(CLI::Range(1, 128))
+        ->excludes("--node-cidr-mask-size-ipv4", "--node-cidr-mask-size-ipv6");
 }
 
 }  // namespace
@@ -54,11 +96,26 @@ void add_flags(CLI::App& app, ControllersConfig& c) {
          "server's --client-ca-file.");
     flag(app, "cluster-signing-key-file", c.signing_key,
          "Private key (PEM) for --cluster-signing-cert-file.");
+    add_signer_flags(app, c);
+    flag(app, "controllers", c.selection,
+         "Controllers to run, by their kube-controller-manager names. NAME enables one, -NAME "
+         "disables it, and * enables all but bootstrapsigner and tokencleaner.")
+        ->delimiter(',');
+    flag(app, "terminated-pod-gc-threshold", c.settings.terminated_pod_threshold,
+         "Number of terminated pods to keep. 0 keeps all.");
+    toggle(app, "disable-force-detach-on-timeout", c.settings.disable_force_detach,
+           "Detach a mounted volume from a failed node only if it has the out-of-service taint.");
+    add_eviction_flags(app, c.settings.eviction);
     add_autoscaler_flags(app, c);
     add_node_range_flags(app, c);
 }
 
 base::Status check(const ControllersConfig& c) {
+    for (const auto& [start, signer] : kSigners)
+        if (const auto it = c.signers.find(signer); it != c.signers.end())
+            TRY_VOID(check_pair(it->second.certificate, it->second.key, std::string("--") + start));
+    if (c.settings.signing_duration <= base::Millis(0))
+        return base::invalid_argument("--cluster-signing-duration must be greater than 0");
     TRY_VOID(
         check_file_if_said(c.service_account_private_key, "--service-account-private-key-file"));
     TRY_VOID(check_file_if_said(c.root_ca, "--root-ca-file"));

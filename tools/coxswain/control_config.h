@@ -2,10 +2,12 @@
 // What controllers and the scheduler are told.
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
+#include "controllers/settings.h"
 
 namespace CLI {
 class App;
@@ -13,7 +15,15 @@ class App;
 
 namespace tools {
 
+struct SignerFiles {
+    std::string certificate;
+    std::string key;
+};
+
 struct ControllersConfig {
+    std::vector<std::string> selection{"*", "bootstrapsigner", "tokencleaner"};
+    controllers::Settings settings;
+    std::map<std::string, SignerFiles> signers;  // by signer name; an entry may be empty
     std::string service_account_private_key;  // of tokens in secrets; the signing key when empty
     std::string root_ca;                      // that pods are told; --ca-file when empty
     std::string signing_certificate;          // of the authority that signs what is approved

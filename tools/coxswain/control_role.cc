@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "client/diagnostics/component_server.h"
 #include "client/http_client.h"
+#include "client/kubeconfig.h"
 #include "controllers/manager.h"
 #include "hollow/hollow_nodes.h"
 #include "hollow/hollow_volumes.h"
@@ -44,11 +45,10 @@ struct ControlRole::Impl {
 
     // `agent`: what it writes is its own, and managedFields say so.
     net::ClientOptions remote_options(const char* agent) const {
-        net::ClientOptions out;
-        const auto endpoint = net::Endpoint::parse(config.api_endpoint);
-        CHECK(endpoint.has_value(), "--server was validated");
-        out.endpoint = *endpoint;
-        if (!config.insecure) out.tls = config.tls.client();
+        net::ClientOptions out = kubeconfig.client;
+        if (!config.api_endpoint.empty())
+            out.endpoint = net::Endpoint::parse(config.api_endpoint).value();
+        if (!config.insecure && config.kubeconfig.empty()) out.tls = config.tls.client();
         out.user_agent = agent;
         return out;
     }
@@ -66,7 +66,10 @@ struct ControlRole::Impl {
             return api::make_http_client(loop, std::move(options), kMemberCallTimeout);
         }
         net::ClientOptions options = remote_options(role.component);
-        if (account.empty()) return api::make_http_client(loop, std::move(options));
+        if (account.empty())
+            return api::make_http_client(loop, std::move(options), kRemoteCallTimeout,
+                                         {.headers = kubeconfig.impersonation});
+        options.bearer_token.clear();
         // A certificate would take precedence over the token.
         if (options.tls) options.tls->certificate = options.tls->key = {};
         api::Credentials credentials;
@@ -97,6 +100,7 @@ struct ControlRole::Impl {
 
     // What pods are told of the API server, and what signs the tokens in secrets.
     base::Status read_keys(controllers::ManagerOptions* options) const {
+        if (kubeconfig.client.tls) options->root_ca = kubeconfig.client.tls->ca.pem;
         if (!authority_file().empty()) {
             TRY(options->root_ca, base::read_file(authority_file()));
         }
@@ -225,6 +229,8 @@ struct ControlRole::Impl {
     base::Result<controllers::ManagerOptions> manager_options() const {
         controllers::ManagerOptions options;
         options.node_grace = std::chrono::seconds(config.election.node_grace_seconds);
+        options.settings = config.controllers.settings;
+        TRY(options.disabled, controllers::disabled_controllers(config.controllers.selection));
         TRY_VOID(read_keys(&options));
         options.sign_certificate = certificate_signer(config);
         TRY_VOID(read_autoscaler(&options.autoscaler));
@@ -271,13 +277,24 @@ struct ControlRole::Impl {
         return {};
     }
 
-    void serve(const ElectedRole& role) {
+    base::Result<net::ServerTls> serving_tls() const {
+        auto out = config.serving.tls(config.tls, config.api.client_ca);
+        if (!config.component_tls_min_version.empty())
+            out.limits.only_tls13 = config.component_tls_min_version.ends_with('3');
+        if (!config.component_cipher_suites.empty())
+            out.limits.cipher_suites = config.component_cipher_suites;
+        return api::with_serving_defaults(std::move(out));
+    }
+
+    base::Status serve(const ElectedRole& role) {
         std::optional<net::ServerTls> tls;
-        if (!config.insecure) tls = config.serving.tls(config.tls, config.api.client_ca);
+        if (!config.insecure) {
+            TRY(tls, serving_tls());
+        }
         server.emplace(loop, role.component,
                        config.serving.options(scheduler != nullptr, config.api.listen_api), tls,
                        connect(role, {}));
-        if (!scheduler) return;
+        if (!scheduler) return {};
         server->add_metrics_page("/metrics/resources",
                                  std::bind_front(scheduler::render_resource_metrics, client(role)));
         // The member's API server shows these, too.
@@ -285,10 +302,16 @@ struct ControlRole::Impl {
             if (member.supervisor) member.supervisor->publish_metrics(metrics.render("scheduler_"));
             if (member.api) base::metrics().set_appendix(metrics.render("scheduler_"));
         });
+        return {};
     }
 
     base::Status open(Parts parts) {
         base::set_component_metrics(&metrics);
+        if (!config.kubeconfig.empty()) {
+            TRY(kubeconfig, api::read_kubeconfig(config.kubeconfig));
+            if (kubeconfig.client.tls && authority_file().empty())
+                config.controllers.root_ca = kubeconfig.client.tls->ca.file;
+        }
         if (member.supervisor != nullptr) {
             base::record_activity_in(&member.supervisor->activity());
             member_timer.every(base::Millis(1000), [this] { ++member.supervisor->heartbeats(); });
@@ -302,7 +325,7 @@ struct ControlRole::Impl {
                                                                std::move(options));
         }
         if (parts.hollow_nodes) TRY_VOID(open_hollow_nodes());
-        if (manager || scheduler) serve(manager ? kControllersRole : kSchedulerRole);
+        if (manager || scheduler) TRY_VOID(serve(manager ? kControllersRole : kSchedulerRole));
         elect();
         return {};
     }
@@ -341,6 +364,7 @@ struct ControlRole::Impl {
 
     Config config;
     Member member;
+    api::Kubeconfig kubeconfig;
     base::Registry metrics;
     base::Loop loop;
     base::Timer metrics_timer{loop};

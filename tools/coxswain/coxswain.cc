@@ -226,6 +226,9 @@ const Command kCommands[] = {
      run_hollow_nodes},
 };
 
+constexpr const char* kTranslateHelp =
+    "Print the config file that matches upstream command lines, which are separated by --.";
+
 int usage(std::FILE* out) {
     fmt::print(out,
                "Coxswain: a Kubernetes control plane and its datastore in one binary.\n"
@@ -234,7 +237,8 @@ int usage(std::FILE* out) {
                "Run coxswain COMMAND --help to list a command's flags.\n"
                "\n");
     for (const auto& command : kCommands)
-        fmt::print(out, "  {:<14} {}\n", command.name, command.help);
+        fmt::print(out, "  {:<16} {}\n", command.name, command.help);
+    fmt::print(out, "  {:<16} {}\n", "translate-flags", kTranslateHelp);
     return out == stdout ? 0 : 2;
 }
 
@@ -246,6 +250,7 @@ int describe_all(int argc, char** argv) {
     Config config;
     for (const auto& command : kCommands)
         tools::add_flags(*app.add_subcommand(command.name, command.help), config, command.groups);
+    app.add_subcommand("translate-flags", kTranslateHelp);
     return tools::describe(app, 8, kVersion, argc, argv);
 }
 
@@ -265,6 +270,12 @@ int main(int argc, char** argv) {
         return valid ? 0 : fail(valid.error());
     }
     g_command_line.assign(argv, argv + argc);
+    if (first == "translate-flags") {
+        const auto text =
+            hosts::upstream_flags::config_from_command_lines(std::span(g_command_line).subspan(2));
+        if (!text) return fail(text.error());
+        return fmt::print("{}", *text), 0;
+    }
     const bool is_supervised = first == "__controllers" || first == "__scheduler";
     for (const auto& command : kCommands) {
         if (command.name != (is_supervised ? "server" : first)) continue;
@@ -272,11 +283,19 @@ int main(int argc, char** argv) {
         CLI::App app{command.help, std::string("coxswain ") + command.name};
         Config config;
         tools::add_flags(app, config, command.groups);
-        CLI11_PARSE(app, argc - 1, argv + 1);
+        auto arguments = config.upstream_flags->adapt(std::span(g_command_line).subspan(2));
+        if (!arguments) return fail(arguments.error());
+        try {
+            app.parse(std::vector(arguments->rbegin(), arguments->rend()));
+        } catch (const CLI::ParseError& error) {
+            return app.exit(error);
+        }
         tools::apply_diagnostics(app, config, config.name);
         sigset_t signals;
         block_signals(&signals);
         if (is_supervised) return run_supervised(config, signals, first == "__scheduler");
+        for (const auto& note : config.upstream_flags->notes())
+            LOG_INFO("main", "{}", note);
         if (auto completed = tools::complete(&config, command.groups); !completed)
             return fail(completed.error());
         if (auto ready = tools::HostRole::prepare(config); !ready) return fail(ready.error());

@@ -4,6 +4,8 @@
 #include <CLI/CLI.hpp>
 #include <string>
 
+#include "base/duration.h"
+
 namespace tools {
 
 inline std::string variable_of(const std::string& flag_name) {
@@ -19,6 +21,18 @@ CLI::Option* flag(CLI::App& app, const std::string& name, T& value, const std::s
     return app.add_option("--" + name, value, help)
         ->envname(variable_of(name))
         ->capture_default_str();
+}
+
+inline void duration_flag(CLI::App& app, const std::string& name, base::Millis& value,
+                          const std::string& help, const std::string& default_text) {
+    const auto read = [name, &value](const std::string& text) {
+        const auto parsed = base::parse_duration(("--" + name).c_str(), text);
+        if (!parsed) throw CLI::ValidationError(parsed.error().message);
+        value = *parsed;
+    };
+    app.add_option_function<std::string>("--" + name, read, help)
+        ->envname(variable_of(name))
+        ->default_str(default_text);
 }
 
 // --name and --no-name.

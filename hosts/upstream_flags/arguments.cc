@@ -1,0 +1,211 @@
+#include "hosts/upstream_flags/arguments.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+#include "hosts/upstream_flags/table.h"
+
+namespace hosts::upstream_flags {
+namespace {
+
+using Values = std::map<std::string, std::vector<std::string>>;  // by flag
+
+// Upstream's defaults that differ from Coxswain's.
+Values upstream_defaults(Component component) {
+    if (component == Component::kScheduler) return {};
+    if (component == Component::kControllerManager) return {{"controllers", {"*"}}};
+    return {{"allow-privileged", {"false"}},
+            {"authorization-mode", {"AlwaysAllow"}},
+            {"enable-bootstrap-token-auth", {"false"}},
+            {"kubelet-preferred-address-types",
+             {"Hostname,InternalDNS,InternalIP,ExternalDNS,ExternalIP"}},
+            {"service-cluster-ip-range", {"10.0.0.0/24"}}};
+}
+
+// Empty if the argument is not a flag.
+std::string flag_name(const std::string& argument) {
+    if (argument.starts_with("-v")) return "v";
+    if (!argument.starts_with("--")) return "";
+    std::string name = argument.substr(2, argument.find('=') - 2);
+    std::ranges::replace(name, '_', '-');
+    return name;
+}
+
+// Returns the value of the flag at `*index`, and advances that if the value is the next argument.
+base::Result<std::string> take_value(std::span<const std::string> arguments, ValueType type,
+                                     std::size_t* index) {
+    const std::string& argument = arguments[*index];
+    if (const auto equals = argument.find('='); equals != argument.npos)
+        return argument.substr(equals + 1);
+    if (argument.starts_with("-v") && argument.size() > 2) return argument.substr(2);
+    if (type == ValueType::kBool) return std::string("true");
+    // An ignored flag must not swallow the next flag.
+    if (*index + 1 == arguments.size() || arguments[*index + 1].starts_with("--"))
+        return base::invalid_argument(argument + ": a value is required");
+    return arguments[++*index];
+}
+
+// Removes --bind-address and --secure-port from `flags`, and returns them as host:port.
+std::string take_listen_address(Values* flags) {
+    const auto take = [&](const char* flag, const std::string& fallback) {
+        const auto entry = flags->extract(flag);
+        return entry && !entry.mapped().back().empty() ? entry.mapped().back() : fallback;
+    };
+    const std::string host = take("bind-address", "0.0.0.0");
+    return (host.find(':') == host.npos ? host : "[" + host + "]") + ":" +
+           take("secure-port", "6443");
+}
+
+Values parse_flags(Component component, std::span<const std::string> arguments,
+                   std::vector<std::string>* blockers) {
+    Values out;
+    for (std::size_t i = 0; i < arguments.size(); ++i) {
+        const std::string name = flag_name(arguments[i]);
+        const FlagInfo* info = find_flag(component, name);
+        auto value = info != nullptr
+                         ? take_value(arguments, info->type, &i)
+                         : base::invalid_argument(arguments[i] + ": not a flag of Kubernetes 1.37");
+        if (!value) {
+            blockers->push_back(
+                fmt::format("{} {}", component_name(component), value.error().message));
+            continue;
+        }
+        auto& values = out[name];
+        if (values.empty() || info->type == ValueType::kTexts || info->type == ValueType::kFiles)
+            values.push_back(std::move(*value));
+        else if (info->type != ValueType::kList || values.back().empty())
+            values.back() = std::move(*value);
+        else if (!value->empty())
+            values.back() += "," + *value;
+    }
+    Values defaults = upstream_defaults(component);
+    if (out.contains("authorization-config")) defaults.erase("authorization-mode");
+    out.merge(defaults);
+    return out;
+}
+
+void add_flag(Component component, const std::string& flag, const std::vector<std::string>& values,
+              TranslatedControlPlane* out) {
+    const auto program = component_name(component);
+    std::string key;
+    TranslatedSetting setting;
+    for (const auto& value : values) {
+        const auto one = translate(component, flag, value);
+        if (!one) {
+            out->blockers.push_back(fmt::format("{} {}", program, one.error().message));
+        } else if (one->key.empty()) {
+            out->notes.push_back(fmt::format("{} --{}={}: {}", program, flag, value, one->note));
+        } else {
+            key = one->key;
+            setting.values.push_back(one->value);
+            setting.is_file = one->is_file;
+        }
+    }
+    if (key.empty()) return;
+    const auto& shared = out->settings.try_emplace(key, setting).first->second;
+    if (shared.values != setting.values)
+        out->blockers.push_back(
+            fmt::format("{} --{}={}: another component sets the shared setting {} to {}; use one "
+                        "value for both",
+                        program, flag, values.back(), key, shared.values.back()));
+}
+
+}  // namespace
+
+TranslatedControlPlane translate_control_plane(
+    const std::map<Component, std::vector<std::string>>& command_lines) {
+    TranslatedControlPlane out;
+    for (const auto& [component, arguments] : command_lines) {
+        Values flags = parse_flags(component, arguments, &out.blockers);
+        if (component == Component::kApiServer)
+            out.settings["listen-api"].values = {take_listen_address(&flags)};
+        for (const auto& [flag, values] : flags)
+            add_flag(component, flag, values, &out);
+    }
+    return out;
+}
+
+base::Result<std::string> config_from_command_lines(std::span<const std::string> words) {
+    std::map<Component, std::vector<std::string>> command_lines;
+    do {
+        const auto end = std::ranges::find(words, "--");
+        const auto known = command_lines.size();
+        for (const auto one :
+             {Component::kApiServer, Component::kControllerManager, Component::kScheduler})
+            if (!words.empty() && words.front().ends_with(component_name(one)))
+                command_lines.try_emplace(one, words.begin() + 1, end);
+        if (command_lines.size() == known)
+            return base::invalid_argument(
+                "usage: coxswain translate-flags kube-apiserver FLAGS [-- kube-controller-manager "
+                "FLAGS] [-- kube-scheduler FLAGS]");
+        words = {end == words.end() ? end : end + 1, words.end()};
+    } while (!words.empty());
+    const auto translated = translate_control_plane(command_lines);
+    if (!translated.blockers.empty())
+        return base::invalid_argument(fmt::format("{}", fmt::join(translated.blockers, "\n")));
+    // fmt's debug format of a string is also a YAML scalar on one line.
+    std::string out;
+    for (const auto& [key, setting] : translated.settings) {
+        if (key == "store" || (key.starts_with("etcd-") && setting.is_file))
+            out += "# Only for coxswain apiserver: ";
+        out += setting.values.size() == 1 ? fmt::format("{}: {:?}\n", key, setting.values.front())
+                                          : fmt::format("{}: {}\n", key, setting.values);
+    }
+    for (const auto& note : translated.notes)
+        out += fmt::format("# {:?}\n", note);
+    return out;
+}
+
+const Component* FlagAdapter::component_of(const std::string& flag) const {
+    for (const auto& component : components_)
+        if (find_flag(component, flag) != nullptr) return &component;
+    return nullptr;
+}
+
+bool FlagAdapter::adapts(const std::string& flag) const {
+    return !flag.empty() && !is_defined_(flag) && component_of(flag) != nullptr;
+}
+
+base::Result<Translation> FlagAdapter::adapt(const std::string& flag, const std::string& value) {
+    const Component component = *component_of(flag);
+    const FlagInfo& info = *find_flag(component, flag);
+    if (const std::string own(info.argument);
+        info.support == Support::kSeparate && !own.empty() && !value.empty() && is_defined_(own))
+        return Translation{.key = own, .value = value};
+    TRY(auto out, translate(component, flag, value));
+    if (out.key == "listen-api")
+        return base::invalid_argument(fmt::format("--{}: use --listen-api HOST:PORT", flag));
+    if (!out.key.empty() && !is_defined_(out.key))
+        return base::invalid_argument(
+            fmt::format("--{} does not apply to this command. {}", flag, info.note));
+    if (out.key.empty() && info.support != Support::kFixed)
+        notes_.push_back(fmt::format("--{} has no effect. {}", flag, out.note));
+    return out;
+}
+
+base::Result<std::vector<std::string>> FlagAdapter::adapt(std::span<const std::string> arguments) {
+    std::vector<std::string> out;
+    Values listen;
+    for (std::size_t i = 0; i < arguments.size(); ++i) {
+        const std::string flag = flag_name(arguments[i]);
+        // CLI11 would take the next argument as the value of "--flag=".
+        const bool is_empty = arguments[i] == "--" + flag + "=" && component_of(flag) != nullptr;
+        if (!is_empty && !adapts(flag)) {
+            out.push_back(arguments[i]);
+            continue;
+        }
+        const FlagInfo& info = *find_flag(*component_of(flag), flag);
+        TRY(const std::string value, take_value(arguments, info.type, &i));
+        if (info.argument == "listen-api" && components_.size() == 1) {
+            listen[flag] = {value};
+            continue;
+        }
+        TRY(const Translation one, adapt(flag, value));
+        if (!one.key.empty()) out.insert(out.end(), {"--" + one.key, one.value});
+    }
+    if (!listen.empty()) out.push_back("--listen-api=" + take_listen_address(&listen));
+    return out;
+}
+
+}  // namespace hosts::upstream_flags
