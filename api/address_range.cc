@@ -2,38 +2,59 @@
 
 #include <fmt/format.h>
 
-namespace api {
+#include <algorithm>
 
-namespace ip = boost::asio::ip;
+namespace api {
+namespace {
+
+IpAddress offset_address(IpAddress address, std::uint64_t offset) {
+    for (int i = address.bits() / 8 - 1; i >= 0; --i, offset >>= 8) {
+        offset += address.bytes[i];
+        address.bytes[i] = static_cast<unsigned char>(offset);
+    }
+    return address;
+}
+
+}  // namespace
+
+base::Result<std::vector<AddressRange>> parse_ranges(const std::string& text) {
+    std::vector<AddressRange> out;
+    for (std::size_t begin = 0; begin <= text.size();) {
+        const std::string part = text.substr(begin, text.find(',', begin) - begin);
+        begin += part.size() + 1;
+        const auto cidr = read_cidr(part);
+        const int host_bits = cidr ? cidr->address.bits() - cidr->length : 0;
+        if (host_bits < 3 || host_bits > 64)
+            return base::invalid_argument(fmt::format(
+                "{} is not an IPv4 CIDR of /29 or larger, or an IPv6 CIDR between /64 and /125",
+                part));
+        out.push_back({cidr->address.network(cidr->length), cidr->length});
+    }
+    if (out.size() > 2 || (out.size() == 2 && out[0].network.v4 == out[1].network.v4))
+        return base::invalid_argument(text + " must have at most one CIDR of each IP family");
+    return out;
+}
 
 base::Result<AddressRange> parse_range(const std::string& text) {
-    constexpr int kLargest = 12, kSmallest = 29;
-    boost::system::error_code failure;
-    const auto range = ip::make_network_v4(text, failure);
-    if (failure || range != range.canonical() || range.prefix_length() < kLargest ||
-        range.prefix_length() > kSmallest)
-        return base::invalid_argument(
-            fmt::format("{} is not an IPv4 CIDR with a prefix length between /{} and /{}", text,
-                        kLargest, kSmallest));
-    return range;
+    TRY(const auto ranges, parse_ranges(text));
+    return ranges.front();
 }
 
 std::uint32_t room(const AddressRange& range) {
-    constexpr int kBits = 32;
-    const std::uint64_t all = std::uint64_t{1} << (kBits - range.prefix_length());
-    return all > 2 ? static_cast<std::uint32_t>(all - 2) : 0;
+    const std::uint32_t all = 1U << std::min(range.network.bits() - range.length, 30);
+    return all - std::min(all, range.network.v4 ? 2U : 1U);
 }
 
 std::string address_at(const AddressRange& range, std::uint32_t index) {
-    return ip::address_v4(range.network().to_uint() + 1 + index).to_string();
+    return offset_address(range.network, std::uint64_t{index} + 1).text();
 }
 
 bool is_in(const AddressRange& range, const std::string& address) {
-    boost::system::error_code failure;
-    const auto found = ip::make_address_v4(address, failure);
-    if (failure) return false;
-    const std::uint32_t index = found.to_uint() - range.network().to_uint() - 1;
-    return index < room(range);
+    const auto parsed = read_ip(address);
+    if (!parsed) return false;
+    const IpAddress& ip = parsed->address;
+    const WrittenNetwork cidr{range.network, range.length};
+    return cidr.holds(ip) && ip != range.network && (!ip.v4 || cidr.holds(offset_address(ip, 1)));
 }
 
 }  // namespace api

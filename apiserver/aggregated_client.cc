@@ -59,7 +59,7 @@ base::Error unreachable_service(const base::Error& cause) {
 
 base::Task<net::Response> proxy_request(ApiServer* server, User user, net::Request request,
                                         base::Millis deadline) {
-    CO_TRY(const auto client, server->api_services().route(&request, user));
+    CO_TRY(const auto client, co_await server->api_services().route(&request, user));
     auto response = co_await client->send(std::move(request), deadline);
     if (!response) co_return unreachable_service(response.error());
     co_return response;
@@ -67,7 +67,7 @@ base::Task<net::Response> proxy_request(ApiServer* server, User user, net::Reque
 
 base::Task<ResponseStreamPtr> proxy_stream(ApiServer* server, User user, net::Request request,
                                            base::Millis deadline) {
-    CO_TRY(const auto client, server->api_services().route(&request, user));
+    CO_TRY(const auto client, co_await server->api_services().route(&request, user));
     auto stream = co_await client->open(std::move(request), deadline);
     if (!stream) co_return unreachable_service(stream.error());
     co_return ResponseStreamPtr(

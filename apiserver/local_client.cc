@@ -27,6 +27,7 @@ AccessRequest access_for(const char* verb, const api::ResourceInfo& resource, st
     AccessRequest out;
     out.verb = verb;
     out.api_group = resource.group;
+    out.api_version = resource.version;
     out.resource = resource.plural;
     out.subresource = std::move(subresource);
     out.name = std::move(name);
@@ -190,13 +191,9 @@ class LocalClient final : public api::Client {
         const RequestMetrics::Call counted{&resource, verb, subresource, !request.name.empty(),
                                            !request.namespace_name.empty()};
         auto make = [this, asked = &resource, request = std::move(request), write = context(),
-                     call = std::move(call)]() -> base::Task<T> {
-            if (auto allowed = server_.authorizer().check(write.user, request); !allowed)
-                return refuse<T>(allowed.error());
-            const auto* known = api::find_resource(asked->group, asked->version, asked->plural);
-            if (known == nullptr)
-                known = server_.definitions().find(asked->group, asked->version, asked->plural);
-            return known == nullptr ? refuse<T>(api::no_such_path()) : call(known, write);
+                     call = std::move(call)]() mutable {
+            return authorize_and_call<T>(asked, std::move(request), std::move(write),
+                                         std::move(call));
         };
         if (gave_up_) co_return base::cancelled("the caller cancelled the request");
         const auto began = std::chrono::steady_clock::now();
@@ -212,6 +209,22 @@ class LocalClient final : public api::Client {
     template <class T>
     static base::Task<T> refuse(base::Error error) {
         co_return error;
+    }
+    template <class T, class Call>
+    base::Task<T> authorize_and_call(const api::ResourceInfo* asked, AccessRequest request,
+                                     WriteContext write, Call call) {
+        auto decision = server_.authorizer().decide(write.user, request);
+        if (!decision) {
+            const std::weak_ptr alive = alive_;
+            decision = co_await server_.authorizer().authorize(write.user, request);
+            if (alive.expired()) co_return base::cancelled("the caller cancelled the request");
+        }
+        CO_TRY_VOID(Authorizer::status_of(*decision, write.user, request));
+        const auto* known = api::find_resource(asked->group, asked->version, asked->plural);
+        if (known == nullptr)
+            known = server_.definitions().find(asked->group, asked->version, asked->plural);
+        if (known == nullptr) co_return api::no_such_path();
+        co_return co_await call(known, write);
     }
 
     WriteContext context() const {
@@ -330,6 +343,7 @@ class LocalClient final : public api::Client {
     }
 
     ApiServer& server_;
+    const std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // expires with this client
     User user_;
     std::string field_manager_;
     // The caller's side. It outlives its calls: they are awaited there.

@@ -1,5 +1,6 @@
 # apiserver: the Kubernetes API over kvstore::Client.
 subdir('audit')
+subdir('config')
 subdir('encryption')
 dep_absl_btree = dependency('absl_btree', static: true, include_type: 'system')
 sources = files(
@@ -29,9 +30,13 @@ sources = files(
   'flow/seats.cc', 'flow/shedding.cc', 'flow/ticket.cc', 'flow/usage.cc', 'http/list_response.cc', 'operations/scan.cc',
   'registry/policy_update.cc', 'registry/registry.cc', 'registry/remove.cc', 'registry/versions.cc')
 sources += encryption_sources
+sources += files(
+  'admission/always_pull_images.cc', 'admission/config.cc', 'admission/event_rate_limit.cc', 'admission/node_ports.cc', 'audit/webhook_backend.cc',
+  'auth/access_setup.cc', 'auth/authentication_config.cc', 'auth/authorization_config.cc', 'auth/claim_rules.cc', 'auth/external_tokens.cc',
+  'auth/issuer_keys.cc', 'auth/request_header.cc', 'auth/webhook_authorizer.cc', 'config/config_file.cc', 'external/webhook_client.cc')
 apiserver_lib = static_library('apiserver', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  audit_policy[1], encryption_messages[1],
+  audit_policy[1], config_files[1], encryption_messages[1],
   cpp_pch: 'pch/apiserver_pch.h',
-  link_with: [audit_proto_lib, encryption_proto_lib, secretbox_lib],
+  link_with: [audit_proto_lib, config_proto_lib, encryption_proto_lib, secretbox_lib],
   dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep, dep_absl_btree])
 apiserver_dep = declare_dependency(link_with: apiserver_lib, dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep, dep_absl_btree])

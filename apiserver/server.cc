@@ -7,6 +7,7 @@
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/service_repair.h"
 #include "apiserver/audit/log.h"
+#include "apiserver/auth/external_tokens.h"
 #include "apiserver/auth/impersonation.h"
 #include "apiserver/discovery/metrics_page.h"
 #include "apiserver/discovery/store_probe.h"
@@ -30,6 +31,17 @@ bool is_balancer_check(const RequestInfo& info) {
     return info.path == "/readyz" && info.flag("balancer");
 }
 
+base::Status enforce_decision(const AccessDecision& decision, const AccessRequest& request,
+                              RequestContext& context) {
+    if (auto* trail = context.trail.get()) {
+        const bool failed = !decision.allowed && !decision.error.empty();
+        if (!failed)
+            trail->annotate("authorization.k8s.io/decision", decision.allowed ? "allow" : "forbid");
+        trail->annotate("authorization.k8s.io/reason", failed ? "internal error" : decision.reason);
+    }
+    return Authorizer::status_of(decision, context.user, request);
+}
+
 }  // namespace
 
 ApiServer::ApiServer(base::Loop& loop, std::shared_ptr<kvstore::Client> store,
@@ -42,16 +54,20 @@ ApiServer::ApiServer(base::Loop& loop, std::shared_ptr<kvstore::Client> store,
       flow_(std::make_unique<flow::FlowControl>(
           loop, caches_, options_.flow, sequencer != nullptr ? sequencer->flow_.get() : nullptr)),
       registry_(*store_, caches_),
+      external_tokens_(std::make_unique<ExternalTokens>(loop, options_.authentication,
+                                                        tokens_.settings(), !is_worker())),
+      authorization_file_(
+          std::make_unique<ReloadedFile>(loop, "--authorization-config", !is_worker())),
       definitions_(loop, registry_),
       proxy_clients_(loop),
-      api_services_(std::make_unique<ApiServices>(loop, registry_, proxy_clients_, !is_worker())),
+      api_services_(std::make_unique<ApiServices>(loop, registry_, proxy_clients_, !is_worker(),
+                                                  options_.authentication.front_proxy)),
       tasks_(loop),
       store_probe_(std::make_unique<StoreProbe>(
           *store_, caches_, tasks_,
           sequencer != nullptr ? sequencer->store_probe_.get() : nullptr)),
       watches_(loop) {
     ++sequencer_.unbootstrapped_;
-    authenticator_.allow_anonymous = options_.anonymous;
     definitions_.on_change = [this](const auto& definition) { end_watches(definition); };
 }
 
@@ -61,12 +77,15 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
     workers_ = std::move(workers);
     TRY_VOID(authenticator_.load_tokens(options_.tokens_csv));
     TRY(tokens_, ServiceAccountTokens::open(std::move(options_.service_accounts)));
+    TRY_VOID(configure_access());
+    if (options_.admission) registry_.admission().config = options_.admission;
     TRY_VOID(registry_.admission().choose(options_.enabled_admission, options_.disabled_admission));
     if (!is_worker()) {
         TRY(audit_log_, audit::Log::open(options_.audit));
     }
     registry_.admission().mount_tokens = tokens_.can_sign();
-    registry_.admission().service_range = options_.service_range;
+    registry_.admission().service_ranges = options_.service_ranges;
+    registry_.set_event_ttl(options_.event_ttl);
     net::ServerHandlers handlers;
     handlers.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
         const std::string& others = options_.other_paths;
@@ -144,7 +163,11 @@ base::Awaitable<void> ApiServer::stop(base::Millis drain) {
     co_await definitions_.stop();
     proxy_clients_.close();
     co_await api_services_->stop();
+    base::Timer drained(loop_);
+    drained.after(drain, [this] { close_access(); });
     if (http_) co_await http_->stop(drain);
+    close_access();
+    co_await external_tokens_->join();
     end_watches();
     co_await flow_->drain();
     co_await watches_.tasks().stop();
@@ -296,7 +319,15 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
         if (served) co_return base::Status();
     }
     if (!caches_.ready()) CO_TRY_VOID(co_await wait_for_caches());
-    CO_TRY_VOID(authorize(*context));
+    {
+        const AccessRequest request = access_request(context->info);
+        auto decision = authorizer().decide(context->user, request);
+        if (!decision) {
+            decision = co_await authorizer().authorize(context->user, request);
+            CO_TRY_VOID(flow::check_deadline());
+        }
+        CO_TRY_VOID(enforce_decision(*decision, request, *context));
+    }
     if (auto other = api_services_->find(path)) {
         if (context->info.verb == "watch") context->ticket->release_seats();
         co_return co_await api_services_->pass_on(context, std::move(other),
@@ -309,7 +340,7 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
 base::Task<void> ApiServer::identify(std::shared_ptr<RequestContext> context) {
     net::Exchange& exchange = *context->exchange;
     base::Result<User> user = std::exchange(context->user, {});
-    if (user->name.empty()) user = co_await authenticate(context->exchange);
+    if (user->name.empty()) user = co_await authenticate(context->exchange, context->info.path);
     // The load balancer's health check has no credentials, also where anonymous access is off.
     if (!user && is_balancer_check(context->info))
         user = User{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
@@ -318,11 +349,8 @@ base::Task<void> ApiServer::identify(std::shared_ptr<RequestContext> context) {
     if (audit::Log* const log = sequencer_.audit_log_.get())
         context->trail = audit::Trail::begin(*log, exchange, context->info, context->user);
     if (!user) co_return user.error();
-    const bool impersonates = !exchange.header("impersonate-user").empty();
-    if (impersonates) CO_TRY_VOID(co_await wait_for_caches());
-    CO_TRY(context->user,
-           impersonate(authorizer().rbac(), context->user, exchange.request().headers));
-    if (impersonates && context->trail) context->trail->impersonates(context->user);
+    if (has_impersonation(exchange.request().headers))
+        co_return co_await apply_impersonation(context);
     co_return base::Status();
 }
 
@@ -338,16 +366,6 @@ const api::ResourceInfo* ApiServer::resource_named(const RequestInfo& info) {
     const auto* built_in = api::find_resource(info.api_group, info.api_version, info.resource);
     if (built_in != nullptr || !caches_.ready()) return built_in;
     return definitions_.find(info.api_group, info.api_version, info.resource);
-}
-
-base::Status ApiServer::authorize(RequestContext& context) const {
-    const AccessRequest request = access_request(context.info);
-    const auto decision = authorizer().authorize(context.user, request);
-    if (auto* trail = context.trail.get()) {
-        trail->annotate("authorization.k8s.io/decision", decision.allowed ? "allow" : "forbid");
-        trail->annotate("authorization.k8s.io/reason", decision.reason);
-    }
-    return Authorizer::status_of(decision, context.user, request);
 }
 
 base::Task<void> ApiServer::serve_other(std::shared_ptr<RequestContext> context) {

@@ -16,6 +16,7 @@
 #include "api/address_range.h"
 #include "apiserver/audit/options.h"
 #include "apiserver/auth/authorizer.h"
+#include "apiserver/auth/options.h"
 #include "apiserver/auth/service_account_tokens.h"
 #include "apiserver/auth/user.h"
 #include "apiserver/cache/object_cache.h"
@@ -37,7 +38,10 @@
 
 namespace apiserver {
 
+struct AdmissionConfig;
 class ApiServices;
+class ExternalTokens;
+class ReloadedFile;
 class StoreProbe;
 namespace flow {
 class FlowControl;
@@ -52,8 +56,12 @@ struct ApiServerOptions {
     // Admission::choose().
     std::vector<std::string> enabled_admission;
     std::vector<std::string> disabled_admission;
-    // Admission::service_range.
-    api::AddressRange service_range = *api::parse_range(api::kDefaultServiceRange);
+    std::shared_ptr<const AdmissionConfig> admission;  // null: the defaults
+    // Admission::service_ranges.
+    std::vector<api::AddressRange> service_ranges = *api::parse_ranges(api::kDefaultServiceRange);
+    base::Millis event_ttl = std::chrono::hours(1);
+    AuthenticationOptions authentication;
+    AuthorizationOptions authorization;
     bool anonymous = true;
     // Clear text on loopback for benchmarks: there are no certificates, so everybody is an
     // administrator.
@@ -134,11 +142,17 @@ class ApiServer {
     base::Task<void> dispatch(std::shared_ptr<RequestContext> context);
     // Authenticates and impersonates. Afterwards `context->user` is whom the request acts as.
     base::Task<void> identify(std::shared_ptr<RequestContext> context);
+    base::Task<void> apply_impersonation(std::shared_ptr<RequestContext> context);
+    base::Status configure_access();
+    // Ends the calls to identity providers and authorization webhooks.
+    void close_access();
     base::Task<void> wait_for_caches();
     const api::ResourceInfo* resource_named(const RequestInfo& info);
-    base::Status authorize(RequestContext& context) const;
     base::Task<void> dispatch_resource(std::shared_ptr<RequestContext> context);
-    base::Task<User> authenticate(std::shared_ptr<net::Exchange> exchange);
+    base::Task<User> authenticate(std::shared_ptr<net::Exchange> exchange, std::string_view path);
+    // A static, bootstrap or service account token.
+    base::Task<Authenticated> authenticate_own_token(std::string token,
+                                                     std::vector<std::string> audiences);
     base::Task<Authenticated> authenticate_service_account(std::string token,
                                                            std::vector<std::string> audiences);
     // Waits until the caches are fresh. Anybody can cause this, so only some may wait at a time.
@@ -173,6 +187,9 @@ class ApiServer {
     CacheSet caches_;
     std::unique_ptr<flow::FlowControl> flow_;
     Registry registry_;
+    std::unique_ptr<ExternalTokens> external_tokens_;
+    std::unique_ptr<ReloadedFile> authorization_file_;
+    std::map<std::string, int> impersonating_;  // by user: requests that wait for a webhook
     std::unique_ptr<MasterEndpoints> endpoints_;
     Definitions definitions_;
     Documents documents_;

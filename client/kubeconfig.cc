@@ -146,7 +146,7 @@ base::Result<std::string> read_token(const KubeconfigEntry& user) {
 }
 
 base::Status read_connection(const KubeconfigEntry& cluster, const KubeconfigEntry& user,
-                             net::ClientOptions* out) {
+                             net::ClientOptions* out, std::string* target) {
     TRY_VOID(cluster.reject({"proxy-url"}));
     TRY_VOID(user.reject({"exec", "auth-provider", "username", "password"}));
     net::ClientTls tls;
@@ -159,7 +159,12 @@ base::Status read_connection(const KubeconfigEntry& cluster, const KubeconfigEnt
         return cluster.error("insecure-skip-tls-verify", "and a CA are both set");
     // For a server without a scheme.
     bool secure = !tls.ca.empty() || !tls.certificate.empty() || tls.skip_verify;
-    TRY(const auto server, cluster.get<std::string>("server"));
+    TRY(auto server, cluster.get<std::string>("server"));
+    if (target != nullptr) {
+        const auto slash = server.find('/', server.find("://") + 3);
+        *target = slash == server.npos ? "/" : server.substr(slash);
+        server = server.substr(0, slash);
+    }
     const auto endpoint = net::Endpoint::parse(server, &secure);
     if (!endpoint) return cluster.error("server", endpoint.error().message);
     out->endpoint = *endpoint;
@@ -174,6 +179,35 @@ base::Status read_connection(const KubeconfigEntry& cluster, const KubeconfigEnt
 }  // namespace
 
 base::Result<Kubeconfig> read_kubeconfig(const std::string& path) {
+    return read_webhook_kubeconfig(path, nullptr);
+}
+
+base::Result<KubeconfigUsers> read_kubeconfig_users(const std::string& path) {
+    MergedKubeconfig merged;
+    TRY_VOID(merged.add(path));
+    KubeconfigUsers out;
+    for (const auto& [id, entry] : merged.entries) {
+        if (id.first != "user") continue;
+        TRY_VOID(entry.reject({"exec", "auth-provider", "as"}));
+        KubeconfigUser& user = out[id.second];
+        TRY(user.certificate, entry.pem("client-certificate"));
+        TRY(user.key, entry.pem("client-key"));
+        TRY(const auto token, read_token(entry));
+        TRY(const auto name, entry.get<std::string>("username"));
+        TRY(const auto password, entry.get<std::string>("password"));
+        if (!token.empty())
+            user.authorization = "Bearer " + token;
+        else if (!name.empty())
+            user.authorization = "Basic " + base::base64_encode(name + ":" + password);
+    }
+    if (const auto* context = merged.find("context", merged.current_context)) {
+        TRY(const auto name, context->get<std::string>("user"));
+        if (out.contains(name)) out.emplace("", out.at(name));
+    }
+    return out;
+}
+
+base::Result<Kubeconfig> read_webhook_kubeconfig(const std::string& path, std::string* target) {
     const auto files = path.empty() ? default_kubeconfigs() : std::vector{path};
     MergedKubeconfig merged;
     for (const auto& file : files) {
@@ -194,7 +228,7 @@ base::Result<Kubeconfig> read_kubeconfig(const std::string& path) {
         return context->error("cluster", "\"" + cluster_name + "\" is not defined");
     if (user == nullptr) return context->error("user", "\"" + user_name + "\" is not defined");
     Kubeconfig out;
-    TRY_VOID(read_connection(*cluster, *user, &out.client));
+    TRY_VOID(read_connection(*cluster, *user, &out.client, target));
     TRY(out.impersonation, read_impersonation(*user));
     if (context->has("namespace")) {
         TRY(out.namespace_name, context->get<std::string>("namespace"));

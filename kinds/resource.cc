@@ -248,13 +248,6 @@ Cells claim_cells(const ResourceClaim& claim, const CellContext& c) {
     return {claim.metadata().name(), joined(states), age_of(claim, c)};
 }
 
-Warnings class_warnings(const DeviceClass& device_class, const DeviceClass*) {
-    if (!device_class.spec().has_extendedresourcename()) return {};
-    return {
-        "spec.extendedResourceName has no effect in Coxswain: the scheduler allocates devices "
-        "only for ResourceClaims"};
-}
-
 template <class Request>
 void complete_request(Request* r) {
     if (r->allocationmode().empty()) r->set_allocationmode("ExactCount");
@@ -282,7 +275,6 @@ Rows resource_kinds() {
             {"deviceclasses",
              {.facts = {.generation = true},
               .check = typed<check_class>,
-              .warnings = typed<class_warnings>,
               .cells = typed<named_cells<DeviceClass>>}},
             {"devicetaintrules",
              {.facts = {.generation = true, .unconditional_update = false},

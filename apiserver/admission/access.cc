@@ -28,17 +28,18 @@ AccessRequest request_of(const AccessQuestion& q) {
             .name = q.name,
             .namespace_name = q.namespace_name,
             .path = q.path,
-            .field_selector = q.field_selector};
+            .field_selector = q.field_selector,
+            .label_selector = q.label_selector};
 }
 
 }  // namespace
 
-WriteAccess access_of(const Registry& registry, const AdmittedWrite& write,
+WriteAccess access_of(AccessChecks& checks, const AdmittedWrite& write,
                       const WriteContext& context) {
     const auto judge = std::make_shared<const api::cel::AccessJudge>(
-        [&authorizer = registry.authorizer(), writer = context.user](const AccessQuestion& q) {
-            const auto decision = authorizer.authorize(user_of(q, writer), request_of(q));
-            return AccessAnswer{decision.allowed, decision.reason};
+        [&checks, writer = context.user](const AccessQuestion& q) {
+            const auto decision = checks.authorize(user_of(q, writer), request_of(q));
+            return AccessAnswer{decision.allowed, decision.reason, decision.error};
         });
     AccessQuestion written;
     written.group = write.asked->group;

@@ -26,16 +26,17 @@ constexpr std::string_view kNeeded = "NamespaceLifecycle";
 // Upstream's that would change nothing here.
 constexpr std::string_view kIdle[] = {"AlwaysAdmit", "NamespaceExists", "PodGroupProtection"};
 // Upstream's that are always off here.
-constexpr std::string_view kMissing[] = {"AlwaysDeny",
-                                         "AlwaysPullImages",
-                                         "EventRateLimit",
-                                         "ImagePolicyWebhook",
-                                         "LimitPodHardAntiAffinityTopology",
-                                         "NamespaceAutoProvision",
-                                         "PodNodeSelector",
-                                         "PodTolerationRestriction"};
+constexpr std::string_view kMissing[] = {
+    "AlwaysDeny",
+
+    "ImagePolicyWebhook", "LimitPodHardAntiAffinityTopology", "NamespaceAutoProvision",
+    "PodNodeSelector",    "PodTolerationRestriction"};
 
 }  // namespace
+
+bool is_unimplemented_plugin(std::string_view name) {
+    return std::ranges::count(kMissing, name) > 0;
+}
 
 const std::string& name_in_errors(const api::Message& object) {
     const auto& m = api::meta_of(object);
@@ -80,7 +81,8 @@ struct Admission::Latencies {
 };
 
 Admission::Admission(Registry& registry)
-    : registry_(registry),
+    : config(std::make_shared<AdmissionConfig>()),
+      registry_(registry),
       latencies_(std::make_unique<Latencies>()),
       services_(std::make_unique<ServiceIndex>(registry.caches())),
       webhooks_(std::make_unique<Webhooks>(registry)),
@@ -121,7 +123,11 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
         disabled_.insert(name);
     }
     for (const auto& name : enabled) {
-        if (std::ranges::count(kMissing, name) > 0)
+        if (name == "EventRateLimit" && !config->event_limiter)
+            return base::invalid_argument(
+                "--enable-admission-plugins: EventRateLimit requires limits in "
+                "--admission-control-config-file");
+        if (is_unimplemented_plugin(name))
             return base::invalid_argument(
                 fmt::format("--enable-admission-plugins: {} is not implemented", name));
         disabled_.erase(name);
@@ -151,15 +157,19 @@ const std::vector<const Plugin*>& Admission::plugins_for(const api::Message& obj
 base::Task<void> Admission::ask_plugins(const api::ResourceInfo& resource,
                                         const AdmittedWrite& write, const WriteContext& context,
                                         bool at_end) {
-    const Admitting admitting{registry_, resource, write, context};
+    AccessChecks checks(registry_.authorizer());
+    const Admitting admitting{registry_, resource, write, context, checks};
     for (const Plugin* plugin : plugins_for(admitting.subject())) {
         if (plugin->at_end != at_end || !plugin->looks_at(write)) continue;
         const auto began = std::chrono::steady_clock::now();
         base::Status admitted;
-        if (plugin->admit != nullptr)
-            admitted = plugin->admit(admitting);
-        else
-            admitted = co_await plugin->admit_later(admitting);
+        do {
+            if (checks.is_pending()) co_await checks.resolve();
+            if (plugin->admit != nullptr)
+                admitted = plugin->admit(admitting);
+            else
+                admitted = co_await plugin->admit_later(admitting);
+        } while (checks.is_pending());
         const auto index = static_cast<std::size_t>(plugin - all_plugins().data());
         if (!plugin->name.empty()) latencies_->plugins[index].observe(write, !admitted, began);
         if (!admitted) co_return admitted;
@@ -227,11 +237,15 @@ base::Task<void> Admission::run_mutating(const api::ResourceInfo& resource,
         if (!is_configured() || is_control_plane_write(write, context.user)) break;
         CO_TRY(again, co_await mutate(write, &rounds, context));
     }
+    if (!write.object || resource.group != "rbac.authorization.k8s.io") co_return base::Status();
     // Of what the webhooks have made of it.
-    if (write.object)
-        CO_TRY_VOID(registry_.authorizer().rbac().confirm_no_escalation(context.user, *write.object,
-                                                                        write.old.get()));
-    co_return base::Status();
+    AccessChecks checks(registry_.authorizer());
+    const auto check = [&] {
+        return registry_.authorizer().rbac().confirm_no_escalation(
+            context.user, *write.object, write.old.get(),
+            [&](const auto& request) { return checks.authorize(context.user, request).allowed; });
+    };
+    co_return co_await checks.run(check);
 }
 
 base::Task<Reserved> Admission::reserve(const AdmittedWrite& write, const WriteContext& context) {
@@ -254,7 +268,8 @@ base::Task<void> Admission::run_validating(const api::ResourceInfo& resource,
     if (is_configured() && !is_control_plane_write(write, context.user)) {
         CO_TRY_VOID(co_await ask_others(write, context));
         // Webhooks take time, in which the namespace may have been deleted and emptied.
-        const Admitting admitting{registry_, resource, write, context};
+        AccessChecks checks(registry_.authorizer());
+        const Admitting admitting{registry_, resource, write, context, checks};
         for (const Plugin* plugin : plugins_for(admitting.subject()))
             if (plugin->admit_later == check_namespace && plugin->looks_at(write))
                 CO_TRY_VOID(co_await check_namespace(admitting));
@@ -280,8 +295,9 @@ base::Task<void> Admission::ask_others(AdmittedWrite write, const WriteContext& 
 
 base::Task<void> Admission::admit_request(AdmittedWrite request, const WriteContext& context) {
     CHECK(request.object != nullptr && request.old == nullptr);
-    if (enabled("NodeRestriction"))
-        CO_TRY_VOID(admit_node_request(registry_, context.user, request));
+    AccessChecks checks(registry_.authorizer());
+    const auto check = [&] { return admit_node_request(registry_, checks, context.user, request); };
+    if (enabled("NodeRestriction")) CO_TRY_VOID(co_await checks.run(check));
     Rounds rounds;
     for (bool again = is_configured(); again;) {
         CO_TRY(again, co_await mutate(request, &rounds, context));
@@ -309,6 +325,7 @@ base::Awaitable<void> Admission::release(Reserved reserved, api::ObjectPtr holde
                      "cannot release {} and the other reserved cluster IPs or node ports: {}",
                      *reserved.begin(), released.error().message);
     }
+    if (!reserved.empty()) (void)co_await release_in_bitmap(registry_.store(), std::move(reserved));
 }
 
 }  // namespace apiserver

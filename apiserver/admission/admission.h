@@ -14,6 +14,8 @@
 
 namespace apiserver {
 
+class AccessChecks;
+struct AdmissionConfig;
 class MutatingPolicies;
 struct Plugin;
 class Policies;
@@ -30,8 +32,11 @@ class Admission {
 
     // Pods get their account's token. Off where none are signed: nodes would wait for it for ever.
     bool mount_tokens = false;
-    // Of services, until there are ServiceCIDRs. The first address is the service `kubernetes`.
-    api::AddressRange service_range = *api::parse_range(api::kDefaultServiceRange);
+    // --service-cluster-ip-range: the cluster's IP families, and its CIDRs until there are
+    // ServiceCIDRs. The first address is that of the Service `kubernetes`.
+    std::vector<api::AddressRange> service_ranges = *api::parse_ranges(api::kDefaultServiceRange);
+    // Not null. To be replaced only before choose().
+    std::shared_ptr<const AdmissionConfig> config;
     // By upstream's names. What is in both lists is on. InvalidArgument for one that is not known,
     // or that nothing works without.
     base::Status choose(const std::vector<std::string>& enabled,
@@ -91,6 +96,9 @@ class Admission {
     std::unique_ptr<Policies> policies_;
 };
 
+// Whether `name` is a plugin of kube-apiserver that cannot be enabled here.
+bool is_unimplemented_plugin(std::string_view name);
+
 // What errors call an object, which may get its name only after admission.
 const std::string& name_in_errors(const api::Message& object);
 
@@ -132,7 +140,8 @@ base::Status admit_node_update(const User& user, const api::ResourceInfo& resour
 base::Status admit_node_delete(const User& user, const api::ResourceInfo& resource,
                                const api::Message& object);
 // The same for a request that is not stored.
-base::Status admit_node_request(Registry& registry, const User& user, const AdmittedWrite& write);
+base::Status admit_node_request(Registry& registry, AccessChecks& checks, const User& user,
+                                const AdmittedWrite& write);
 
 // True for the writes that keep the control plane running: the API server's bootstrap objects and
 // the leader election Leases. Webhooks, policies and quotas do not apply to them, so that a broken

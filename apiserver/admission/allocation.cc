@@ -4,6 +4,7 @@
 
 #include "api/proto/core_v1_service.pb.h"
 #include "api/status.h"
+#include "apiserver/admission/node_ports.h"
 #include "apiserver/admission/service_index.h"
 #include "kinds/core/service_addresses.h"
 
@@ -36,17 +37,26 @@ base::Task<bool> is_used_by_another(Registry& registry, std::string key, std::st
 
 }  // namespace
 
+void require_revision(const std::string& key, std::int64_t revision,
+                      etcdserverpb::TxnRequest* txn) {
+    auto* compare = txn->add_compare();
+    compare->set_key(key);
+    compare->set_target(etcdserverpb::Compare::MOD);
+    compare->set_result(etcdserverpb::Compare::EQUAL);
+    compare->set_mod_revision(revision);
+}
+
 base::Task<bool> reserve(Registry& registry, std::string key, std::string value,
                          Allocation* allocation) {
     // The same port may be there with two protocols.
     if (allocation->before.contains(key) || allocation->taken.contains(key)) co_return true;
     CO_TRY(const bool is_used, co_await is_used_by_another(registry, key, allocation->service));
     if (is_used) co_return false;
+    CO_TRY(const auto claim, co_await claim_in_bitmap(registry.store(), key, allocation->dry_run));
+    if (claim == BitmapClaim::kTaken) co_return false;
     etcdserverpb::TxnRequest txn;
-    auto* compare = txn.add_compare();
-    compare->set_key(key);
-    compare->set_target(etcdserverpb::Compare::MOD);
-    compare->set_result(etcdserverpb::Compare::EQUAL);
+    // When kube-apiserver deletes a Service, it leaves the keys of the node ports behind.
+    if (claim == BitmapClaim::kNotShared) require_revision(key, 0, &txn);
     if (!allocation->dry_run) {
         auto* put = txn.add_success()->mutable_request_put();
         put->set_key(key);
@@ -69,6 +79,10 @@ namespace {
 
 // A Service from a dual-stack cluster keeps what could not be allocated here.
 bool keeps_families(const core::ServiceSpec& now, const core::ServiceSpec& before) {
+    // A change of type is the occasion to add the second family.
+    if (now.type() != before.type() && now.ipfamilypolicy() == "PreferDualStack" &&
+        now.ipfamilies_size() == 1)
+        return false;
     return !before.ipfamilies().empty() && before.has_ipfamilypolicy() &&
            now.ipfamilypolicy() == before.ipfamilypolicy() &&
            std::ranges::equal(now.ipfamilies(), before.ipfamilies()) &&
@@ -76,15 +90,19 @@ bool keeps_families(const core::ServiceSpec& now, const core::ServiceSpec& befor
 }
 
 // What can be said without looking at other services: an address that is wrong is not reserved.
-base::Status settle_addresses(core::Service* service, const api::ObjectPtr& old) {
+base::Status settle_addresses(core::Service* service, const api::ObjectPtr& old,
+                              const std::vector<api::AddressRange>& ranges) {
     kinds::FieldErrors errors;
     const auto spec = kinds::Place("", &errors) / "spec";
     kinds::check_service_addresses(service->spec(), spec);
     if (old && errors.empty())
+        kinds::check_released_family(service->spec(), api::as<core::Service>(*old).spec(), spec);
+    if (old && errors.empty())
         kinds::check_address_changes(service->spec(), api::as<core::Service>(*old).spec(), spec);
     const bool is_settled =
         old && keeps_families(service->spec(), api::as<core::Service>(*old).spec());
-    if (errors.empty() && !is_settled) kinds::settle_families(service->mutable_spec(), spec);
+    if (errors.empty() && !is_settled)
+        kinds::settle_families(service->mutable_spec(), ranges, spec);
     if (errors.empty()) return {};
     return api::invalid(api::resource_of<core::Service>(), service->metadata().name(), errors);
 }
@@ -92,7 +110,7 @@ base::Status settle_addresses(core::Service* service, const api::ObjectPtr& old)
 base::Task<void> allocate(Registry& registry, core::Service* service, api::ObjectPtr old,
                           Allocation* allocation) {
     if (!kinds::has_address(service->spec())) co_return base::Status();
-    CO_TRY_VOID(settle_addresses(service, old));
+    CO_TRY_VOID(settle_addresses(service, old, registry.admission().service_ranges));
     if (service->spec().clusterip() != "None")
         CO_TRY_VOID(co_await allocate_ip(registry, service, allocation));
     co_return co_await allocate_ports(registry, service, allocation);

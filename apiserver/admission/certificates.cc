@@ -26,7 +26,7 @@ bool may(const Admitting& write, const char* verb, const std::string& signer) {
     request.resource = "signers";
     for (const std::string& name : {signer, signer.substr(0, signer.find('/')) + "/*"}) {
         request.name = name;
-        if (write.registry.authorizer().authorize(write.context.user, request).allowed) return true;
+        if (write.access.authorize(write.context.user, request).allowed) return true;
     }
     return false;
 }

@@ -29,7 +29,7 @@ bool may_write_claims(const Admitting& write, std::string verb, const char* subr
     request.subresource = subresource;
     request.namespace_name = std::move(namespace_name);
     request.name = std::move(name);
-    return write.registry.authorizer().authorize(write.context.user, request).allowed;
+    return write.access.authorize(write.context.user, request).allowed;
 }
 
 // The drivers that have a device added, changed or removed.

@@ -27,15 +27,19 @@ base::Task<bool> MutatingPolicies::mutate_by(const MutatingPolicy& policy, const
     CO_TRY(const AdmittedWrite seen, co_await seen_as(write, &shown, registry_.converter()));
     const json::value request = review_request(seen, shown, context);
     const json::value ns = namespace_of(registry_.caches(), write);
-    const WriteAccess access = access_of(registry_, write, context);
+    AccessChecks checks(registry_.authorizer());
+    const WriteAccess access = access_of(checks, write, context);
     const json::value before = object_json(seen, shown);
     const api::apply::Type& type = is_request(write)
                                        ? api::apply::type_of(write.object->GetDescriptor())
                                        : kinds::rules_of(shown).type(shown);
     json::value object = before;
     for (const auto& params : *all) {
-        CO_TRY(object, policy.changed(
-                           {object, request.at("oldObject"), request, params, ns, access}, type));
+        const auto evaluate = [&] {
+            return policy.changed({object, request.at("oldObject"), request, params, ns, access},
+                                  type);
+        };
+        CO_TRY(object, co_await checks.run(evaluate));
     }
     if (object == before) co_return false;
     CO_TRY_VOID(take_object(object, shown, seen));

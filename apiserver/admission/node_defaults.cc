@@ -15,7 +15,6 @@ namespace core = api::core;
 
 namespace {
 
-constexpr std::int64_t kTolerateSeconds = 300;
 constexpr const char* kNotReady = "node.kubernetes.io/not-ready";
 constexpr const char* kUnreachable = "node.kubernetes.io/unreachable";
 
@@ -33,7 +32,9 @@ base::Status add_default_tolerations(const Admitting& write) {
         t->set_key(key);
         t->set_operator_("Exists");
         t->set_effect("NoExecute");
-        t->set_tolerationseconds(kTolerateSeconds);
+        const AdmissionOptions& options = write.config().options;
+        t->set_tolerationseconds(t->key() == kNotReady ? options.not_ready_toleration_seconds
+                                                       : options.unreachable_toleration_seconds);
     }
     return {};
 }

@@ -63,8 +63,8 @@ bool uses_audience(CacheSet& caches, const core::Pod& pod, const std::string& au
     return false;
 }
 
-base::Status check_token(Registry& registry, const User& user, const std::string& node,
-                         const AdmittedWrite& write) {
+base::Status check_token(Registry& registry, AccessChecks& checks, const User& user,
+                         const std::string& node, const AdmittedWrite& write) {
     const auto reject = [&](const std::string& why) {
         return api::forbidden("serviceaccounts", write.name, why);
     };
@@ -90,7 +90,7 @@ base::Status check_token(Registry& registry, const User& user, const std::string
     permission.resource = audience;
     permission.namespace_name = write.namespace_name;
     permission.name = write.name;
-    if (registry.authorizer().authorize(user, permission).allowed) return {};
+    if (checks.authorize(user, permission).allowed) return {};
     return reject(fmt::format("{} is not authorized to request tokens for audience \"{}\"",
                               user.name, audience));
 }
@@ -106,13 +106,14 @@ base::Status check_eviction(CacheSet& caches, const std::string& node, const Adm
 
 }  // namespace
 
-base::Status admit_node_request(Registry& registry, const User& user, const AdmittedWrite& write) {
+base::Status admit_node_request(Registry& registry, AccessChecks& checks, const User& user,
+                                const AdmittedWrite& write) {
     const auto node = node_of(user);
     if (!node || std::string_view(write.operation) == "CONNECT") return {};
     if (node->empty())
         return api::forbidden(write.asked->qualified(), write.name,
                               fmt::format("could not determine node from user \"{}\"", user.name));
-    if (write.subresource == "token") return check_token(registry, user, *node, write);
+    if (write.subresource == "token") return check_token(registry, checks, user, *node, write);
     if (write.subresource == "eviction") return check_eviction(registry.caches(), *node, write);
     return api::forbidden(
         write.asked->qualified(), write.name,

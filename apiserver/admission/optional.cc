@@ -50,7 +50,7 @@ base::Status check_owner_rights(const Admitting& write) {
             .ownerreferences();
     if (std::ranges::equal(now, before, api::same)) return {};
     const auto may = [&](const AccessRequest& request) {
-        return write.registry.authorizer().authorize(write.context.user, request).allowed;
+        return write.access.authorize(write.context.user, request).allowed;
     };
     AccessRequest remove;
     remove.verb = "delete";

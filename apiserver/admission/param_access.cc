@@ -25,7 +25,7 @@ bool may_read(const Admitting& write, const policies::ParamKind* kind, AccessReq
         if (const auto resource = find_param_resource(write.caches(), *kind))
             request.resource = resource->plural;
     }
-    return write.registry.authorizer().authorize(write.context.user, request).allowed;
+    return write.access.authorize(write.context.user, request).allowed;
 }
 
 base::Error forbidden_field(const Admitting& write, const char* path, std::string why) {

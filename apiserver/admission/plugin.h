@@ -5,7 +5,9 @@
 #include <string_view>
 #include <vector>
 
+#include "apiserver/admission/config.h"
 #include "apiserver/admission/write.h"
+#include "apiserver/auth/authorizer.h"
 #include "apiserver/registry/registry.h"
 
 namespace apiserver {
@@ -16,7 +18,9 @@ struct Admitting {
     const api::ResourceInfo& resource;  // as it is stored
     const AdmittedWrite& write;
     const WriteContext& context;
+    AccessChecks& access;  // a plugin that uses it may be run again
 
+    const AdmissionConfig& config() const;
     CacheSet& caches() const { return registry.caches(); }
     // The object: of a deletion, the one that goes.
     const api::Message& subject() const { return write.object ? *write.object : *write.old; }
@@ -96,6 +100,10 @@ base::Status check_pod_certificate_asker(const Admitting& write);
 base::Status check_pod_certificate_signer(const Admitting& write);
 base::Status check_declared_features(const Admitting& write);
 base::Status check_resize_fits(const Admitting& write);
+base::Status set_pull_always(const Admitting& write);
+base::Status check_pull_always(const Admitting& write);
+base::Status limit_event_rate(const Admitting& write);
+base::Status check_privileged_containers(const Admitting& write);
 base::Status deny_external_ips(const Admitting& write);
 base::Status tolerate_extended_resources(const Admitting& write);
 base::Status check_owner_rights(const Admitting& write);

@@ -2,6 +2,7 @@
 
 #include "api/proto/certificates_v1.pb.h"
 #include "api/proto/core_v1_config.pb.h"
+#include "api/proto/core_v1_event.pb.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
@@ -111,6 +112,11 @@ std::vector<Plugin> make() {
          .of = of<api::certificates::PodCertificateRequest>(),
          .admit = check_pod_certificate_asker},
         {.name = "TaintNodesByCondition", .of = of<core::Node>(), .admit = taint_new_node},
+        {.name = "AlwaysPullImages",
+         .of = of<core::Pod>(),
+         .on = kCreate | kUpdate,
+         .admit = set_pull_always,
+         .is_optional = true},
         {.name = "Priority", .of = of<core::Pod>(), .admit_later = priority},
         {.name = "Priority",
          .of = of<core::Pod>(),
@@ -227,6 +233,23 @@ std::vector<Plugin> make() {
          .part = "resize",
          .admit = check_resize_fits,
          .at_end = true},
+        {.name = "",
+         .on = kCreate | kUpdate,
+         .part = kAnyPart,
+         .admit = check_privileged_containers,
+         .at_end = true},
+        {.name = "AlwaysPullImages",
+         .of = of<core::Pod>(),
+         .on = kCreate | kUpdate,
+         .admit = check_pull_always,
+         .at_end = true,
+         .is_optional = true},
+        {.name = "EventRateLimit",
+         .of = of<core::Event>(),
+         .on = kCreate | kUpdate,
+         .admit = limit_event_rate,
+         .at_end = true,
+         .is_optional = true},
         {.name = "DenyServiceExternalIPs",
          .of = of<core::Service>(),
          .on = kCreate | kUpdate,
@@ -276,6 +299,10 @@ const std::vector<Plugin>& all_plugins() {
 bool Plugin::looks_at(const AdmittedWrite& write) const {
     const unsigned now = !write.object ? kDelete : !write.old ? kCreate : kUpdate;
     return (on & now) != 0 && (part == kAnyPart || part == write.subresource);
+}
+
+const AdmissionConfig& Admitting::config() const {
+    return *registry.admission().config;
 }
 
 base::Error Admitting::refuse(std::string_view why) const {

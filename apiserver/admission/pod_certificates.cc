@@ -40,7 +40,7 @@ bool may_ask(const Admitting& write, const core::Pod& pod, std::string signer) {
                               .resource = signer,
                               .name = pod.spec().serviceaccountname(),
                               .namespace_name = pod.metadata().namespace_()};
-    return write.registry.authorizer().authorize(write.context.user, right).allowed;
+    return write.access.authorize(write.context.user, right).allowed;
 }
 
 }  // namespace

@@ -17,6 +17,7 @@
 #include "apiserver/admission/plugin.h"
 #include "apiserver/audit/trail.h"
 #include "kinds/core/pod_security.h"
+#include "kinds/place.h"
 
 namespace apiserver {
 
@@ -57,8 +58,9 @@ bool read_mode(const api::Labels& labels, const std::string& mode, Level if_wron
     return has_level;
 }
 
-Policy policy_of(const api::Labels& labels) {
-    Policy out;
+Policy policy_of(const Admitting& write, const api::Labels& labels) {
+    const PodSecurityConfig& defaults = write.config().pod_security;
+    Policy out{defaults.enforce, defaults.warn, defaults.audit, {}};
     const bool enforces =
         read_mode(labels, "enforce", Level::kRestricted, &out.enforced, &out.errors);
     read_mode(labels, "audit", Level::kPrivileged, &out.audited, &out.errors);
@@ -77,7 +79,41 @@ Policy policy_for(const Admitting& write) {
     const auto& namespaces = api::resource_of<core::Namespace>();
     const auto found =
         write.caches().of(namespaces).find(namespaces.storage_key("", write.write.namespace_name));
-    return found ? policy_of(api::meta_of(*found->object()).labels()) : Policy();
+    return found ? policy_of(write, api::meta_of(*found->object()).labels()) : policy_of(write, {});
+}
+
+bool is_exempt_pod(const Admitting& write, const core::PodSpec& pod) {
+    const PodSecurityConfig& config = write.config().pod_security;
+    const char* reason = nullptr;
+    if (config.exempt_namespaces.contains(write.write.namespace_name))
+        reason = "namespace";
+    else if (config.exempt_users.contains(write.context.user.name))
+        reason = "user";
+    else if (config.exempt_runtime_classes.contains(pod.runtimeclassname()))
+        reason = "runtimeClass";
+    if (reason != nullptr && write.context.trail != nullptr)
+        write.context.trail->annotate("pod-security.kubernetes.io/exempt", reason);
+    return reason != nullptr;
+}
+
+// Returns whether the Namespace that is written is exempt, and warns if its labels ask for more.
+bool warn_if_exempt(const Admitting& write, const Policy& policy) {
+    if (!write.config().pod_security.exempt_namespaces.contains(write.write.name)) return false;
+    const auto& labels = api::meta_of(write.subject()).labels();
+    std::string ignored;
+    const auto add = [&](const std::string& mode, const SecurityStandard& standard) {
+        if (standard.level != Level::kPrivileged &&
+            labels.contains("pod-security.kubernetes.io/" + mode))
+            ignored += (ignored.empty() ? "" : ", ") + mode + "=" + standard.to_string();
+    };
+    add("enforce", policy.enforced);
+    add("audit", policy.audited);
+    add("warn", policy.warned);
+    if (!ignored.empty())
+        write.warn(fmt::format(
+            "namespace \"{}\" is exempt from Pod Security, and the policy ({}) will be ignored",
+            write.write.name, ignored));
+    return true;
 }
 
 // Of a pod or a template; "" when it meets the standard.
@@ -124,6 +160,9 @@ void warn_of_pods(const Admitting& write, const SecurityStandard& standard) {
     write.caches().of(pods).for_each(
         pods.storage_key(write.write.name, ""), [&](const CachedPtr& cached) {
             const auto pod = api::as<core::Pod>(cached->object());
+            if (write.config().pod_security.exempt_runtime_classes.contains(
+                    pod->spec().runtimeclassname()))
+                return true;
             std::string reasons;
             for (const auto& [reason, detail] :
                  kinds::security_violations(standard, pod->metadata().annotations(), pod->spec()))
@@ -169,20 +208,24 @@ const core::PodTemplateSpec* template_of(const api::Message& object) {
 }  // namespace
 
 base::Status check_new_security_labels(const Admitting& write) {
-    const auto errors = policy_of(write.object_as<core::Namespace>()->metadata().labels()).errors;
-    return errors.empty() ? base::Status() : api::invalid(write.resource, write.write.name, errors);
+    const Policy policy = policy_of(write, write.object_as<core::Namespace>()->metadata().labels());
+    if (!policy.errors.empty())
+        return api::invalid(write.resource, write.write.name, policy.errors);
+    warn_if_exempt(write, policy);
+    return {};
 }
 
 base::Status check_security_labels(const Admitting& write) {
-    const Policy now = policy_of(write.object_as<core::Namespace>()->metadata().labels());
-    const Policy old = policy_of(write.old_as<core::Namespace>()->metadata().labels());
+    const Policy now = policy_of(write, write.object_as<core::Namespace>()->metadata().labels());
+    const Policy old = policy_of(write, write.old_as<core::Namespace>()->metadata().labels());
     const bool same_errors = std::ranges::equal(
         now.errors, old.errors, {}, &api::FieldError::to_string, &api::FieldError::to_string);
     if (!now.errors.empty() && !same_errors)
         return api::invalid(write.resource, write.write.name, now.errors);
     const bool is_laxer =
         now.enforced.minor == old.enforced.minor && now.enforced.level <= old.enforced.level;
-    if (now.enforced.level != Level::kPrivileged && !is_laxer) warn_of_pods(write, now.enforced);
+    if (now.enforced.level != Level::kPrivileged && !is_laxer && !warn_if_exempt(write, now))
+        warn_of_pods(write, now.enforced);
     return {};
 }
 
@@ -190,6 +233,7 @@ base::Status check_pod_security(const Admitting& write) {
     const std::string& part = write.write.subresource;
     if (part == "status" || part == "binding") return {};
     const auto& pod = *write.object_as<core::Pod>();
+    if (is_exempt_pod(write, pod.spec())) return {};
     const auto* old = write.old_as<core::Pod>();
     if (old != nullptr && images_of(pod.spec()) == images_of(old->spec())) return {};
     const Policy policy = policy_for(write);
@@ -203,9 +247,34 @@ base::Status check_pod_security(const Admitting& write) {
     return {};
 }
 
+base::Status check_privileged_containers(const Admitting& write) {
+    const std::string& part = write.write.subresource;
+    if (write.config().options.allow_privileged || (!part.empty() && part != "ephemeralcontainers"))
+        return {};
+    const auto* pods = template_of(write.subject());
+    if (pods == nullptr && write.subject().GetDescriptor() != core::Pod::descriptor()) return {};
+    const core::PodSpec& spec = pods ? pods->spec() : write.object_as<core::Pod>()->spec();
+    const char* path = pods ? "spec.template.spec" : "spec";
+    if (write.resource.kind == "PodTemplate") path = "template.spec";
+    if (write.resource.kind == "CronJob") path = "spec.jobTemplate.spec.template.spec";
+    kinds::FieldErrors errors;
+    const auto check = [&](const char* list, int i, const auto& container) {
+        if (container.securitycontext().privileged())
+            ((kinds::Place(path, &errors) / list)[i] / "securityContext" / "privileged")
+                .forbidden("disallowed by cluster policy");
+    };
+    for (int i = 0; i < spec.containers_size(); ++i)
+        check("containers", i, spec.containers(i));
+    for (int i = 0; i < spec.initcontainers_size(); ++i)
+        check("initContainers", i, spec.initcontainers(i));
+    for (int i = 0; i < spec.ephemeralcontainers_size(); ++i)
+        check("ephemeralContainers", i, spec.ephemeralcontainers(i).ephemeralcontainercommon());
+    return errors.empty() ? base::Status() : api::invalid(write.resource, write.write.name, errors);
+}
+
 base::Status warn_of_pod_security(const Admitting& write) {
     const auto* pods = template_of(*write.write.object);
-    if (pods == nullptr) return {};
+    if (pods == nullptr || is_exempt_pod(write, pods->spec())) return {};
     const Policy policy = policy_for(write);
     annotate(write, policy, *pods);
     warn(write, policy, *pods);

@@ -48,7 +48,8 @@ class AuditNotes {
 }  // namespace
 
 Judgement Policies::ask(const ValidatingPolicy& policy, const Binding& binding,
-                        const AdmittedWrite& write, const WriteContext& context) const {
+                        const AdmittedWrite& write, const WriteContext& context,
+                        AccessChecks& checks) const {
     Judgement out;
     const auto fail = [&](const std::string& why) {
         if (!policy.ignores_failure())
@@ -61,7 +62,7 @@ Judgement Policies::ask(const ValidatingPolicy& policy, const Binding& binding,
     const auto all = parameters_of(registry_.caches(), policy, binding, write);
     if (!all) return fail(all.error().message);
     const json::value request = review_request(write, **shown, context);
-    const WriteAccess access = access_of(registry_, write, context);
+    const WriteAccess access = access_of(checks, write, context);
     const json::value ns = namespace_of(registry_.caches(), write);
     for (const auto& params : *all)
         policy.judge({request.at("object"), request.at("oldObject"), request, params, ns, access},
@@ -80,7 +81,11 @@ base::Task<void> Policies::judge(AdmittedWrite write, const WriteContext& contex
         const auto has = [&actions = binding.actions](std::string_view action) {
             return std::find(actions.begin(), actions.end(), action) != actions.end();
         };
-        const Judgement judgement = ask(*policy, binding, seen, context);
+        AccessChecks checks(registry_.authorizer());
+        const auto evaluate = [&, &p = *policy, &b = binding] {
+            return ask(p, b, seen, context, checks);
+        };
+        const Judgement judgement = co_await checks.run(evaluate);
         notes.add(*policy, binding, judgement);
         for (const auto& one : judgement.objections) {
             if (has("Warn") && !one.denies_anyway && context.warnings != nullptr)

@@ -18,7 +18,8 @@ class Policies {
 
   private:
     Judgement ask(const ValidatingPolicy& policy, const Binding& binding,
-                  const AdmittedWrite& write, const WriteContext& context) const;
+                  const AdmittedWrite& write, const WriteContext& context,
+                  AccessChecks& checks) const;
 
     Registry& registry_;
     PolicyBindings<ValidatingPolicy, api::admissionregistration::ValidatingAdmissionPolicy,

@@ -10,6 +10,7 @@
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/plugin.h"
+#include "apiserver/config/files.pb.h"
 #include "apiserver/registry/identity.h"
 #include "kinds/core/quota_usage.h"
 
@@ -102,6 +103,52 @@ base::Result<std::vector<Charge>> charges(const Admitting& write) {
     return out;
 }
 
+// Whether a quota that applies to the object has a scope of this name.
+bool has_quota_for_scope(const std::vector<Quota>& quotas, const std::string& name) {
+    return std::ranges::any_of(quotas, [&](const Quota& quota) {
+        return std::ranges::count(quota->spec().scopes(), name) > 0 ||
+               std::ranges::any_of(quota->spec().scopeselector().matchexpressions(),
+                                   [&](const auto& one) { return one.scopename() == name; });
+    });
+}
+
+// A resource or scope that the plugin's configuration lists may be used only under a quota.
+base::Status check_limited(const Admitting& write, const files::LimitedResource& limited) {
+    if (limited.apigroup() != write.resource.group || limited.resource() != write.resource.plural)
+        return {};
+    const QuotaAmounts usage = kinds::all_usage(write.resource, write.subject(), api::wall_now());
+    QuotaAmounts before;
+    if (write.write.old)
+        before = kinds::all_usage(write.resource, *write.write.old, api::wall_now());
+    if (std::ranges::all_of(usage, [&](const auto& u) { return u.second <= before[u.first]; }))
+        return {};
+    auto quotas = quotas_in(write.caches(), write.write.namespace_name);
+    std::erase_if(quotas,
+                  [&](const Quota& q) { return !kinds::is_in_scope(q->spec(), write.subject()); });
+    std::vector<std::string> uncovered;
+    for (const auto& entry : usage) {
+        const std::string& name = entry.first;
+        const auto is_part = [&](const std::string& part) { return name.find(part) != name.npos; };
+        const auto covers = [&](const Quota& q) { return q->status().hard().contains(name); };
+        if (entry.second.sign() > 0 && std::ranges::any_of(limited.matchcontains(), is_part) &&
+            std::ranges::none_of(quotas, covers))
+            uncovered.push_back(name);
+    }
+    if (!uncovered.empty())
+        return write.refuse(
+            fmt::format("insufficient quota to consume: {}", fmt::join(uncovered, ",")));
+    for (const auto& scope : limited.matchscopes()) {
+        core::ResourceQuotaSpec alone;
+        *alone.mutable_scopeselector()->add_matchexpressions() = scope;
+        if (kinds::is_in_scope(alone, write.subject()) &&
+            !has_quota_for_scope(quotas, scope.scopename()))
+            return write.refuse(
+                fmt::format("insufficient quota to match these scopes: [{{{} {} [{}]}}]",
+                            scope.scopename(), scope.operator_(), fmt::join(scope.values(), " ")));
+    }
+    return {};
+}
+
 // Adds to status.used, if there is room.
 Registry::Transform charged(const api::ResourceInfo& resource, const std::string& name,
                             QuotaAmounts amounts) {
@@ -188,6 +235,9 @@ base::Task<void> charge_quotas(Admitting write) {
     if (!write.resource.namespaced || (!part.empty() && part != "resize") ||
         is_control_plane_write(write.write, write.context.user))
         co_return base::Status();
+    if (const auto& config = write.config().quota)
+        for (const auto& limited : config->limitedresources())
+            CO_TRY_VOID(check_limited(write, limited));
     CO_TRY(const std::vector<Charge> all, charges(write));
     if (all.empty()) co_return base::Status();
     CO_TRY_VOID(co_await check_name_is_free(write));

@@ -12,6 +12,7 @@
 #include "apiserver/admission/allocation.h"
 #include "apiserver/admission/service_range.h"
 #include "base/random.h"
+#include "kinds/shared.h"
 
 namespace apiserver {
 
@@ -22,29 +23,56 @@ namespace {
 // Of addresses that were free in the cache and turn out to be taken.
 constexpr int kAttempts = 64;
 
+// An IPv6 address has many spellings, but one key.
 std::string ip_key(const std::string& ip) {
-    return api::resource_of<api::networking::IPAddress>().storage_key("", ip);
+    const auto parsed = api::read_ip(ip);
+    return api::resource_of<api::networking::IPAddress>().storage_key(
+        "", parsed ? parsed->address.text() : ip);
 }
 
-base::Task<void> allocate_asked(Registry& registry, core::Service* service,
+base::Task<void> allocate_asked(Registry& registry, core::Service* service, std::string ip,
                                 Allocation* allocation) {
-    const std::string ip = service->spec().clusterip();
     // It stays, also when its range is to end.
     if (allocation->before.contains(ip_key(ip))) co_return base::Status();
     const auto refuse = [&](const char* why) {
-        return api::invalid(
-            api::resource_of<core::Service>(), service->metadata().name(),
-            {api::FieldError::invalid_raw("spec.clusterIPs", "[\"" + ip + "\"]",
-                                          fmt::format("failed to allocate IP {}: {}", ip, why))});
+        return api::invalid(api::resource_of<core::Service>(), service->metadata().name(),
+                            {api::FieldError::invalid_raw(
+                                "spec.clusterIPs", kinds::shown(service->spec().clusterips()),
+                                fmt::format("failed to allocate IP {}: {}", ip, why))});
     };
-    const auto ranges = service_ranges(registry.caches(), registry.admission().service_range);
+    const auto ranges = service_ranges(registry.caches(), registry.admission().service_ranges);
     if (std::none_of(ranges.begin(), ranges.end(),
                      [&](const auto& r) { return api::is_in(r, ip); }))
         co_return refuse("the provided network does not match the current range");
+    ip = api::read_ip(ip)->address.text();
     CO_TRY(const bool got,
            co_await reserve(registry, ip_key(ip), ip_object(*service, ip), allocation));
     if (!got) co_return refuse("provided IP is already allocated");
     co_return base::Status();
+}
+
+base::Task<void> allocate_any(Registry& registry, core::Service* service, std::string family,
+                              Allocation* allocation) {
+    auto& taken = registry.caches().of(api::resource_of<api::networking::IPAddress>());
+    int attempts = 0;
+    for (const auto& range :
+         service_ranges(registry.caches(), registry.admission().service_ranges)) {
+        if (range.family() != family) continue;
+        Order order(api::room(range), base::entropy64());
+        for (auto i = order.next(); i && attempts < kAttempts; i = order.next()) {
+            const std::string ip = api::address_at(range, *i);
+            if (taken.find(ip_key(ip)) != nullptr) continue;
+            ++attempts;
+            CO_TRY(const bool got,
+                   co_await reserve(registry, ip_key(ip), ip_object(*service, ip), allocation));
+            if (!got) continue;
+            service->mutable_spec()->add_clusterips(ip);
+            co_return base::Status();
+        }
+    }
+    co_return base::internal_error(
+        fmt::format("failed to allocate a serviceIP for Service \"{}\": range is full",
+                    service->metadata().name()));
 }
 
 }  // namespace
@@ -67,28 +95,12 @@ std::string ip_object(const core::Service& service, const std::string& ip) {
 
 base::Task<void> allocate_ip(Registry& registry, core::Service* service, Allocation* allocation) {
     auto* spec = service->mutable_spec();
-    if (!spec->clusterip().empty())
-        co_return co_await allocate_asked(registry, service, allocation);
-    auto& taken = registry.caches().of(api::resource_of<api::networking::IPAddress>());
-    int attempts = 0;
-    for (const auto& range :
-         service_ranges(registry.caches(), registry.admission().service_range)) {
-        Order order(api::room(range), base::entropy64());
-        for (auto i = order.next(); i && attempts < kAttempts; i = order.next()) {
-            const std::string ip = api::address_at(range, *i);
-            if (taken.find(ip_key(ip)) != nullptr) continue;
-            ++attempts;
-            CO_TRY(const bool got,
-                   co_await reserve(registry, ip_key(ip), ip_object(*service, ip), allocation));
-            if (!got) continue;
-            spec->set_clusterip(ip);
-            spec->add_clusterips(ip);
-            co_return base::Status();
-        }
-    }
-    co_return base::internal_error(
-        fmt::format("failed to allocate a serviceIP for Service \"{}\": range is full",
-                    service->metadata().name()));
+    for (const auto& ip : spec->clusterips())
+        CO_TRY_VOID(co_await allocate_asked(registry, service, ip, allocation));
+    for (int i = spec->clusterips_size(); i < spec->ipfamilies_size(); ++i)
+        CO_TRY_VOID(co_await allocate_any(registry, service, spec->ipfamilies(i), allocation));
+    spec->set_clusterip(spec->clusterips(0));
+    co_return base::Status();
 }
 
 Reserved ips_of(const core::Service& service) {

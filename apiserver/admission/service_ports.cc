@@ -8,6 +8,7 @@
 #include "api/proto/core_v1_service.pb.h"
 #include "api/status.h"
 #include "apiserver/admission/allocation.h"
+#include "apiserver/admission/config.h"
 #include "apiserver/admission/service_index.h"
 #include "base/random.h"
 #include "kinds/core/service_addresses.h"
@@ -19,8 +20,6 @@ namespace core = api::core;
 namespace {
 
 constexpr int kAttempts = 64;
-constexpr std::int32_t kFirst = 30000;
-constexpr std::int32_t kCount = 2768;
 constexpr const char* kTaken = "provided port is already allocated";
 
 std::string port_key(std::int32_t port) {
@@ -32,10 +31,11 @@ base::Task<std::string> take(Registry& registry, const core::Service* service, s
                              Allocation* allocation) {
     // It stays, even outside the range.
     if (allocation->before.contains(port_key(port))) co_return std::string();
-    if (port < kFirst || port >= kFirst + kCount)
+    const PortRange range = registry.admission().config->node_ports;
+    if (!range.contains(port))
         co_return fmt::format(
-            "provided port is not in the valid range. The range of valid ports is {}-{}", kFirst,
-            kFirst + kCount - 1);
+            "provided port is not in the valid range. The range of valid ports is {}-{}",
+            range.first, range.last);
     CO_TRY(const bool got,
            co_await reserve(registry, port_key(port), api::key_of(*service), allocation));
     co_return std::string(got ? "" : kTaken);
@@ -43,12 +43,13 @@ base::Task<std::string> take(Registry& registry, const core::Service* service, s
 
 base::Task<std::int32_t> take_any(Registry& registry, const core::Service* service,
                                   Allocation* allocation) {
-    Order order(kCount, base::entropy64());
+    const PortRange range = registry.admission().config->node_ports;
+    Order order(range.last - range.first + 1, base::entropy64());
     int attempts = 0;
     for (auto i = order.next(); i && attempts < kAttempts; i = order.next()) {
-        const auto port = kFirst + static_cast<std::int32_t>(*i);
+        const auto port = range.first + static_cast<std::int32_t>(*i);
         // One that the service has for something else is not free.
-        if (allocation->before.contains(port_key(port)) ||
+        if (port == 0 || allocation->before.contains(port_key(port)) ||
             allocation->taken.contains(port_key(port)) ||
             registry.admission().services().users().contains(port_key(port)))
             continue;

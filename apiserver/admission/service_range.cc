@@ -7,11 +7,10 @@
 
 namespace apiserver {
 
-namespace ip = boost::asio::ip;
-
-std::vector<api::AddressRange> service_ranges(CacheSet& caches, const api::AddressRange& first) {
+std::vector<api::AddressRange> service_ranges(CacheSet& caches,
+                                              const std::vector<api::AddressRange>& first) {
     const auto& all = caches.of(api::resource_of<api::networking::ServiceCIDR>()).objects();
-    if (all.empty()) return {first};
+    if (all.empty()) return first;
     std::vector<api::AddressRange> out;
     for (const auto& [key, cached] : all) {
         const auto range = api::as<api::networking::ServiceCIDR>(cached->object());
@@ -21,9 +20,8 @@ std::vector<api::AddressRange> service_ranges(CacheSet& caches, const api::Addre
         });
         if (api::is_deleting(*range) || closed) continue;
         for (const auto& text : range->spec().cidrs()) {
-            boost::system::error_code not_v4;
-            const auto network = ip::make_network_v4(text, not_v4);
-            if (!not_v4) out.push_back(network);
+            if (const auto cidr = api::read_cidr(text))
+                out.push_back({cidr->address.network(cidr->length), cidr->length});
         }
     }
     return out;

@@ -1,6 +1,6 @@
 #pragma once
 // From where services get their addresses: from the ServiceCIDRs, of which the first is made from
-// --service-cluster-ip-range. IPv4. API loop.
+// --service-cluster-ip-range. API loop.
 
 #include <optional>
 #include <vector>
@@ -11,7 +11,8 @@
 namespace apiserver {
 
 // Those that give addresses; `first` as long as none is there.
-std::vector<api::AddressRange> service_ranges(CacheSet& caches, const api::AddressRange& first);
+std::vector<api::AddressRange> service_ranges(CacheSet& caches,
+                                              const std::vector<api::AddressRange>& first);
 
 // Each index of a range once: from a random one on, and last the first ones, which are left to
 // those who ask for one by name.

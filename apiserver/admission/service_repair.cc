@@ -15,16 +15,6 @@ const api::ResourceInfo& services() {
     return api::resource_of<api::core::Service>();
 }
 
-// Revision 0 requires that the key does not exist.
-void require_revision(const std::string& key, std::int64_t revision,
-                      etcdserverpb::TxnRequest* txn) {
-    auto* compare = txn->add_compare();
-    compare->set_key(key);
-    compare->set_target(etcdserverpb::Compare::MOD);
-    compare->set_result(etcdserverpb::Compare::EQUAL);
-    compare->set_mod_revision(revision);
-}
-
 }  // namespace
 
 base::Task<ServiceRepair::Records> ServiceRepair::read_records() {

@@ -20,6 +20,24 @@ std::string with_single_slashes(std::string path) {
     return path;
 }
 
+// The first user that exists among "a.b.c:443", "*.b.c:443", "*.c:443", the same without the port
+// if that is 443, "*", and the user of the current context.
+api::KubeconfigUser credentials_for(const api::KubeconfigUsers* users, const net::Endpoint& host) {
+    if (users == nullptr || users->empty()) return {};
+    std::vector<std::string> names;
+    const auto add = [&](const std::string& name) {
+        names.push_back(name);
+        for (auto dot = name.find('.'); dot != name.npos; dot = name.find('.', dot + 1))
+            names.push_back("*" + name.substr(dot));
+    };
+    add(host.to_string());
+    if (host.port == 443) add(host.host);
+    names.insert(names.end(), {"*", ""});
+    for (const auto& name : names)
+        if (users->contains(name)) return users->at(name);
+    return {};
+}
+
 }  // namespace
 
 base::Result<WebhookCalls::Target> WebhookCalls::find(const WebhookServer& server) const {
@@ -29,11 +47,14 @@ base::Result<WebhookCalls::Target> WebhookCalls::find(const WebhookServer& serve
         const auto slash = out.url.find('/', out.url.find("://") + 3);
         TRY(out.endpoint, net::Endpoint::parse(out.url.substr(0, slash)));
         out.path = slash == std::string::npos ? "/" : with_single_slashes(out.url.substr(slash));
+        out.user = credentials_for(server.users, out.endpoint);
         return out;
     }
     TRY(out.endpoint, address_of_service(caches_, server.service_namespace, server.service_name,
                                          server.service_port));
     out.server_name = server.service_name + "." + server.service_namespace + ".svc";
+    out.user = credentials_for(server.users,
+                               {out.server_name, static_cast<std::uint16_t>(server.service_port)});
     out.path = with_single_slashes("/" + server.service_path);
     out.url = fmt::format("https://{}:{}{}", out.server_name, server.service_port, out.path);
     return out;
@@ -41,8 +62,9 @@ base::Result<WebhookCalls::Target> WebhookCalls::find(const WebhookServer& serve
 
 std::shared_ptr<net::HttpClient> WebhookCalls::client_of(const WebhookServer& server,
                                                          const Target& target) {
-    const std::string key =
-        target.endpoint.to_string() + "\n" + target.server_name + "\n" + server.ca_bundle;
+    const std::string key = target.endpoint.to_string() + "\n" + target.server_name + "\n" +
+                            target.user.certificate.file + target.user.certificate.pem + "\n" +
+                            server.ca_bundle;
     if (const auto it = clients_.find(key); it != clients_.end()) return it->second;
     // Those that are gone, and whose pods have moved, need not be told apart.
     if (clients_.size() >= kMostClients) clients_.clear();
@@ -51,6 +73,8 @@ std::shared_ptr<net::HttpClient> WebhookCalls::client_of(const WebhookServer& se
     options.tls.emplace();
     options.tls->server_name = target.server_name;
     if (!server.ca_bundle.empty()) options.tls->ca = net::PemSource::from_text(server.ca_bundle);
+    options.tls->certificate = target.user.certificate;
+    options.tls->key = target.user.key;
     options.user_agent = user_agent_;
     options.max_response_bytes = std::size_t{16} << 20;
     return clients_
@@ -70,6 +94,8 @@ base::Task<std::string> WebhookCalls::post(WebhookServer server, std::string bod
     out.target = target.path + query;
     out.headers.add("content-type", "application/json");
     out.headers.add("accept", "application/json");
+    if (!target.user.authorization.empty())
+        out.headers.add("authorization", target.user.authorization);
     out.body = net::share(std::move(body));
     const auto client = client_of(server, target);
     const auto answer = co_await client->send(std::move(out), timeout);

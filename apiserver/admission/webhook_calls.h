@@ -7,6 +7,7 @@
 #include <string>
 
 #include "apiserver/cache/object_cache.h"
+#include "client/kubeconfig.h"
 #include "net/client.h"
 
 namespace apiserver {
@@ -16,7 +17,8 @@ struct WebhookServer {
     std::string url;  // "": the service
     std::string service_namespace, service_name, service_path;
     int service_port = 443;
-    std::string ca_bundle;  // "": the system's authorities
+    std::string ca_bundle;                        // "": the system's authorities
+    const api::KubeconfigUsers* users = nullptr;  // credentials by host name; may be null
 
     // `config`: a WebhookClientConfig of either group.
     template <class Config>
@@ -49,6 +51,7 @@ class WebhookCalls {
         std::string server_name;  // in its certificate
         std::string path;
         std::string url;  // for people
+        api::KubeconfigUser user;
     };
     base::Result<Target> find(const WebhookServer& server) const;
     std::shared_ptr<net::HttpClient> client_of(const WebhookServer& server, const Target& target);

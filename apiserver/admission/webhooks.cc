@@ -8,7 +8,9 @@
 #include "api/patch/patch.h"
 #include "api/status.h"
 #include "apiserver/admission/access.h"
+#include "apiserver/admission/admission.h"
 #include "apiserver/admission/changed.h"
+#include "apiserver/admission/config.h"
 #include "apiserver/admission/seen_as.h"
 #include "apiserver/audit/trail.h"
 #include "apiserver/flow/phase.h"
@@ -119,6 +121,9 @@ const std::vector<std::shared_ptr<const Webhook>>& Webhooks::current(List* list)
         for (const auto& entry : configuration->webhooks()) {
             auto webhook = std::make_shared<Webhook>(read_webhook(entry));
             webhook->configuration = configuration->metadata().name();
+            const auto& config = *registry_.admission().config;
+            webhook->server.users = list == &mutating_ ? &config.mutating_webhook_users
+                                                       : &config.validating_webhook_users;
             webhook->index = list->webhooks.size();
             list->webhooks.push_back(std::move(webhook));
         }
@@ -133,12 +138,13 @@ bool Webhooks::are_there() {
 
 base::Result<const api::ResourceInfo*> Webhooks::wanted_as(const Webhook& webhook,
                                                            const AdmittedWrite& write,
-                                                           const WriteContext& context) const {
+                                                           const WriteContext& context,
+                                                           AccessChecks& checks) const {
     TRY(const auto* shown, webhook.filter.selects(write, registry_.caches()));
     if (shown == nullptr || webhook.conditions.empty()) return shown;
     const json::value request = review_request(write, *shown, context);
     const auto any = api::cel::make_type(api::cel::Type::Kind::kDyn);
-    const WriteAccess access = access_of(registry_, write, context);
+    const WriteAccess access = access_of(checks, write, context);
     const api::cel::Value values[] = {api::cel::Value::from_json(request.at("object"), any),
                                       api::cel::Value::from_json(request.at("oldObject"), any),
                                       api::cel::Value::from_json(request, any), access.authorizer,
@@ -150,7 +156,9 @@ base::Result<const api::ResourceInfo*> Webhooks::wanted_as(const Webhook& webhoo
 base::Task<std::optional<Verdict>> Webhooks::ask(std::shared_ptr<const Webhook> webhook,
                                                  AdmittedWrite write, const Round* round,
                                                  const WriteContext& context) {
-    const auto shown = wanted_as(*webhook, write, context);
+    AccessChecks checks(registry_.authorizer());
+    const auto match = [&] { return wanted_as(*webhook, write, context, checks); };
+    const auto shown = co_await checks.run(match);
     if (shown && *shown == nullptr) co_return std::optional<Verdict>();
     if (shown && context.dry_run && webhook->has_side_effects)
         co_return api::bad_request(

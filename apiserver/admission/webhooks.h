@@ -15,6 +15,8 @@
 
 namespace apiserver {
 
+class AccessChecks;
+
 class Webhooks {
   public:
     explicit Webhooks(Registry& registry)
@@ -46,7 +48,8 @@ class Webhooks {
     // Null: it is none of this webhook's affairs. An error for conditions that break.
     base::Result<const api::ResourceInfo*> wanted_as(const Webhook& webhook,
                                                      const AdmittedWrite& write,
-                                                     const WriteContext& context) const;
+                                                     const WriteContext& context,
+                                                     AccessChecks& checks) const;
     // What it answered; nullopt where nobody minds that it did not, or it was not asked. `round`:
     // null for a validating one.
     base::Task<std::optional<Verdict>> ask(std::shared_ptr<const Webhook> webhook,

@@ -25,30 +25,39 @@ const Counters& counters() {
 
 base::Result<std::unique_ptr<Log>> Log::open(const Options& options) {
     counters();  // an alert on their increase has to see them at 0
-    if (options.path.empty() || options.policy_file.empty()) {
-        if (options.path != options.policy_file)
+    const bool has_backend = !options.path.empty() || !options.webhook.kubeconfig.empty();
+    if (!has_backend || options.policy_file.empty()) {
+        if (has_backend || !options.policy_file.empty())
             LOG_WARN("audit",
-                     "audit logging is disabled: it requires both --audit-log-path and "
-                     "--audit-policy-file");
+                     "audit logging is disabled: it requires both --audit-policy-file and "
+                     "--audit-log-path or --audit-webhook-config-file");
         return std::unique_ptr<Log>();
     }
     const auto text = base::read_file(options.policy_file);
     if (!text) return text.error().with_context("--audit-policy-file");
     auto policy = Policy::read(*text);
     if (!policy) return policy.error().with_context("--audit-policy-file " + options.policy_file);
-    LogFile file(options);
-    if (auto made = file.append(""); !made) return made.error().with_context("--audit-log-path");
-    return std::make_unique<Log>(std::move(*policy), std::move(file));
+    std::optional<LogFile> file;
+    if (!options.path.empty())
+        if (auto made = file.emplace(options).append(""); !made)
+            return made.error().with_context("--audit-log-path");
+    std::unique_ptr<WebhookBackend> webhook;
+    if (!options.webhook.kubeconfig.empty()) {
+        TRY(webhook, WebhookBackend::open(options.webhook));
+    }
+    return std::make_unique<Log>(std::move(*policy), std::move(file), std::move(webhook));
 }
 
 void Log::add(std::string line) {
+    if (webhook_) webhook_->add(line.substr(0, line.size() - 1));
+    if (!file_) return count({});
     constexpr std::size_t kMostWaitingBytes = std::size_t{64} << 20;
     if (waiting_bytes_ > kMostWaitingBytes)
         return count(
             base::unavailable("the audit log's write buffer is full because the disk is too slow"));
     waiting_bytes_ += line.size();
     writer_.submit([this, line = std::move(line)] {
-        count(file_.append(line));
+        count(file_->append(line));
         waiting_bytes_ -= line.size();
     });
 }

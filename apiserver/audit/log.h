@@ -4,10 +4,12 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "apiserver/audit/log_file.h"
 #include "apiserver/audit/policy.h"
+#include "apiserver/audit/webhook_backend.h"
 #include "base/loop.h"
 
 namespace apiserver::audit {
@@ -16,7 +18,8 @@ class Log {
   public:
     // Reads the policy and makes the file; errors name the flag. Null when none is asked for.
     static base::Result<std::unique_ptr<Log>> open(const Options& options);
-    Log(Policy policy, LogFile file) : policy_(std::move(policy)), file_(std::move(file)) {}
+    Log(Policy policy, std::optional<LogFile> file, std::unique_ptr<WebhookBackend> webhook)
+        : policy_(std::move(policy)), file_(std::move(file)), webhook_(std::move(webhook)) {}
 
     const Policy& policy() const { return policy_; }
     // `line` has its line break. What was added is written before the destructor returns.
@@ -26,7 +29,8 @@ class Log {
     void count(const base::Status& written);
 
     const Policy policy_;
-    const LogFile file_;
+    const std::optional<LogFile> file_;
+    const std::unique_ptr<WebhookBackend> webhook_;  // may be null
     std::atomic<std::size_t> waiting_bytes_ = 0;
     std::atomic<std::uint64_t> lost_ = 0;
     base::WorkerPool writer_{"audit", 1};

@@ -98,8 +98,10 @@ bool Trail::shows_answer() const {
     return rule_.level() == "RequestResponse";
 }
 
-void Trail::impersonates(const User& user) {
+void Trail::impersonates(const User& user, const std::string& constraint) {
     event_["impersonatedUser"] = user_info(user);
+    if (!constraint.empty())
+        event_["authenticationMetadata"].emplace_object()["impersonationConstraint"] = constraint;
 }
 
 void Trail::annotate(std::string_view key, std::string_view value) {

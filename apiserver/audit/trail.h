@@ -34,7 +34,8 @@ class Trail {
     // Whether what the client sent is logged; annotations that show objects depend on it, too.
     bool shows_request() const;
 
-    void impersonates(const User& user);
+    // `constraint`: the verb of constrained impersonation, or "".
+    void impersonates(const User& user, const std::string& constraint);
     // The first value of a key stays. A key that is no qualified name is passed over.
     void annotate(std::string_view key, std::string_view value);
     void received(const api::Message& object, const api::TypeMeta& type);

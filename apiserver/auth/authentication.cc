@@ -8,6 +8,8 @@
 #include "api/service_account.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "apiserver/auth/external_tokens.h"
+#include "apiserver/auth/request_header.h"
 #include "apiserver/flow/phase.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/server.h"
@@ -71,6 +73,11 @@ base::Result<User> bootstrapper(CacheSet& caches, const std::string& text) {
     return out;
 }
 
+// An unreachable datastore or an overload says nothing about the token.
+bool is_inconclusive(const base::Error& error) {
+    return error.code == base::Code::kUnavailable || error.code == base::Code::kResourceExhausted;
+}
+
 }  // namespace
 
 // Once a day for each secret, so that whoever cleans up sees which tokens are still needed.
@@ -132,8 +139,20 @@ base::Task<Authenticated> ApiServer::authenticate_service_account(
 
 base::Task<Authenticated> ApiServer::authenticate_token(std::string token,
                                                         std::vector<std::string> audiences) {
+    if (!external_tokens_->is_enabled())
+        co_return co_await authenticate_own_token(std::move(token), std::move(audiences));
+    auto own = co_await authenticate_own_token(token, audiences);
+    // A token that could not be checked may be valid, and must not reach a webhook.
+    if (own || is_inconclusive(own.error())) co_return own;
+    co_return co_await external_tokens_->authenticate(std::move(token), std::move(audiences),
+                                                      own.error());
+}
+
+base::Task<Authenticated> ApiServer::authenticate_own_token(std::string token,
+                                                            std::vector<std::string> audiences) {
     auto known = authenticator_.authenticate(nullptr, "Bearer " + token);
-    if (!known && api::bootstrap_secret_name(token).empty())
+    if (!known &&
+        (!options_.authentication.bootstrap_tokens || api::bootstrap_secret_name(token).empty()))
         co_return co_await authenticate_service_account(std::move(token), audiences);
     if (!known) {
         // The token may have been created or deleted on another API server a moment ago.
@@ -155,24 +174,28 @@ base::Task<Authenticated> ApiServer::authenticate_token(std::string token,
     co_return out;
 }
 
-base::Task<User> ApiServer::authenticate(std::shared_ptr<net::Exchange> exchange) {
+base::Task<User> ApiServer::authenticate(std::shared_ptr<net::Exchange> exchange,
+                                         std::string_view path) {
     if (options_.insecure) co_return User::internal("insecure");
     const flow::PhaseScope phase(flow::Phase::kAuthentication);
+    if (const auto& peer = exchange->peer(); peer && peer->is_front_proxy)
+        if (auto user = proxied_user(options_.authentication.front_proxy, *peer,
+                                     exchange->request().headers))
+            co_return std::move(*user);
     std::string authorization(exchange->header("authorization"));
     if (authorization.empty() &&
         net::equals_ignoring_case(exchange->header("upgrade"), "websocket"))
         if (auto token = offered_token(exchange->header("sec-websocket-protocol")); !token.empty())
             authorization = "Bearer " + token;
     auto known = authenticator_.authenticate(exchange->peer().get(), authorization);
+    if (known && known->name == "system:anonymous" && !external_tokens_->allows_anonymous(path))
+        co_return unauthenticated("Unauthorized");
     const std::string token(bearer_token(authorization));
     if (known || token.empty()) co_return known;
     std::vector<std::string> own;
     auto found = co_await authenticate_token(token, std::move(own));
     if (found) co_return std::move(found->user);
-    // A store that does not answer says nothing of the token.
-    if (found.error().code == base::Code::kUnavailable ||
-        found.error().code == base::Code::kResourceExhausted)
-        co_return found.error();
+    if (is_inconclusive(found.error())) co_return found.error();
     LOG_DEBUG("apiserver", "rejected a bearer token: {}", found.error().message);
     co_return known.error();
 }

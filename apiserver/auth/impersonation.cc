@@ -2,8 +2,11 @@
 
 #include <algorithm>
 
+#include "api/names.h"
 #include "api/service_account.h"
 #include "api/status.h"
+#include "apiserver/auth/claim_rules.h"
+#include "apiserver/auth/request_header.h"
 
 namespace apiserver {
 
@@ -20,54 +23,108 @@ User named(const net::Headers& headers) {
     out.uid = headers.get("impersonate-uid");
     for (const auto group : headers.all("impersonate-group"))
         out.groups.emplace_back(group);
-    for (const auto& [name, value] : headers) {
-        if (!name.starts_with(kExtraPrefix)) continue;
-        const std::string_view escaped = std::string_view(name).substr(kExtraPrefix.size());
-        // A key with a broken escape is meant as it is.
-        const auto key = net::percent_decode(escaped);
-        out.extra[key ? *key : std::string(escaped)].push_back(value);
-    }
+    add_extra_headers(headers, kExtraPrefix, &out);
     return out;
 }
 
-base::Status ask(const RbacAuthorizer& authorizer, const User& user, AccessRequest request) {
-    request.verb = "impersonate";
-    if (authorizer.authorize(user, request).allowed) return {};
-    const std::string resource =
-        request.api_group.empty() ? request.resource : request.resource + "." + request.api_group;
-    return api::forbidden(resource, request.name, denial_message(user, request));
+// The node that a username stands for; "" if none.
+std::string node_in_username(const std::string& name) {
+    constexpr std::string_view kNodeUser = "system:node:";
+    const std::string node = name.starts_with(kNodeUser) ? name.substr(kNodeUser.size()) : "";
+    return api::bad_dns1123_subdomain(node).empty() ? node : "";
 }
 
-base::Status may_impersonate(const RbacAuthorizer& authorizer, const User& user,
-                             const User& wanted) {
-    AccessRequest request;
-    request.resource = "users";
-    request.name = wanted.name;
-    if (const auto account = api::split_service_account_user(wanted.name)) {
-        request.resource = "serviceaccounts";
-        request.namespace_name = account->namespace_name;
-        request.name = account->name;
-    }
-    TRY_VOID(ask(authorizer, user, request));
-    request.resource = "groups";
-    request.namespace_name.clear();
-    for (const auto& group : wanted.groups) {
-        request.name = group;
-        TRY_VOID(ask(authorizer, user, request));
-    }
-    request.api_group = kAuthentication;
-    request.resource = "uids";
-    request.name = wanted.uid;
-    if (!wanted.uid.empty()) TRY_VOID(ask(authorizer, user, request));
-    request.resource = "userextras";
-    for (const auto& [key, values] : wanted.extra)
-        for (const auto& value : values) {
-            request.subresource = key;
-            request.name = value;
-            TRY_VOID(ask(authorizer, user, request));
-        }
-    return {};
+// The modes of constrained impersonation that could allow it, the narrowest first.
+std::vector<std::string> modes_for(const User& user, const User& wanted) {
+    const std::string node = node_in_username(wanted.name);
+    if (node.empty() && !api::split_service_account_user(wanted.name)) return {"user-info"};
+    if (wanted != User{wanted.name}) return {};
+    if (node.empty()) return {"serviceaccount"};
+    const auto own = user.extra.find("authentication.kubernetes.io/node-name");
+    if (api::split_service_account_user(user.name) && own != user.extra.end() &&
+        own->second == std::vector{node})
+        return {"associated-node", "arbitrary-node"};
+    return {"arbitrary-node"};
 }
+
+// The permissions of one user in one mode. The mode "" is unconstrained impersonation.
+class ImpersonationMode {
+  public:
+    ImpersonationMode(AccessChecks& checks, User user, std::string mode)
+        : checks_(checks), user_(std::move(user)), mode_(std::move(mode)) {
+        if (mode_ != "associated-node") return;
+        // The decision must hold for every node, so authorizers do not see which one it is.
+        for (const auto& [key, values] : std::exchange(user_.extra, {}))
+            user_.extra["authentication.kubernetes.io/associated-node-keys"].push_back(key);
+    }
+
+    std::string verb() const { return mode_.empty() ? "impersonate" : "impersonate:" + mode_; }
+
+    base::Status check_action(AccessRequest request) const {
+        request.verb = "impersonate-on:" + mode_ + ":" + request.verb;
+        return require(request);
+    }
+
+    base::Status check_identity(const User& wanted) const {
+        AccessRequest request = part("users", wanted.name);
+        if (const auto account = api::split_service_account_user(wanted.name)) {
+            request = part("serviceaccounts", std::string(account->name));
+            request.namespace_name = account->namespace_name;
+        } else if (mode_.ends_with("-node")) {
+            request =
+                part("nodes", mode_ == "associated-node" ? "*" : node_in_username(wanted.name));
+        }
+        TRY_VOID(require(request));
+        if (!wanted.uid.empty()) TRY_VOID(require(part("uids", wanted.uid)));
+        std::vector<AccessRequest> groups;
+        for (const auto& group : wanted.groups) {
+            groups.push_back(part("groups", group));
+            if (!mode_.empty() && (group.empty() || group == kMastersGroup))
+                return forbid(groups.back(), "this group cannot be impersonated");
+        }
+        TRY_VOID(require_all(groups, part("groups", "*")));
+        std::vector<AccessRequest> extra;
+        for (const auto& [key, values] : wanted.extra)
+            for (const auto& value : values) {
+                extra.push_back(part("userextras", value, key));
+                if (!mode_.empty() && (value.empty() || !is_extra_key(key)))
+                    return forbid(extra.back(), "invalid key or empty value");
+            }
+        return require_all(extra, part("userextras", "*", "*"));
+    }
+
+  private:
+    AccessRequest part(const std::string& resource, const std::string& name,
+                       const std::string& subresource = {}) const {
+        const bool is_core = mode_.empty() && resource != "uids" && resource != "userextras";
+        return {.verb = verb(),
+                .api_group = std::string(is_core ? "" : kAuthentication),
+                .resource = resource,
+                .subresource = subresource,
+                .name = name,
+                .api_version = "v1"};
+    }
+    base::Status forbid(const AccessRequest& request, const std::string& reason) const {
+        return Authorizer::status_of({false, reason}, user_, request);
+    }
+    base::Status require(const AccessRequest& request) const {
+        const AccessDecision decision = checks_.authorize(user_, request);
+        if (decision.allowed) return {};
+        return forbid(request, decision.error.empty() ? decision.reason : decision.error);
+    }
+    // In a constrained mode, the permission for "*" replaces four or more checks.
+    base::Status require_all(const std::vector<AccessRequest>& each,
+                             const AccessRequest& any) const {
+        if (!mode_.empty() && each.size() >= 4 && require(any)) return {};
+        for (const auto& request : each)
+            TRY_VOID(require(request));
+        return {};
+    }
+
+    AccessChecks& checks_;
+    User user_;
+    const std::string mode_;
+};
 
 // The groups that everybody has who comes by himself.
 void complete(User* user) {
@@ -83,20 +140,28 @@ void complete(User* user) {
 
 }  // namespace
 
-base::Result<User> impersonate(const RbacAuthorizer& authorizer, User user,
-                               const net::Headers& headers) {
-    if (std::ranges::none_of(headers,
-                             [](const auto& field) { return field.first.starts_with(kPrefix); }))
-        return user;
+bool has_impersonation(const net::Headers& headers) {
+    return std::ranges::any_of(headers,
+                               [](const auto& field) { return field.first.starts_with(kPrefix); });
+}
+
+base::Result<Impersonated> impersonate(AccessChecks& checks, const User& user,
+                                       const AccessRequest& request, const net::Headers& headers) {
     User wanted = named(headers);
-    if (wanted.name.empty()) {
-        if (wanted.groups.empty() && wanted.uid.empty() && wanted.extra.empty()) return user;
+    if (wanted == User()) return Impersonated{user};
+    if (wanted.name.empty())
         return api::bad_request(
             "requested groups, a uid or extra fields without impersonating a user");
+    for (const auto& name : modes_for(user, wanted)) {
+        const ImpersonationMode mode(checks, user, name);
+        if (!mode.check_action(request) || !mode.check_identity(wanted)) continue;
+        if (name.ends_with("-node")) wanted.groups = {"system:nodes"};
+        complete(&wanted);
+        return Impersonated{std::move(wanted), mode.verb()};
     }
-    TRY_VOID(may_impersonate(authorizer, user, wanted));
+    TRY_VOID(ImpersonationMode(checks, user, "").check_identity(wanted));
     complete(&wanted);
-    return wanted;
+    return Impersonated{std::move(wanted)};
 }
 
 }  // namespace apiserver

@@ -1,15 +1,23 @@
 #pragma once
 // Impersonation: a request that is made as somebody else (kubectl --as). API loop.
 
-#include "apiserver/auth/rbac.h"
+#include "apiserver/auth/authorizer.h"
 #include "net/http.h"
 
 namespace apiserver {
 
-// Who a request is from: `user`, or whom its Impersonate- headers name, if `user` may impersonate
-// them and everything else that they name. Forbidden says what he may not; BadRequest when groups,
-// a uid or extra fields are named without a user.
-base::Result<User> impersonate(const RbacAuthorizer& authorizer, User user,
-                               const net::Headers& headers);
+struct Impersonated {
+    User user;
+    std::string constraint = {};  // the verb that allowed it, unless that was `impersonate`
+};
+
+bool has_impersonation(const net::Headers& headers);
+
+// The user that `request` acts as: `user`, or the one that its Impersonate-* headers name. That
+// needs either the verb `impersonate` on each part of the identity, or `impersonate:MODE` on them
+// and `impersonate-on:MODE:VERB` on the request. Forbidden names what is missing for the former.
+// BadRequest if the headers have groups, a UID or extra fields without a user.
+base::Result<Impersonated> impersonate(AccessChecks& checks, const User& user,
+                                       const AccessRequest& request, const net::Headers& headers);
 
 }  // namespace apiserver

@@ -240,8 +240,9 @@ Rules everything() {
 
 }  // namespace
 
-base::Status RbacAuthorizer::confirm_no_escalation(const User& user, const api::Message& object,
-                                                   const api::Message* old) const {
+base::Status RbacAuthorizer::confirm_no_escalation(
+    const User& user, const api::Message& object, const api::Message* old,
+    const std::function<bool(const AccessRequest&)>& is_allowed) const {
     const auto* type = object.GetDescriptor();
     const bool is_role =
         type == rbac::Role::descriptor() || type == rbac::ClusterRole::descriptor();
@@ -266,7 +267,7 @@ base::Status RbacAuthorizer::confirm_no_escalation(const User& user, const api::
         role_kind = ref.kind();
     }
     permit.resource = role_kind == "ClusterRole" ? "clusterroles" : "roles";
-    if (authorize(user, permit).allowed) return {};
+    if (is_allowed(permit)) return {};
 
     api::ObjectPtr bound;
     if (is_binding) {

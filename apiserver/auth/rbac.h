@@ -28,11 +28,18 @@ struct AccessRequest {
     std::string path;
     // Of lists and watches: what of an object's fields is asked for, as in the query.
     std::string field_selector;
+    // Only webhooks look at these.
+    std::string label_selector = {};
+    std::string api_version = "*";
+
+    auto operator<=>(const AccessRequest&) const = default;
 };
 
 struct AccessDecision {
     bool allowed = false;
-    std::string reason;  // which binding allowed it, or what is against it; may be empty
+    std::string reason;      // which binding allowed it, or what is against it; may be empty
+    bool denied = false;     // explicitly, so that later authorizers were not asked
+    std::string error = {};  // why an authorizer failed
 };
 
 bool rule_allows(const api::rbac::PolicyRule& rule, const AccessRequest& request);
@@ -48,8 +55,10 @@ class RbacAuthorizer {
     // Whether the user may write this role or binding over `old` (or null): nobody gives away what
     // he may not do himself, unless he has the verb `escalate` or `bind`. Other objects pass.
     // Forbidden; NotFound for a binding to a role that is not there.
-    base::Status confirm_no_escalation(const User& user, const api::Message& object,
-                                       const api::Message* old) const;
+    // `is_allowed` decides about those two verbs.
+    base::Status confirm_no_escalation(
+        const User& user, const api::Message& object, const api::Message* old,
+        const std::function<bool(const AccessRequest&)>& is_allowed) const;
 
   private:
     api::ObjectPtr find_role(std::string_view kind, std::string_view name,

@@ -12,6 +12,12 @@ bool User::in_group(std::string_view group) const {
     return std::find(groups.begin(), groups.end(), group) != groups.end();
 }
 
+void User::add_authenticated_group() {
+    if (name != "system:anonymous" && !in_group(kAuthenticatedGroup) &&
+        !in_group(kUnauthenticatedGroup))
+        groups.emplace_back(kAuthenticatedGroup);
+}
+
 User User::internal(std::string_view component) {
     return {"system:" + std::string(component),
             "",

@@ -20,7 +20,10 @@ struct User {
     // What else its credentials say, by key.
     std::map<std::string, std::vector<std::string>> extra = {};
 
+    auto operator<=>(const User&) const = default;
     bool in_group(std::string_view group) const;
+    // Adds system:authenticated, unless the user has it or is marked as unauthenticated.
+    void add_authenticated_group();
     // What the parts of this process act as: system:<component>, in system:masters.
     static User internal(std::string_view component);
 };
@@ -36,6 +39,10 @@ struct Authenticated {
 inline constexpr std::string_view kMastersGroup = "system:masters";
 inline constexpr std::string_view kAuthenticatedGroup = "system:authenticated";
 inline constexpr std::string_view kUnauthenticatedGroup = "system:unauthenticated";
+
+inline base::Error unauthenticated(std::string reason) {
+    return {base::Code::kUnauthenticated, std::move(reason)};
+}
 
 // The token of an Authorization header; "" when it has none.
 std::string_view bearer_token(std::string_view authorization);

@@ -33,7 +33,7 @@ base::Task<void> handle_apply(ApiServer& server, std::shared_ptr<RequestContext>
     api::find_duplicates(body, &duplicates);
     CO_TRY_VOID(judge_unknown(*context, duplicates));
     CO_TRY(auto request, read_configuration(*context, body));
-    std::function<base::Status()> may_create = [&server, context] {
+    std::function<base::Task<void>()> may_create = [&server, context] {
         return authorize_creation(server, *context);
     };
     CO_TRY(const Applied applied,

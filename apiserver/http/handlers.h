@@ -39,7 +39,7 @@ base::Task<std::string> read_write(std::shared_ptr<RequestContext> context);
 // What the request asks for, as the authorizer wants to know it.
 AccessRequest access_request(const RequestInfo& info);
 // Who may change what is there may not always make what is not: Forbidden.
-base::Status authorize_creation(const ApiServer& server, const RequestContext& context);
+base::Task<void> authorize_creation(const ApiServer& server, const RequestContext& context);
 
 // What a request for a list, or for its deletion, selects. Invalid for options that contradict each
 // other.

@@ -139,11 +139,18 @@ AccessRequest access_request(const RequestInfo& info) {
     out.name = info.name;
     out.namespace_name = info.namespace_;
     out.path = info.path;
-    if (!has_watch_prefix(info)) out.field_selector = info.param("fieldSelector");
+    out.api_version = info.api_version;
+    // Other requests ignore selectors, so they must not look narrower to an authorizer.
+    const bool selects =
+        info.verb == "list" || info.verb == "watch" || info.verb == "deletecollection";
+    if (selects && !has_watch_prefix(info)) {
+        out.field_selector = info.param("fieldSelector");
+        out.label_selector = info.param("labelSelector");
+    }
     return out;
 }
 
-base::Status authorize_creation(const ApiServer& server, const RequestContext& context) {
+base::Task<void> authorize_creation(const ApiServer& server, const RequestContext& context) {
     AccessRequest request = access_request(context.info);
     request.verb = "create";
     return server.authorizer().check(context.user, request);
@@ -169,7 +176,7 @@ base::Task<void> handle_update(ApiServer& server, std::shared_ptr<RequestContext
     if (!updated && updated.error().code == base::Code::kNotFound &&
         kinds::rules_of(resource).facts().create_on_update && info.subresource.empty() &&
         m->resourceversion().empty()) {
-        CO_TRY_VOID(authorize_creation(server, *context));
+        CO_TRY_VOID(co_await authorize_creation(server, *context));
         CO_TRY(auto created,
                co_await server.registry().create(resource, info.namespace_, api::clone(*wanted),
                                                  context->write_context()));

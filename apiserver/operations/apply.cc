@@ -82,7 +82,8 @@ base::Result<Configuration> of_parent(const api::ResourceInfo& resource, Configu
 }  // namespace
 
 base::Task<Applied> apply_object(Registry& registry, ApplyRequest asked,
-                                 std::function<base::Status()> may_create, WriteContext context) {
+                                 std::function<base::Task<void>()> may_create,
+                                 WriteContext context) {
     const Request request = std::make_shared<const ApplyRequest>(std::move(asked));
     context.applied = true;
     for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
@@ -90,7 +91,7 @@ base::Task<Applied> apply_object(Registry& registry, ApplyRequest asked,
         if (changed) co_return Applied{std::move(*changed), false};
         if (!api::is_not_found(changed.error()) || !request->subresource.empty())
             co_return changed.error();
-        CO_TRY_VOID(may_create());
+        CO_TRY_VOID(co_await may_create());
         auto created = co_await create(registry, request, context);
         if (created) co_return Applied{std::move(*created), true};
         if (!api::is_already_exists(created.error())) co_return created.error();

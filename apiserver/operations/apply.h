@@ -24,7 +24,8 @@ struct Applied {
 };
 // Changes the object, or makes it, if `may_create` (asked only then) has nothing against it.
 base::Task<Applied> apply_object(Registry& registry, ApplyRequest request,
-                                 std::function<base::Status()> may_create, WriteContext context);
+                                 std::function<base::Task<void>()> may_create,
+                                 WriteContext context);
 
 // A Scale that is applied: the replicas become the manager's.
 base::Task<api::autoscaling::Scale> apply_scale(Registry& registry, ApplyRequest request,

@@ -4,6 +4,7 @@
 #include "api/proto/authentication_v1.pb.h"
 #include "api/proto/authorization_v1.pb.h"
 #include "api/proto/rbac_v1.pb.h"
+#include "api/selector.h"
 #include "api/status.h"
 #include "kinds/kind.h"
 
@@ -30,6 +31,7 @@ AccessRequest asked(const Spec& spec) {
     const auto& r = spec.resourceattributes();
     out.verb = r.verb();
     out.api_group = r.group();
+    if (!r.version().empty()) out.api_version = r.version();
     out.resource = r.resource();
     out.subresource = r.subresource();
     out.name = r.name();
@@ -39,15 +41,22 @@ AccessRequest asked(const Spec& spec) {
         if (wanted.operator_() == "In" && wanted.values_size() == 1)
             out.field_selector +=
                 (out.field_selector.empty() ? "" : ",") + wanted.key() + "=" + wanted.values(0);
+    api::meta::LabelSelector labels;
+    *labels.mutable_matchexpressions() = r.labelselector().requirements();
+    const auto parsed = api::LabelSelector::from(labels);
+    out.label_selector =
+        parsed && !parsed->empty() ? parsed->to_string() : r.labelselector().rawselector();
     return out;
 }
 
 template <class Review>
-void judge(const Authorizer& authorizer, const User& user, Review* review) {
-    const auto decision = authorizer.authorize(user, asked(review->spec()));
+base::Awaitable<void> judge(const Authorizer& authorizer, User user, Review* review) {
+    const auto decision = co_await authorizer.authorize(std::move(user), asked(review->spec()));
     review->clear_status();
     review->mutable_status()->set_allowed(decision.allowed);
     if (!decision.reason.empty()) review->mutable_status()->set_reason(decision.reason);
+    if (decision.denied) review->mutable_status()->set_denied(true);
+    if (!decision.error.empty()) review->mutable_status()->set_evaluationerror(decision.error);
 }
 
 template <class Spec>
@@ -55,6 +64,8 @@ User user_of(const Spec& spec) {
     User out{spec.user(), spec.uid(), {}};
     for (const auto& g : spec.groups())
         out.groups.push_back(g);
+    for (const auto& [key, values] : spec.extra())
+        out.extra[key].assign(values.items().begin(), values.items().end());
     return out;
 }
 
@@ -102,7 +113,7 @@ void rules_review(const Authorizer& authorizer, const User& user,
         *out->mutable_resources() = rule.resources();
         *out->mutable_resourcenames() = rule.resourcenames();
     };
-    if (user.in_group(kMastersGroup)) {
+    if (user.in_group(kMastersGroup) || authorizer.has(AuthorizerStep::Type::kAlwaysAllow)) {
         api::rbac::PolicyRule all;
         all.add_verbs("*");
         all.add_apigroups("*");
@@ -113,6 +124,10 @@ void rules_review(const Authorizer& authorizer, const User& user,
         paths.add_nonresourceurls("*");
         add(paths);
     }
+    status->set_incomplete(authorizer.has(AuthorizerStep::Type::kWebhook));
+    if (status->incomplete())
+        status->set_evaluationerror("webhook authorizer does not support user rule resolution");
+    if (!authorizer.has(AuthorizerStep::Type::kRbac)) return;
     for (const auto& role : authorizer.rbac().roles_for(user, review->spec().namespace_())) {
         const auto* d = role->GetDescriptor();
         const auto& rules = d == api::rbac::ClusterRole::descriptor()
@@ -121,7 +136,6 @@ void rules_review(const Authorizer& authorizer, const User& user,
         for (const auto& rule : rules)
             add(rule);
     }
-    status->set_incomplete(false);
 }
 
 }  // namespace
@@ -134,13 +148,14 @@ base::Task<api::ObjectPtr> answer_review(const Authorizer& authorizer, Authentic
     const std::string_view kind = resource->kind;
     auto* message = review.get();
     if (kind == "SelfSubjectAccessReview") {
-        judge(authorizer, user, static_cast<authorization::SelfSubjectAccessReview*>(message));
+        co_await judge(authorizer, user,
+                       static_cast<authorization::SelfSubjectAccessReview*>(message));
     } else if (kind == "SubjectAccessReview") {
         auto* asked = static_cast<authorization::SubjectAccessReview*>(message);
-        judge(authorizer, user_of(asked->spec()), asked);
+        co_await judge(authorizer, user_of(asked->spec()), asked);
     } else if (kind == "LocalSubjectAccessReview") {
         auto* asked = static_cast<authorization::LocalSubjectAccessReview*>(message);
-        judge(authorizer, user_of(asked->spec()), asked);
+        co_await judge(authorizer, user_of(asked->spec()), asked);
     } else if (kind == "SelfSubjectRulesReview") {
         auto* asked = static_cast<authorization::SelfSubjectRulesReview*>(message);
         if (asked->spec().namespace_().empty())

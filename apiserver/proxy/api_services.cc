@@ -83,12 +83,12 @@ class ApiServices::Watch final : public ObjectCache::Subscriber {
 };
 
 ApiServices::ApiServices(base::Loop& loop, Registry& registry, ProxyClients& clients,
-                         bool writes_status)
+                         bool writes_status, FrontProxyOptions front_proxy)
     : Controller("apiservice-availability", loop, 4),
       registry_(registry),
       clients_(clients),
       writes_status_(writes_status),
-      front_proxy_(registry),
+      front_proxy_(registry, std::move(front_proxy)),
       cache_(registry.caches().of(resource())) {
     for (const auto* watched :
          {&resource(), &api::resource_of<Service>(), &api::resource_of<EndpointSlice>()})
@@ -288,11 +288,7 @@ base::Result<std::shared_ptr<net::HttpClient>> ApiServices::client_of(const APIS
     tls.skip_verify = service.spec().insecureskiptlsverify();
     if (!service.spec().cabundle().empty())
         tls.ca = net::PemSource::from_text(service.spec().cabundle());
-    const auto& identity = front_proxy_.identity();
-    if (!identity.certificate.empty()) {
-        tls.certificate = net::PemSource::from_text(identity.certificate);
-        tls.key = net::PemSource::from_text(identity.key);
-    }
+    front_proxy_.present(&tls);
     return clients_.find(endpoint, tls);
 }
 
@@ -320,6 +316,7 @@ base::Task<void> ApiServices::pass_on(std::shared_ptr<RequestContext> context,
     passage.client = std::move(*client);
     passage.target = std::move(target);
     passage.rejects_redirects = true;
+    passage.front_proxy = &front_proxy_.options();
     add_user(context->user, &passage.headers);
     const bool is_stream =
         context->info.verb == "watch" || !net::wanted_upgrade(exchange->request()).empty();
@@ -333,19 +330,19 @@ base::Task<void> ApiServices::pass_on(std::shared_ptr<RequestContext> context,
     co_return base::Status();
 }
 
-base::Result<std::shared_ptr<net::HttpClient>> ApiServices::route(net::Request* request,
-                                                                  const User& user) {
-    TRY(const auto info, parse_request(request->method, request->target));
-    TRY_VOID(registry_.authorizer().check(user, access_request(info)));
+base::Task<std::shared_ptr<net::HttpClient>> ApiServices::route(net::Request* request, User user) {
+    CO_TRY(const auto info, parse_request(request->method, request->target));
+    CO_TRY_VOID(co_await registry_.authorizer().check(user, access_request(info)));
     const auto service = find(info.path);
-    if (service == nullptr) return api::no_such_path();
+    if (service == nullptr) co_return api::no_such_path();
     if (!is_available(*service))
-        return api::service_unavailable("the server is currently unable to handle the request");
+        co_return api::service_unavailable("the server is currently unable to handle the request");
     auto client = client_of(*service);
     if (!client)
-        return api::service_unavailable("error trying to reach service: " + client.error().message);
+        co_return api::service_unavailable("error trying to reach service: " +
+                                           client.error().message);
     add_user(user, &request->headers);
-    return client;
+    co_return client;
 }
 
 }  // namespace apiserver

@@ -42,7 +42,8 @@ class ApiServices final : public api::Controller {
   public:
     // `registry` and `clients` outlive it. Only one in a process `writes_status`: each write makes
     // all of them probe again.
-    ApiServices(base::Loop& loop, Registry& registry, ProxyClients& clients, bool writes_status);
+    ApiServices(base::Loop& loop, Registry& registry, ProxyClients& clients, bool writes_status,
+                FrontProxyOptions front_proxy);
     ~ApiServices() override;
 
     void start() override;
@@ -63,7 +64,7 @@ class ApiServices final : public api::Controller {
     // For components in this process: authorizes `request` as `user`, adds the front-proxy headers
     // and returns the client to send it with. NotFound unless an aggregated API server serves the
     // path; ServiceUnavailable while that server is down.
-    base::Result<std::shared_ptr<net::HttpClient>> route(net::Request* request, const User& user);
+    base::Task<std::shared_ptr<net::HttpClient>> route(net::Request* request, User user);
 
   private:
     // Tells of changes of a kind of objects.

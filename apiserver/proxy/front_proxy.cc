@@ -7,6 +7,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/cache/stored_object.h"
+#include "base/file.h"
 
 namespace apiserver {
 
@@ -27,44 +28,38 @@ bool ends_within(std::string_view certificate, std::chrono::hours time,
     return !info || info->not_after < now + time;
 }
 
-// The certificates of a PEM bundle that have not expired, each once.
-std::string still_good(std::string_view all, std::chrono::system_clock::time_point now) {
-    constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----";
-    constexpr std::string_view kEnd = "-----END CERTIFICATE-----";
-    std::string out;
-    for (;;) {
-        const auto begin = all.find(kBegin);
-        const auto end = all.find(kEnd, begin);
-        if (end == all.npos) return out;
-        const auto one = all.substr(begin, end + kEnd.size() - begin);
-        if (!ends_within(one, std::chrono::hours(0), now) && out.find(one) == out.npos) {
-            out += one;
-            out += '\n';
-        }
-        all.remove_prefix(end + kEnd.size());
-    }
-}
-
 // Adds `wanted` to a JSON list of strings. Text that is not such a list is replaced.
-void add_to_list(const char* wanted, std::string* text) {
+void add_to_list(const std::vector<std::string>& wanted, std::string* text) {
     boost::system::error_code ec;
     json::value list = json::parse(*text, ec);
     if (!list.is_array()) list.emplace_array();
-    if (std::ranges::count(list.get_array(), json::value(wanted)) > 0) return;
-    list.get_array().emplace_back(wanted);
+    for (const auto& one : wanted)
+        if (std::ranges::count(list.get_array(), json::value(one)) == 0)
+            list.get_array().emplace_back(one);
     *text = json::serialize(list);
 }
 
 // The entries of other API servers are kept, such as those of a kube-apiserver on the same store.
-void add_front_proxy(const std::string& authorities, api::core::ConfigMap* config) {
+void add_front_proxy(const std::string& authorities, const FrontProxyOptions& options,
+                     api::core::ConfigMap* config) {
     auto& data = *config->mutable_data();
-    data[kAuthorities] = still_good(data[kAuthorities] + "\n" + authorities, api::wall_now());
+    data[kAuthorities] =
+        unexpired_certificates(data[kAuthorities] + "\n" + authorities, api::wall_now());
+    if (!options.ca_file.empty()) {
+        add_to_list(options.allowed_names, &data["requestheader-allowed-names"]);
+        add_to_list(options.username_headers, &data["requestheader-username-headers"]);
+        add_to_list(options.group_headers, &data["requestheader-group-headers"]);
+        add_to_list(options.extra_prefixes, &data["requestheader-extra-headers-prefix"]);
+        if (!options.uid_headers.empty())
+            add_to_list(options.uid_headers, &data["requestheader-uid-headers"]);
+    }
+    if (!options.client_certificate.empty()) return;
     // An empty list allows every name.
     std::string& names = data["requestheader-allowed-names"];
-    if (names != "[]") add_to_list(kCommonName, &names);
-    add_to_list("X-Remote-User", &data["requestheader-username-headers"]);
-    add_to_list("X-Remote-Group", &data["requestheader-group-headers"]);
-    add_to_list("X-Remote-Extra-", &data["requestheader-extra-headers-prefix"]);
+    if (names != "[]") add_to_list({kCommonName}, &names);
+    add_to_list({"X-Remote-User"}, &data["requestheader-username-headers"]);
+    add_to_list({"X-Remote-Group"}, &data["requestheader-group-headers"]);
+    add_to_list({"X-Remote-Extra-"}, &data["requestheader-extra-headers-prefix"]);
 }
 
 // Of several servers that make one at the same time, the first one's counts.
@@ -108,6 +103,24 @@ base::Task<FrontProxyAuthority> read_or_make(kvstore::Client* store) {
 
 }  // namespace
 
+std::string unexpired_certificates(std::string_view all,
+                                   std::chrono::system_clock::time_point now) {
+    constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----";
+    constexpr std::string_view kEnd = "-----END CERTIFICATE-----";
+    std::string out;
+    for (;;) {
+        const auto begin = all.find(kBegin);
+        const auto end = all.find(kEnd, begin);
+        if (end == all.npos) return out;
+        const auto one = all.substr(begin, end + kEnd.size() - begin);
+        if (!ends_within(one, std::chrono::hours(0), now) && out.find(one) == out.npos) {
+            out += one;
+            out += '\n';
+        }
+        all.remove_prefix(end + kEnd.size());
+    }
+}
+
 std::string FrontProxyAuthority::to_json() const {
     return json::serialize(
         json::object{{"certificate", pair.certificate}, {"key", pair.key}, {"believed", believed}});
@@ -131,7 +144,7 @@ base::Result<FrontProxyAuthority> FrontProxyAuthority::make(
     FrontProxyAuthority out;
     TRY(out.pair, net::make_ca("front-proxy-ca"));
     out.believed = out.pair.certificate;
-    if (last != nullptr) out.believed += still_good(last->believed, now);
+    if (last != nullptr) out.believed += unexpired_certificates(last->believed, now);
     return out;
 }
 
@@ -139,7 +152,17 @@ bool FrontProxyAuthority::is_due(std::chrono::system_clock::time_point now) cons
     return ends_within(pair.certificate, 2 * kYear, now);
 }
 
+void FrontProxy::present(net::ClientTls* tls) const {
+    tls->certificate = {options_.client_certificate, identity_.certificate};
+    tls->key = {options_.client_key, identity_.key};
+}
+
 base::Task<void> FrontProxy::refresh() {
+    std::string configured;
+    if (!options_.ca_file.empty()) {
+        CO_TRY(configured, base::read_file(options_.ca_file));
+    }
+    if (!options_.client_certificate.empty()) co_return co_await publish(std::move(configured));
     CO_TRY(const auto authority, co_await read_or_make(&registry_.store()));
     const bool is_old = signed_by_ != authority.pair.certificate ||
                         ends_within(identity_.certificate, kYear / 2, api::wall_now());
@@ -150,12 +173,13 @@ base::Task<void> FrontProxy::refresh() {
         CO_TRY(identity_, net::issue_certificate(authority.pair, spec));
         signed_by_ = authority.pair.certificate;
     }
-    co_return co_await publish(authority.believed);
+    co_return co_await publish(configured + authority.believed);
 }
 
 // What else stands in the ConfigMap is made with it (registry/bootstrap.cc).
 base::Task<void> FrontProxy::publish(std::string believed) {
     using api::core::ConfigMap;
+    if (believed.empty()) co_return base::Status();
     const auto& resource = api::resource_of<ConfigMap>();
     const auto found = co_await registry_.get(resource, "kube-system", kConfigMap);
     // Without certificates of users there is none.
@@ -163,12 +187,13 @@ base::Task<void> FrontProxy::publish(std::string believed) {
     if (!found) co_return found.error();
     const auto config = api::as<ConfigMap>((*found)->object());
     ConfigMap merged = *config;
-    add_front_proxy(believed, &merged);
+    add_front_proxy(believed, options_, &merged);
     if (api::same(merged, *config)) co_return base::Status();
     Registry::Transform renew =
-        [believed](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
+        [this,
+         believed](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
         auto out = api::clone(current);
-        add_front_proxy(believed, static_cast<ConfigMap*>(out.get()));
+        add_front_proxy(believed, options_, static_cast<ConfigMap*>(out.get()));
         api::mutable_meta(out.get())->clear_resourceversion();
         return out;
     };

@@ -2,29 +2,37 @@
 // FrontProxy: by which certificate API servers behind this one know that a request comes from it,
 // and so believe who it says the user is. All API servers of a store share the authority that signs
 // these; it lies in the store, and is told to others in the ConfigMap
-// extension-apiserver-authentication. API loop.
+// extension-apiserver-authentication. --proxy-client-cert-file replaces that CA. API loop.
 
 #include <chrono>
 #include <string>
 
+#include "apiserver/auth/options.h"
 #include "apiserver/registry/registry.h"
 #include "net/pki.h"
+#include "net/tls.h"
 
 namespace apiserver {
 
+// The certificates of a PEM bundle that have not expired, each once.
+std::string unexpired_certificates(std::string_view all, std::chrono::system_clock::time_point now);
+
 class FrontProxy {
   public:
-    explicit FrontProxy(Registry& registry) : registry_(registry) {}
+    FrontProxy(Registry& registry, FrontProxyOptions options)
+        : registry_(registry), options_(std::move(options)) {}
 
     // Makes and renews what is due. To be called at the start, and now and then.
     base::Task<void> refresh();
-    // Empty until refresh() has succeeded.
-    const net::KeyPair& identity() const { return identity_; }
+    // Sets the client certificate. There may be none until refresh() has succeeded.
+    void present(net::ClientTls* tls) const;
+    const FrontProxyOptions& options() const { return options_; }
 
   private:
     base::Task<void> publish(std::string believed);
 
     Registry& registry_;
+    const FrontProxyOptions options_;
     net::KeyPair identity_;
     std::string signed_by_;
 };

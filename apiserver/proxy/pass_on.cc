@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "apiserver/auth/request_header.h"
 #include "apiserver/flow/phase.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/links.h"
@@ -27,6 +28,9 @@ net::Request request_to(net::Exchange& exchange, const Passage& passage) {
     out.method = exchange.method();
     out.target = passage.target;
     out.headers = passed_request_headers(exchange.request());
+    if (passage.front_proxy != nullptr)
+        for (const auto& [name, value] : std::exchange(out.headers, {}))
+            if (!is_identity_header(*passage.front_proxy, name)) out.headers.add(name, value);
     // Pages are read here.
     if (!passage.prefix.empty()) out.headers.remove("accept-encoding");
     for (const auto& [name, value] : passage.headers)

@@ -11,6 +11,8 @@
 
 namespace apiserver {
 
+struct FrontProxyOptions;
+
 struct Passage {
     std::shared_ptr<net::HttpClient> client;
     std::string target;    // path and query, as the other server knows them
@@ -20,6 +22,8 @@ struct Passage {
     std::string host;  // the other server's, as its redirects may say it
     // Respond with 502 instead of a redirect, which clients would follow with their credentials.
     bool rejects_redirects = false;
+    // If set, the identity headers that it names are removed from the client's request.
+    const FrontProxyOptions* front_proxy = nullptr;
     // Until the answer begins. It may take as long as it likes then.
     base::Millis patience = std::chrono::hours(24);
 };

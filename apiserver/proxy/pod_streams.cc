@@ -203,7 +203,7 @@ base::Task<void> handle_pod_stream(ApiServer& server, std::shared_ptr<RequestCon
         wanted_container = info.param("container");
     } else {
         // GET opens the same stream as POST, with any upgrade protocol.
-        CO_TRY_VOID(authorize_creation(server, *context));
+        CO_TRY_VOID(co_await authorize_creation(server, *context));
         CO_TRY(const auto options, co_await admit_connection(server, context));
         query = stream_query(options);
         if (const auto* name = options.if_contains("container"))

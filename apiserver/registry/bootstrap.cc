@@ -7,8 +7,10 @@
 #include "api/proto/rbac_v1.pb.h"
 #include "api/proto/scheduling_v1.pb.h"
 #include "api/status.h"
+#include "api/util.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/flow/defaults.h"
+#include "apiserver/proxy/front_proxy.h"
 #include "apiserver/registry/policy.h"
 #include "apiserver/server.h"
 #include "base/file.h"
@@ -91,9 +93,25 @@ base::Task<void> ensure_priority_classes(Registry& registry) {
 base::Task<void> ensure_service_range(Registry& registry) {
     auto range = std::make_shared<api::networking::ServiceCIDR>();
     range->mutable_metadata()->set_name("kubernetes");
-    range->mutable_spec()->add_cidrs(registry.admission().service_range.to_string());
-    co_return co_await ensure(registry, &api::resource_of<api::networking::ServiceCIDR>(), "",
-                              range);
+    for (const auto& one : registry.admission().service_ranges)
+        range->mutable_spec()->add_cidrs(one.to_string());
+    const auto& resource = api::resource_of<api::networking::ServiceCIDR>();
+    const auto stored = find(registry, *range);
+    if (!stored) co_return co_await ensure(registry, &resource, "", range);
+    // The only change that a ServiceCIDR allows: from single-stack to dual-stack.
+    const auto present = api::as<api::networking::ServiceCIDR>(stored->object());
+    if (range->spec().cidrs_size() != 2 || present->spec().cidrs_size() != 1 ||
+        present->spec().cidrs(0) != range->spec().cidrs(0))
+        co_return base::Status();
+    Registry::Transform add_family =
+        [range](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
+        auto out = api::clone(current);
+        *static_cast<api::networking::ServiceCIDR*>(out.get())->mutable_spec() = range->spec();
+        return out;
+    };
+    CO_TRY_VOID(co_await registry.update(resource, "", "kubernetes", "", std::move(add_family),
+                                         WriteContext::own()));
+    co_return base::Status();
 }
 
 base::Task<void> ensure_kubernetes_service(ApiServer& server) {
@@ -104,7 +122,7 @@ base::Task<void> ensure_kubernetes_service(ApiServer& server) {
     (*m->mutable_labels())["component"] = "apiserver";
     (*m->mutable_labels())["provider"] = "kubernetes";
     auto* spec = service->mutable_spec();
-    spec->set_clusterip(api::address_at(server.registry().admission().service_range, 0));
+    spec->set_clusterip(api::address_at(server.registry().admission().service_ranges[0], 0));
     auto* port = spec->add_ports();
     port->set_name("https");
     port->set_protocol("TCP");
@@ -127,7 +145,7 @@ base::Task<void> ensure_authentication_config(ApiServer& server) {
                                                        : base::Result<std::string>(source.pem));
             authorities += pem;
         }
-    if (authorities.empty()) co_return base::Status();
+    if (authorities.empty() && (!tls || tls->front_proxy_ca.empty())) co_return base::Status();
     auto config = std::make_shared<core::ConfigMap>();
     config->mutable_metadata()->set_name("extension-apiserver-authentication");
     config->mutable_metadata()->set_namespace_("kube-system");
@@ -135,6 +153,10 @@ base::Task<void> ensure_authentication_config(ApiServer& server) {
     if (stored) {
         const auto present = api::as<core::ConfigMap>(stored->object());
         const auto it = present->data().find(kClientAuthority);
+        // kube-apiserver would add its CAs again. Without one, a retired CA must disappear.
+        CO_TRY(const bool is_shared, co_await has_kube_apiserver(server.registry().store()));
+        if (is_shared && it != present->data().end())
+            authorities = unexpired_certificates(it->second + authorities, api::wall_now());
         if (it != present->data().end() && it->second == authorities) co_return base::Status();
         Registry::Transform renew =
             [authorities](

@@ -7,6 +7,7 @@
 #include <charconv>
 #include <map>
 
+#include "api/codec/envelope.h"
 #include "api/proto/core_v1_service.pb.h"
 #include "api/proto/discovery_v1.pb.h"
 #include "api/status.h"
@@ -40,7 +41,36 @@ void take_content(const api::Message& from, api::Message* to) {
         (*m->mutable_labels())[key] = value;
 }
 
+base::Task<etcdserverpb::RangeResponse> read_leases(kvstore::Client& store) {
+    etcdserverpb::RangeRequest request;
+    request.set_key(std::string(kPrefix));
+    std::string end(kPrefix);
+    end.back() = '0';  // follows '/'
+    request.set_range_end(std::move(end));
+    return store.range(std::move(request));
+}
+
+// kube-apiserver reads only the values of the leases, and Coxswain only their keys.
+std::string lease_value(const std::string& address) {
+    core::Endpoints value;
+    value.add_subsets()->add_addresses()->set_ip(address);
+    return api::encode_envelope({"v1", "Endpoints"}, value);
+}
+
+// Its key is an address, and ours is address:port, which for IPv6 may look like an address too.
+// Earlier releases wrote no value.
+bool is_of_kube_apiserver(const mvccpb::KeyValue& lease) {
+    const std::string name = lease.key().substr(kPrefix.size());
+    return !lease.value().empty() && is_reachable(name) &&
+           lease.value() != lease_value(name.substr(0, name.rfind(':')));
+}
+
 }  // namespace
+
+base::Task<bool> has_kube_apiserver(kvstore::Client& store) {
+    CO_TRY(const auto leases, co_await read_leases(store));
+    co_return std::ranges::any_of(leases.kvs(), is_of_kube_apiserver);
+}
 
 MasterEndpoints::MasterEndpoints(Registry& registry, std::string address, std::uint16_t port)
     : registry_(registry), address_(std::move(address)), port_(port) {}
@@ -58,6 +88,7 @@ base::Task<void> MasterEndpoints::renew() {
     CO_TRY(const auto granted, co_await store.lease_grant(std::move(request)));
     etcdserverpb::PutRequest put;
     put.set_key(fmt::format("{}{}:{}", kPrefix, address_, port_));
+    put.set_value(lease_value(address_));
     put.set_lease(granted.id());
     CO_TRY_VOID(co_await store.put(std::move(put)));
     lease_ = granted.id();
@@ -65,16 +96,15 @@ base::Task<void> MasterEndpoints::renew() {
 }
 
 base::Task<std::vector<MasterEndpoints::Master>> MasterEndpoints::living() {
-    etcdserverpb::RangeRequest request;
-    request.set_key(std::string(kPrefix));
-    std::string end(kPrefix);
-    end.back() = '0';  // follows '/'
-    request.set_range_end(std::move(end));
-    request.set_keys_only(true);
-    CO_TRY(const auto found, co_await registry_.store().range(std::move(request)));
+    CO_TRY(const auto found, co_await read_leases(registry_.store()));
     std::vector<Master> out;
     for (const auto& kv : found.kvs()) {
         const std::string_view text = std::string_view(kv.key()).substr(kPrefix.size());
+        // kube-apiserver expects all servers to have the same port.
+        if (is_of_kube_apiserver(kv)) {
+            out.push_back({std::string(text), port_});
+            continue;
+        }
         const auto colon = text.rfind(':');
         if (colon == text.npos) continue;
         Master master{std::string(text.substr(0, colon)), 0};
@@ -136,7 +166,8 @@ base::Task<void> MasterEndpoints::write_slices(std::vector<Master> masters) {
     registry_.caches().of(resource).for_each(
         resource.storage_key(kNamespace, std::string(kName) + "-"), [&](const CachedPtr& cached) {
             const std::string name = api::meta_of(*cached->object()).name();
-            if (!slices.contains(name)) left.push_back(name);
+            if (!slices.contains(name) && cached->label("kubernetes.io/service-name") == kName)
+                left.push_back(name);
             return true;
         });
     for (const auto& name : left) {
@@ -152,6 +183,7 @@ base::Task<void> MasterEndpoints::write(std::vector<Master> masters) {
     std::sort(masters.begin(), masters.end(), [](const Master& a, const Master& b) {
         return std::tie(a.port, a.address) < std::tie(b.port, b.address);
     });
+    masters.erase(std::unique(masters.begin(), masters.end()), masters.end());
     auto endpoints = std::make_shared<core::Endpoints>();
     endpoints->mutable_metadata()->set_name(kName);
     endpoints->mutable_metadata()->set_namespace_(kNamespace);

@@ -11,6 +11,9 @@
 
 namespace apiserver {
 
+// Whether a kube-apiserver is serving this datastore, as during a migration.
+base::Task<bool> has_kube_apiserver(kvstore::Client& store);
+
 class MasterEndpoints {
   public:
     // How often publish() wants to be called; a server that has not been for three times as long is
@@ -28,6 +31,7 @@ class MasterEndpoints {
     struct Master {
         std::string address;
         std::uint16_t port = 0;
+        bool operator==(const Master&) const = default;
     };
     base::Task<void> renew();
     base::Task<std::vector<Master>> living();

@@ -7,6 +7,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
+#include "apiserver/admission/node_ports.h"
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/custom/converter.h"
@@ -32,7 +33,6 @@ namespace pb = etcdserverpb;
 namespace {
 
 constexpr int kNameAttempts = 8;
-constexpr std::int64_t kEventTtlSeconds = 3600;
 constexpr base::Millis kEventLeaseShare{300'000};
 // generateName: what remains of the 63 characters of a name beside the random part.
 constexpr std::size_t kMaxGeneratedBase = 58;
@@ -164,13 +164,15 @@ base::Task<CachedPtr> Registry::read_store(const api::ResourceInfo& resource, st
 }
 
 base::Task<std::int64_t> Registry::event_lease() {
+    if (event_ttl_ <= base::Millis(0)) co_return std::int64_t{0};
     const auto at = std::chrono::steady_clock::now();
     if (lease_id_ != 0 && at < lease_renew_at_) co_return lease_id_;
     pb::LeaseGrantRequest request;
-    request.set_ttl(kEventTtlSeconds + kEventLeaseShare.count() / 1000);
+    const base::Millis share = std::min(kEventLeaseShare, event_ttl_ / 12);
+    request.set_ttl(std::chrono::ceil<std::chrono::seconds>(event_ttl_ + share).count());
     CO_TRY(auto granted, co_await store_.lease_grant(std::move(request)));
     lease_id_ = granted.id();
-    lease_renew_at_ = at + kEventLeaseShare;
+    lease_renew_at_ = at + share;
     co_return lease_id_;
 }
 
@@ -233,11 +235,13 @@ base::Task<bool> Registry::erase(const api::ResourceInfo& resource, std::string 
     txn.add_success()->mutable_request_delete_range()->set_key(key);
     // At once, so that who makes it anew finds its address free. A transaction takes only so many.
     constexpr int kAtOnce = 100;
+    Reserved freed;
     while (!held.empty() && txn.success_size() < kAtOnce)
         txn.add_success()->mutable_request_delete_range()->set_key(
-            held.extract(held.begin()).value());
+            *freed.insert(held.extract(held.begin())).position);
     CO_TRY(const auto erased, co_await commit(resource, std::move(key), std::move(txn), at_revision,
                                               std::move(term), found));
+    if (erased && !freed.empty()) (void)co_await release_in_bitmap(store_, std::move(freed));
     if (erased) co_await admission_->release(std::move(held), nullptr);
     co_return erased.has_value();
 }

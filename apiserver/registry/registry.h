@@ -75,6 +75,9 @@ class Registry {
     kvstore::Client& store() { return store_; }
     Admission& admission() { return *admission_; }
     const Authorizer& authorizer() const { return *authorizer_; }
+    Authorizer& authorizer() { return *authorizer_; }
+    // How long Events are kept after their last write. 0: for ever.
+    void set_event_ttl(base::Millis ttl) { event_ttl_ = ttl; }
     Converter& converter() { return *converter_; }
 
     // The object as of now (not older than any write acknowledged before the call). NotFound.
@@ -160,6 +163,7 @@ class Registry {
     // an event.
     std::int64_t lease_id_ = 0;
     base::SteadyTime lease_renew_at_{};
+    base::Millis event_ttl_ = std::chrono::hours(1);
 };
 
 }  // namespace apiserver

@@ -85,21 +85,6 @@ bool is_in(const Requirement& r, const core::PersistentVolumeClaim& claim) {
                          claim.status().modifyvolumestatus().targetvolumeattributesclassname()});
 }
 
-bool is_in_scope(const core::ResourceQuotaSpec& quota, const api::Message& object) {
-    std::vector<Requirement> wanted(quota.scopeselector().matchexpressions().begin(),
-                                    quota.scopeselector().matchexpressions().end());
-    for (const auto& scope : quota.scopes()) {
-        wanted.emplace_back().set_scopename(scope);
-        wanted.back().set_operator_("Exists");
-    }
-    return std::ranges::all_of(wanted, [&](const Requirement& r) {
-        if (object.GetDescriptor() == core::Pod::descriptor())
-            return is_in(r, api::as<core::Pod>(object));
-        return object.GetDescriptor() == core::PersistentVolumeClaim::descriptor() &&
-               is_in(r, api::as<core::PersistentVolumeClaim>(object));
-    });
-}
-
 // --- what objects take
 
 // A pod that has ended, or should have, takes nothing any more.
@@ -167,7 +152,23 @@ std::string count_name(const api::ResourceInfo& resource) {
     return fmt::format("count/{}", resource.qualified());
 }
 
-// By all names that a quota may have for it.
+}  // namespace
+
+bool is_in_scope(const core::ResourceQuotaSpec& quota, const api::Message& object) {
+    std::vector<Requirement> wanted(quota.scopeselector().matchexpressions().begin(),
+                                    quota.scopeselector().matchexpressions().end());
+    for (const auto& scope : quota.scopes()) {
+        wanted.emplace_back().set_scopename(scope);
+        wanted.back().set_operator_("Exists");
+    }
+    return std::ranges::all_of(wanted, [&](const Requirement& r) {
+        if (object.GetDescriptor() == core::Pod::descriptor())
+            return is_in(r, api::as<core::Pod>(object));
+        return object.GetDescriptor() == core::PersistentVolumeClaim::descriptor() &&
+               is_in(r, api::as<core::PersistentVolumeClaim>(object));
+    });
+}
+
 QuotaAmounts all_usage(const api::ResourceInfo& resource, const api::Message& object,
                        std::chrono::system_clock::time_point now) {
     QuotaAmounts out{{count_name(resource), api::Quantity::of(1)}};
@@ -186,8 +187,6 @@ QuotaAmounts all_usage(const api::ResourceInfo& resource, const api::Message& ob
         add_devices(api::as<dra::ResourceClaim>(object).spec().devices(), &out);
     return out;
 }
-
-}  // namespace
 
 QuotaAmounts quota_usage(const core::ResourceQuota& quota, const api::ResourceInfo& resource,
                          const api::Message& object, std::chrono::system_clock::time_point now) {

@@ -14,12 +14,19 @@
 namespace k8s::io::api::core::v1 {
 class PodSpec;
 class ResourceQuota;
+class ResourceQuotaSpec;
 }  // namespace k8s::io::api::core::v1
 
 namespace kinds {
 
 // By the names of spec.hard.
 using QuotaAmounts = std::map<std::string, api::Quantity>;
+
+// Whether the object matches all scopes of the quota.
+bool is_in_scope(const api::core::ResourceQuotaSpec& quota, const api::Message& object);
+// What the object uses, by every name that a quota may have for it.
+QuotaAmounts all_usage(const api::ResourceInfo& resource, const api::Message& object,
+                       std::chrono::system_clock::time_point now);
 
 // What `object` takes of the quota: of what that limits, and where it is in its scopes.
 QuotaAmounts quota_usage(const api::core::ResourceQuota& quota, const api::ResourceInfo& resource,

@@ -103,11 +103,11 @@ void keep_addresses(Spec* spec, const Spec& before) {
             spec->set_ipfamilypolicy(before.ipfamilypolicy());
     }
     // Of both families of before, one is enough now.
-    if (spec->ipfamilypolicy() == "SingleStack" && before.ipfamilypolicy() != "SingleStack" &&
-        std::ranges::equal(spec->clusterips(), before.clusterips()) &&
-        std::ranges::equal(spec->ipfamilies(), before.ipfamilies())) {
-        keep_first(spec->mutable_clusterips());
-        keep_first(spec->mutable_ipfamilies());
+    if (spec->ipfamilypolicy() == "SingleStack") {
+        if (std::ranges::equal(spec->clusterips(), before.clusterips()))
+            keep_first(spec->mutable_clusterips());
+        if (std::ranges::equal(spec->ipfamilies(), before.ipfamilies()))
+            keep_first(spec->mutable_ipfamilies());
     }
     if (!has_address(*spec) && has_address(before) && same_ips) {
         spec->clear_clusterip();
@@ -162,32 +162,49 @@ void check_service_addresses(const Spec& spec, const Place& at) {
         check_single_stack(spec, at);
 }
 
-void settle_families(Spec* spec, const Place& at) {
-    const List& ips = spec->clusterips();
-    List* families = spec->mutable_ipfamilies();
-    for (int i = families->size(); i < ips.size() && !is_headless(*spec); ++i) {
-        if (is_ipv6(ips[i]))
-            (at / "clusterIPs")[i].invalid_json(shown_or_null(ips),
-                                                "IPv6 is not configured on this cluster");
-        *families->Add() = "IPv4";
-    }
-    // Who makes a service's endpoints himself may have some of either family.
+void settle_families(Spec* spec, const std::vector<api::AddressRange>& ranges, const Place& at) {
+    const auto is_configured = [&](const std::string& family) {
+        return family == ranges.front().family() || family == ranges.back().family();
+    };
+    // Endpoints that the user manages may be of either family.
     const bool is_free = is_headless(*spec) && spec->selector().empty();
     if (!spec->has_ipfamilypolicy())
         spec->set_ipfamilypolicy(is_free ? "RequireDualStack" : "SingleStack");
-    if (families->empty()) *families->Add() = "IPv4";
     const std::string& policy = spec->ipfamilypolicy();
-    if (is_free) {
-        if (families->size() == 1 && policy != "SingleStack")
-            *families->Add() = (*families)[0] == "IPv4" ? "IPv6" : "IPv4";
+    if (policy == "SingleStack") check_single_stack(*spec, at);
+    const List& ips = spec->clusterips();
+    List* families = spec->mutable_ipfamilies();
+    for (int i = families->size(); i < ips.size() && !is_headless(*spec); ++i) {
+        const std::string family = is_ipv6(ips[i]) ? "IPv6" : "IPv4";
+        if (!is_configured(family))
+            (at / "clusterIPs")[i].invalid_json(shown_or_null(ips),
+                                                family + " is not configured on this cluster");
+        *families->Add() = family;
+    }
+    if (!at.errors()->empty()) return;
+    if (families->empty()) *families->Add() = ranges.front().family();
+    if (is_free || ranges.size() == 2) {
+        const char* other = (*families)[0] == "IPv4" ? "IPv6" : "IPv4";
+        if (families->size() == 1 && policy != "SingleStack") *families->Add() = other;
         return;
     }
     if (policy == "RequireDualStack")
         (at / "ipFamilyPolicy")
             .invalid(policy, "this cluster is not configured for dual-stack services");
     for (int i = 0; i < families->size(); ++i)
-        if ((*families)[i] == "IPv6")
-            (at / "ipFamilies")[i].invalid("IPv6", "not configured on this cluster");
+        if (!is_configured((*families)[i]))
+            (at / "ipFamilies")[i].invalid((*families)[i], "not configured on this cluster");
+}
+
+void check_released_family(const Spec& now, const Spec& before, const Place& at) {
+    const auto check = [&](const List& has, const List& had, const std::string& what) {
+        if (now.ipfamilypolicy() != "SingleStack" && has.size() == 1 && had.size() > 1)
+            (at / "ipFamilyPolicy")
+                .invalid(now.ipfamilypolicy(),
+                         "must be 'SingleStack' to release the secondary " + what);
+    };
+    check(now.clusterips(), before.clusterips(), "cluster IP");
+    check(now.ipfamilies(), before.ipfamilies(), "IP family");
 }
 
 void check_address_changes(const Spec& now, const Spec& before, const Place& at) {

@@ -2,6 +2,7 @@
 // The addresses of services: clusterIP and clusterIPs, which say the same twice, and their
 // families; which ports they have on nodes. Pure.
 
+#include "api/address_range.h"
 #include "api/v1.h"
 #include "kinds/place.h"
 
@@ -25,9 +26,13 @@ void match_addresses(api::core::ServiceSpec* spec, const api::core::ServiceSpec*
 // `at`: the spec, everywhere. Of a service that has none.
 void check_no_addresses(const api::core::ServiceSpec& spec, const Place& at);
 void check_service_addresses(const api::core::ServiceSpec& spec, const Place& at);
-// Of which families they are. The cluster has IPv4 alone: what is left out is filled in, and what
-// it has not is refused.
-void settle_families(api::core::ServiceSpec* spec, const Place& at);
+// Fills in ipFamilyPolicy and ipFamilies, and rejects a family that the cluster does not have.
+// `ranges` is --service-cluster-ip-range.
+void settle_families(api::core::ServiceSpec* spec, const std::vector<api::AddressRange>& ranges,
+                     const Place& at);
+// An update may drop the secondary family only together with the dual-stack policy.
+void check_released_family(const api::core::ServiceSpec& now, const api::core::ServiceSpec& before,
+                           const Place& at);
 void check_address_changes(const api::core::ServiceSpec& now, const api::core::ServiceSpec& before,
                            const Place& at);
 

@@ -26,6 +26,7 @@ struct AccessQuestion {
 struct AccessAnswer {
     bool allowed = false;
     std::string reason;
+    std::string error = {};  // why an authorizer failed
     bool operator==(const AccessAnswer&) const = default;
 };
 using AccessJudge = std::function<AccessAnswer(const AccessQuestion&)>;

@@ -91,10 +91,10 @@ constexpr Function kFunctions[] = {
      [](Arguments args) -> Value { return Decision::get(args[0]).allowed; }},
     {"(kubernetes.authorization.Decision).reason(): string",
      [](Arguments args) -> Value { return Decision::get(args[0]).reason; }},
-    // Who is asked here always has an answer.
     {"(kubernetes.authorization.Decision).errored(): bool",
-     [](Arguments) -> Value { return false; }},
-    {"(kubernetes.authorization.Decision).error(): string", [](Arguments) -> Value { return ""; }},
+     [](Arguments args) -> Value { return !Decision::get(args[0]).error.empty(); }},
+    {"(kubernetes.authorization.Decision).error(): string",
+     [](Arguments args) -> Value { return Decision::get(args[0]).error; }},
 };
 
 }  // namespace

@@ -42,8 +42,10 @@ subjects: [{kind: User, name: bob}]
 
     // "name uid groups… key=value…", or why not.
     std::string become(const net::Headers& headers) {
-        const auto user = impersonate(rbac_, {"bob", "", {"system:authenticated"}}, headers);
-        if (!user) return error_of(user);
+        AccessChecks checks(authorizer_);
+        const auto result = impersonate(checks, {"bob", "", {"system:authenticated"}}, {}, headers);
+        if (!result) return error_of(result);
+        const User* user = &result->user;
         std::string out = user->name + " " + user->uid;
         for (const auto& group : user->groups)
             out += " " + group;
@@ -52,7 +54,7 @@ subjects: [{kind: User, name: bob}]
         return out;
     }
 
-    RbacAuthorizer rbac_{caches_};
+    Authorizer authorizer_{caches_};
 };
 
 TEST_F(ImpersonationTest, WithoutHeadersOneIsOneself) {

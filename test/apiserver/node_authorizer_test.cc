@@ -61,7 +61,7 @@ class NodeTest : public ObjectTest {
         }
         if (words.size() > 3) request.field_selector = words[3];
         const User user{"system:node:" + node, "", {"system:nodes", "system:authenticated"}};
-        const auto decision = authorizer_.authorize(user, request);
+        const auto decision = *authorizer_.decide(user, request);
         return decision.allowed ? "yes" : "no: " + decision.reason;
     }
 
@@ -133,7 +133,7 @@ TEST_F(NodeTest, SomebodyOfTheGroupWithoutANameMayNothing) {
     AccessRequest request;
     request.verb = "list";
     request.resource = "services";
-    EXPECT_FALSE(authorizer_.authorize({"eve", "", {"system:nodes"}}, request).allowed);
+    EXPECT_FALSE(authorizer_.decide({"eve", "", {"system:nodes"}}, request)->allowed);
 }
 
 TEST_F(NodeTest, MakesMirrorPodsOnly) {

@@ -33,7 +33,9 @@ class RbacTest : public testing::Test {
     // Why bob may not write it; "" when he may.
     std::string refusal(const std::string& yaml, const std::string& old = "") {
         const auto before = old.empty() ? nullptr : object(old);
-        const auto judged = rbac_.confirm_no_escalation(bob_, *object(yaml), before.get());
+        const auto judged = rbac_.confirm_no_escalation(
+            bob_, *object(yaml), before.get(),
+            [&](const auto& r) { return rbac_.authorize(bob_, r).allowed; });
         return judged ? "" : judged.error().message;
     }
 

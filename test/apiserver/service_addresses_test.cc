@@ -92,7 +92,7 @@ std::string service(const std::string& name, const std::string& more = "") {
 
 // Rule C879.
 TEST_F(RegistryTest, ARangeGivesEachAddressOnceAndThenNone) {
-    registry_.admission().service_range = *api::parse_range("10.5.0.8/29");
+    registry_.admission().service_ranges = *api::parse_ranges("10.5.0.8/29");
     EXPECT_HAS(create("Service", service("first", R"("clusterIP":"10.5.0.9",)")), "10.5.0.9");
     sync();
     for (int i = 0; i < 5; ++i) {
@@ -164,10 +164,11 @@ TEST_F(RegistryTest, NothingIsSentToTheAddressesOfHollowPods) {
 }
 
 TEST(ServiceRange, IsANetworkOfAUsualSize) {
-    for (const char* wrong :
-         {"", "10.0.0.0", "10.0.0.1/24", "10.0.0.0/30", "10.0.0.0/8", "fd00::/108", "10.0.0.0/x"})
+    for (const char* wrong : {"", "10.0.0.0", "10.0.0.0/24,", "10.0.0.0/30",
+                              "10.0.0.0/24,10.1.0.0/24", "fd00::/63", "10.0.0.0/x"})
         EXPECT_FALSE(api::parse_range(wrong)) << wrong;
     EXPECT_EQ(api::address_at(*api::parse_range("10.0.0.0/24"), 0), "10.0.0.1");
+    EXPECT_EQ(api::address_at(*api::parse_range("fd00::/64,10.0.0.0/8"), 65535), "fd00::1:0");
 }
 
 TEST(ServiceRange, TheFirstAddressesAreTriedLast) {

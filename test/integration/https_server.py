@@ -28,7 +28,7 @@ class Json(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def serve(handler, service):
+def serve(handler, service, client_ca=None):
     """As localhost and as SERVICE. Answers its port and its certificate, as a caBundle wants it."""
     port = free_port()
     key, cert = pathlib.Path(scratch()) / "hook.key", pathlib.Path(scratch()) / "hook.crt"
@@ -36,6 +36,9 @@ def serve(handler, service):
         "-subj", "/CN=hook", "-addext", f"subjectAltName=DNS:localhost,DNS:{service},IP:127.0.0.1")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(cert, key)
+    if client_ca:
+        tls.verify_mode = ssl.CERT_OPTIONAL
+        tls.load_verify_locations(client_ca)
     server = http.server.ThreadingHTTPServer(("127.0.0.1", port), handler)
     server.daemon_threads = True
     server.handle_error = lambda *_: None  # clients that gave up

@@ -50,6 +50,147 @@ void add_kubelet_flags(CLI::App& app, ApiConfig& c) {
             CLI::IsMember({"InternalIP", "ExternalIP", "Hostname", "InternalDNS", "ExternalDNS"}));
 }
 
+// A comma-separated list. An empty value, as in --requestheader-allowed-names="", is an empty list.
+void list_flag(CLI::App& app, const std::string& name, std::vector<std::string>& value,
+               const std::string& help) {
+    const auto read = [&value](const std::vector<std::string>& items) {
+        value = items;
+        std::erase(value, "");
+    };
+    app.add_option_function<std::vector<std::string>>("--" + name, read, help)
+        ->envname(variable_of(name))
+        ->delimiter(',');
+}
+
+void add_front_proxy_flags(CLI::App& app, apiserver::FrontProxyOptions& c) {
+    flag(app, "requestheader-client-ca-file", c.ca_file,
+         "CA file (PEM) for authenticating proxies, which name the user in request headers.");
+    list_flag(app, "requestheader-allowed-names", c.allowed_names,
+              "Common names that a proxy's certificate may have. Default: any.");
+    list_flag(app, "requestheader-username-headers", c.username_headers,
+              "Headers with the username, usually X-Remote-User.");
+    list_flag(app, "requestheader-uid-headers", c.uid_headers,
+              "Headers with the user's UID, usually X-Remote-Uid.");
+    list_flag(app, "requestheader-group-headers", c.group_headers,
+              "Headers with the user's groups, usually X-Remote-Group.");
+    list_flag(app, "requestheader-extra-headers-prefix", c.extra_prefixes,
+              "Prefixes of headers with the user's extra fields, usually X-Remote-Extra-.");
+    flag(app, "proxy-client-cert-file", c.client_certificate,
+         "Client certificate (PEM) for requests to aggregated API servers. Default: one from a CA "
+         "in the datastore.");
+    flag(app, "proxy-client-key-file", c.client_key,
+         "Private key (PEM) for --proxy-client-cert-file.");
+}
+
+void add_authentication_flags(CLI::App& app, apiserver::AuthenticationOptions& c) {
+    flag(app, "authentication-config", c.config_file,
+         "AuthenticationConfiguration file with JWT issuers and anonymous paths. It is reloaded "
+         "when it changes.");
+    flag(app, "oidc-issuer-url", c.oidc.issuer_url, "HTTPS URL of an OpenID Connect issuer.");
+    flag(app, "oidc-client-id", c.oidc.client_id, "Audience that ID tokens must have.");
+    flag(app, "oidc-ca-file", c.oidc.ca_file,
+         "CA file (PEM) that verifies the issuer. Default: the system's CAs.");
+    flag(app, "oidc-username-claim", c.oidc.username_claim, "Claim with the username.");
+    flag(app, "oidc-username-prefix", c.oidc.username_prefix,
+         "Prefix of usernames, or - for none. Default: the issuer URL and #, unless the claim is "
+         "email.");
+    flag(app, "oidc-groups-claim", c.oidc.groups_claim, "Claim with the user's groups.");
+    flag(app, "oidc-groups-prefix", c.oidc.groups_prefix, "Prefix of group names.");
+    list_flag(app, "oidc-signing-algs", c.oidc.signing_algorithms,
+              "Accepted signing algorithms. Default: RS256.");
+    flag(app, "oidc-required-claim", c.oidc.required_claims,
+         "Claim that ID tokens must have, as name=value. Repeat the flag for several.");
+    flag(app, "authentication-token-webhook-config-file", c.webhook_kubeconfig,
+         "Kubeconfig of a webhook that authenticates unknown bearer tokens.");
+    flag(app, "authentication-token-webhook-version", c.webhook_version,
+         "Version of the TokenReviews that the webhook receives: v1 or v1beta1.")
+        ->check(CLI::IsMember({"v1", "v1beta1"}));
+    duration_flag(app, "authentication-token-webhook-cache-ttl", c.webhook_cache_ttl,
+                  "How long the token webhook's responses are cached.", "2m");
+    toggle(app, "enable-bootstrap-token-auth", c.bootstrap_tokens,
+           "Accept bootstrap tokens, with which nodes join.");
+}
+
+void add_authorization_flags(CLI::App& app, apiserver::AuthorizationOptions& c) {
+    flag(app, "authorization-config", c.config_file,
+         "AuthorizationConfiguration file with the chain of authorizers. It is reloaded when it "
+         "changes.");
+    list_flag(app, "authorization-mode", c.modes,
+              "Authorizers in order: Node, RBAC, Webhook, AlwaysAllow or AlwaysDeny. Default: "
+              "Node,RBAC.");
+    flag(app, "authorization-webhook-config-file", c.webhook_kubeconfig,
+         "Kubeconfig of the webhook for --authorization-mode=Webhook.");
+    flag(app, "authorization-webhook-version", c.webhook_version,
+         "Version of the SubjectAccessReviews that the webhook receives: v1 or v1beta1.")
+        ->check(CLI::IsMember({"v1", "v1beta1"}));
+    duration_flag(app, "authorization-webhook-cache-authorized-ttl", c.authorized_ttl,
+                  "How long the webhook's responses that allow a request are cached.", "5m");
+    duration_flag(app, "authorization-webhook-cache-unauthorized-ttl", c.unauthorized_ttl,
+                  "How long the webhook's other responses are cached.", "30s");
+}
+
+void add_admission_flags(CLI::App& app, apiserver::AdmissionOptions& c) {
+    flag(app, "admission-control-config-file", c.config_file,
+         "AdmissionConfiguration file for PodSecurity, EventRateLimit, ResourceQuota and the "
+         "credentials for admission webhooks.");
+    flag(app, "service-node-port-range", c.node_port_range,
+         "Range of node ports, including both ends.");
+    flag(app, "default-not-ready-toleration-seconds", c.not_ready_toleration_seconds,
+         "Seconds that a pod without its own toleration stays on a node that is not ready.");
+    flag(app, "default-unreachable-toleration-seconds", c.unreachable_toleration_seconds,
+         "Seconds that a pod without its own toleration stays on an unreachable node.");
+    toggle(app, "allow-privileged", c.allow_privileged, "Allow privileged containers.");
+}
+
+void add_audit_webhook_flags(CLI::App& app, apiserver::audit::WebhookOptions& c) {
+    flag(app, "audit-webhook-config-file", c.kubeconfig,
+         "Kubeconfig of a webhook that receives audit events.");
+    app.add_option("--audit-webhook-mode",
+                   "Only batch is supported: no request waits for the webhook.")
+        ->envname(variable_of("audit-webhook-mode"))
+        ->check(CLI::IsMember({"batch"}));
+    duration_flag(app, "audit-webhook-initial-backoff", c.initial_backoff,
+                  "Delay before the first retry of a batch.", "10s");
+    flag(app, "audit-webhook-batch-buffer-size", c.buffer_events,
+         "Number of events that may wait. Further events are dropped.")
+        ->check(CLI::PositiveNumber);
+    flag(app, "audit-webhook-batch-max-size", c.batch_events,
+         "Maximum number of events in a batch.")
+        ->check(CLI::PositiveNumber);
+    duration_flag(app, "audit-webhook-batch-max-wait", c.max_wait,
+                  "How long an event waits for its batch to fill.", "30s");
+    toggle(app, "audit-webhook-batch-throttle-enable", c.throttle, "Limit the rate of batches.");
+    flag(app, "audit-webhook-batch-throttle-qps", c.batches_per_second,
+         "Average number of batches per second.")
+        ->check(CLI::PositiveNumber);
+    flag(app, "audit-webhook-batch-throttle-burst", c.burst, "Number of batches in a burst.")
+        ->check(CLI::PositiveNumber);
+    toggle(app, "audit-webhook-truncate-enabled", c.truncate,
+           "Limit the size of events and batches.");
+    flag(app, "audit-webhook-truncate-max-batch-size", c.max_batch_bytes,
+         "Size in bytes at which a batch is split.")
+        ->check(CLI::PositiveNumber);
+    flag(app, "audit-webhook-truncate-max-event-size", c.max_event_bytes,
+         "Size in bytes above which an event loses its request and response. If it is still "
+         "larger, it is dropped.")
+        ->check(CLI::PositiveNumber);
+}
+
+base::Status check_certificate_flags(const ApiConfig& c) {
+    if (!c.serving_certificate.empty() || !c.serving_key.empty()) {
+        TRY_VOID(check_file(c.serving_certificate, "--tls-cert-file"));
+        TRY_VOID(check_file(c.serving_key, "--tls-private-key-file"));
+    }
+    if (!c.etcd_certificate.empty() || !c.etcd_key.empty()) {
+        TRY_VOID(check_file(c.etcd_certificate, "--etcd-certfile"));
+        TRY_VOID(check_file(c.etcd_key, "--etcd-keyfile"));
+    }
+    TRY_VOID(check_file_if_said(c.etcd_ca, "--etcd-cafile"));
+    const auto& proxy = c.authentication.front_proxy;
+    TRY_VOID(check_file_if_said(proxy.ca_file, "--requestheader-client-ca-file"));
+    return check_pair(proxy.client_certificate, proxy.client_key, "--proxy-client");
+}
+
 std::size_t memory_limit_of(const std::string& text) {
     const auto limit = api::Quantity::parse(text);
     if (!limit || limit->as_double() < apiserver::flow::MemoryBudget::kMinLimit)
@@ -91,6 +232,10 @@ void add_flags(CLI::App& app, ApiConfig& c) {
          "Number of threads that serve API requests. 0 chooses 1 on up to three cores, and "
          "otherwise one less than the number of cores, at most 16.")
         ->check(CLI::Range(0, 256));
+    flag(app, "tls-cert-file", c.serving_certificate,
+         "Serving certificate (PEM) of the Kubernetes API. Default: --cert-file.");
+    flag(app, "tls-private-key-file", c.serving_key, "Private key (PEM) for --tls-cert-file.");
+    add_access_flags(app, c);
     add_audit_flags(app, c.audit);
     add_encryption_flags(app, c.encryption);
     add_flow_flags(app, c.flow);
@@ -104,13 +249,28 @@ void add_flags(CLI::App& app, ApiConfig& c) {
          "create pods without running controllers, disable ServiceAccount.")
         ->delimiter(',');
     flag(app, "service-cluster-ip-range", c.service_range,
-         "IPv4 CIDR for Service cluster IPs. It applies only when the cluster is created; after "
-         "that, the ServiceCIDR objects apply.");
+         "CIDR for Service cluster IPs, or an IPv4 and an IPv6 CIDR separated by a comma. The "
+         "first is the default family. In an existing cluster, addresses come from the ServiceCIDR "
+         "objects.");
     flag(app, "etcd-compaction-interval", c.compaction_interval,
          "Interval between datastore compactions, as a duration. Each discards the history that is "
          "older than one interval. 0 disables them.");
     add_kubelet_flags(app, c);
     add_token_flags(app, c);
+}
+
+void add_access_flags(CLI::App& app, ApiConfig& c) {
+    add_authentication_flags(app, c.authentication);
+    add_front_proxy_flags(app, c.authentication.front_proxy);
+    add_authorization_flags(app, c.authorization);
+    add_admission_flags(app, c.admission);
+    duration_flag(app, "event-ttl", c.event_ttl,
+                  "How long Events are kept after their last change. 0 keeps them.", "1h");
+    flag(app, "etcd-cafile", c.etcd_ca,
+         "CA file (PEM) that verifies an external datastore. Default: --ca-file.");
+    flag(app, "etcd-certfile", c.etcd_certificate,
+         "Client certificate (PEM) for an external datastore. Default: --client-cert-file.");
+    flag(app, "etcd-keyfile", c.etcd_key, "Private key (PEM) for --etcd-certfile.");
 }
 
 void add_encryption_flags(CLI::App& app, apiserver::encryption::Options& encryption) {
@@ -130,6 +290,7 @@ void add_audit_flags(CLI::App& app, apiserver::audit::Options& audit) {
          "Number of rotated audit logs to keep. 0 keeps all.");
     flag(app, "audit-log-maxage", audit.max_age_days,
          "Number of days to keep rotated audit logs. 0 means no limit.");
+    add_audit_webhook_flags(app, audit.webhook);
 }
 
 void add_flow_flags(CLI::App& app, apiserver::flow::Options& flow) {
@@ -170,6 +331,7 @@ base::Status check(const ApiConfig& c, bool insecure) {
     TRY_VOID(check_address(c.listen_api, "--listen-api", insecure));
     TRY_VOID(check_file_if_said(c.token_file, "--token-auth-file"));
     TRY_VOID(check_token_flags(c));
+    TRY_VOID(check_certificate_flags(c));
     TRY_VOID(check_kubelet_flags(c));
     if (auto range = api::parse_range(c.service_range); !range)
         return base::invalid_argument("--service-cluster-ip-range: " + range.error().message);

@@ -5,7 +5,9 @@
 #include <vector>
 
 #include "api/address_range.h"
+#include "apiserver/admission/options.h"
 #include "apiserver/audit/options.h"
+#include "apiserver/auth/options.h"
 #include "apiserver/encryption/options.h"
 #include "apiserver/flow/options.h"
 #include "base/result.h"
@@ -22,6 +24,16 @@ struct ApiConfig {
     std::string token_file;
     std::string client_ca;  // of users who have nothing to do with the store
     bool anonymous = true;
+    // Of the API port, and for --store. Empty: the process's own files.
+    std::string serving_certificate;
+    std::string serving_key;
+    std::string etcd_ca;
+    std::string etcd_certificate;
+    std::string etcd_key;
+    apiserver::AuthenticationOptions authentication;
+    apiserver::AuthorizationOptions authorization;
+    apiserver::AdmissionOptions admission;
+    std::chrono::milliseconds event_ttl = std::chrono::hours(1);
     unsigned workers = 0;  // 0: by the number of cores
     apiserver::audit::Options audit;
     apiserver::encryption::Options encryption;
@@ -46,6 +58,8 @@ struct ApiConfig {
 };
 
 void add_flags(CLI::App& app, ApiConfig& config);
+// External authentication and authorization, admission settings, and --etcd-*file.
+void add_access_flags(CLI::App& app, ApiConfig& config);
 // Those that begin with --audit-, by kube-apiserver's names.
 void add_audit_flags(CLI::App& app, apiserver::audit::Options& audit);
 void add_encryption_flags(CLI::App& app, apiserver::encryption::Options& encryption);

@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "api/codec/scalars.h"
+#include "apiserver/admission/config.h"
 #include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/server.h"
 #include "base/blocking.h"
@@ -64,7 +65,7 @@ apiserver::KubeletOptions kubelet_options(const Config& config) {
     if (!config.api.kubelet_certificate.empty()) {
         out.certificate = net::PemSource::from_file(config.api.kubelet_certificate);
         out.key = net::PemSource::from_file(config.api.kubelet_key);
-    } else if (!config.insecure) {
+    } else if (!config.insecure && !config.tls.certificate.empty()) {
         LOG_WARN("api",
                  "--kubelet-client-certificate is not set, so requests to kubelets present a "
                  "certificate that also has datastore access. A node that reports the datastore's "
@@ -80,6 +81,26 @@ apiserver::KubeletOptions kubelet_options(const Config& config) {
     return out;
 }
 
+net::ServerTls serving_tls(const Config& config) {
+    net::ServerTls out = config.tls.server(net::ClientAuth::kRequest, config.api.client_ca);
+    std::erase_if(out.client_ca, [](const auto& source) { return source.empty(); });
+    if (!config.api.serving_certificate.empty()) {
+        out.certificate.file = config.api.serving_certificate;
+        out.key.file = config.api.serving_key;
+    }
+    return out;
+}
+
+net::ClientTls datastore_tls(const Config& config) {
+    net::ClientTls out = config.tls.client();
+    if (!config.api.etcd_ca.empty()) out.ca.file = config.api.etcd_ca;
+    if (!config.api.etcd_certificate.empty()) {
+        out.certificate.file = config.api.etcd_certificate;
+        out.key.file = config.api.etcd_key;
+    }
+    return out;
+}
+
 base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     TRY(const net::Endpoint listen, net::Endpoint::parse(config.api.listen_api));
     apiserver::ApiServerOptions options;
@@ -90,8 +111,9 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     // Each node has two connections.
     options.http.max_connections = SIZE_MAX;
     options.http.max_percent_of_files = 60;
-    if (!config.insecure)
-        options.http.tls = config.tls.server(net::ClientAuth::kRequest, config.api.client_ca);
+    if (!config.insecure) options.http.tls = serving_tls(config);
+    if (options.http.tls && options.http.tls->certificate.empty())
+        return base::invalid_argument("--tls-cert-file or --cert-file is required");
     options.insecure = config.insecure;
     options.kubelets = kubelet_options(config);
     options.audit = config.api.audit;
@@ -108,7 +130,17 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     TRY(options.service_accounts, token_settings(config));
     options.enabled_admission = config.api.enabled_admission;
     options.disabled_admission = config.api.disabled_admission;
-    TRY(options.service_range, api::parse_range(config.api.service_range));
+    TRY(options.admission, apiserver::AdmissionConfig::read(config.api.admission));
+    options.authentication = config.api.authentication;
+    options.authorization = config.api.authorization;
+    options.event_ttl = config.api.event_ttl;
+    TRY(options.service_ranges, api::parse_ranges(config.api.service_range));
+    if (const auto ip = api::read_ip(options.advertise_address);
+        ip && ip->address.v4 != options.service_ranges[0].network.v4)
+        LOG_WARN("api",
+                 "pods cannot reach the kubernetes Service: --advertise-address {} is not of the "
+                 "first IP family of --service-cluster-ip-range",
+                 options.advertise_address);
     return options;
 }
 
@@ -144,7 +176,7 @@ struct ApiLoop {
                 TRY(net::Endpoint endpoint, net::Endpoint::parse(text, &secure));
                 options.endpoints.push_back(std::move(endpoint));
             }
-            if (!config.insecure && secure) options.tls = config.tls.client();
+            if (!config.insecure && secure) options.tls = datastore_tls(config);
             store = kvstore::make_remote_client(loop, std::move(options));
         }
         TRY(const base::Millis interval,

@@ -16,15 +16,11 @@ namespace {
 
 constexpr const char* kWithoutEffect = "Accepted and ignored";
 // What tests give and do not see the effect of.
-constexpr const char* kNoMatterToApiserver[] = {"allow-privileged",
-
-                                                "default-watch-cache-size",
+constexpr const char* kNoMatterToApiserver[] = {"default-watch-cache-size",
                                                 "delete-collection-workers",
                                                 "enable-aggregator-routing",
-                                                "enable-bootstrap-token-auth",
                                                 "enable-priority-and-fairness",
                                                 "endpoint-reconciler-type",
-                                                "event-ttl",
                                                 "feature-gates",
                                                 "kubelet-preferred-address-types",
                                                 "logging-format",
@@ -35,7 +31,6 @@ constexpr const char* kNoMatterToApiserver[] = {"allow-privileged",
                                                 "profiling",
                                                 "request-timeout",
                                                 "runtime-config",
-                                                "service-node-port-range",
                                                 "storage-backend",
                                                 "storage-media-type",
                                                 "v,-v",
@@ -119,16 +114,6 @@ base::Status use_certificates(Config* c, const std::string& directory) {
     return {};
 }
 
-base::Status check_known(const char* flag, const std::vector<std::string>& values,
-                         std::initializer_list<std::string_view> known) {
-    for (const auto& value : values)
-        if (std::ranges::find(known, value) == known.end())
-            return base::invalid_argument(
-                fmt::format("{}: {} is not supported; the supported values are {}", flag, value,
-                            fmt::join(known, ", ")));
-    return {};
-}
-
 }  // namespace
 
 void add_kube_apiserver_flags(CLI::App& app, Config& c, KubeApiserverFlags& f) {
@@ -153,8 +138,7 @@ void add_kube_apiserver_flags(CLI::App& app, Config& c, KubeApiserverFlags& f) {
     add_encryption_flags(app, c.api.encryption);
     toggle(app, "anonymous-auth", c.api.anonymous,
            "Treat requests without credentials as system:anonymous. If false, they are rejected.");
-    flag(app, "authorization-mode", f.authorization_modes,
-         "Authorization modes. Only RBAC and Node are accepted.");
+    add_access_flags(app, c.api);
     flag(app, "advertise-address", c.api.advertise_address,
          "IP address to publish in the endpoints of the kubernetes Service.");
     flag(app, "disable-admission-plugins", c.api.disabled_admission,
@@ -162,7 +146,7 @@ void add_kube_apiserver_flags(CLI::App& app, Config& c, KubeApiserverFlags& f) {
     flag(app, "enable-admission-plugins", c.api.enabled_admission,
          "Admission plugins to enable in addition to the defaults, by their kube-apiserver names.");
     flag(app, "service-cluster-ip-range", c.api.service_range,
-         "IPv4 CIDR for Service cluster IPs.");
+         "CIDR for Service cluster IPs, or one of each IP family.");
     flag(app, "service-account-issuer", c.api.service_account_issuers,
          "Issuer URL of service account tokens. If there are several, new tokens use the first and "
          "all are accepted.");
@@ -192,12 +176,13 @@ void add_kube_apiserver_flags(CLI::App& app, Config& c, KubeApiserverFlags& f) {
          "Also run the controllers, the scheduler and this many simulated nodes.")
         ->envname("COXSWAIN_HOLLOW_NODES")
         ->check(CLI::Range(0, 1000));
+    for (CLI::Option* option : app.get_options())
+        if (option->get_items_expected_max() == 1) option->take_last();
     ignore(app, kNoMatterToApiserver);
 }
 
 base::Status complete(Config* c, const KubeApiserverFlags& f) {
     if (c->store_endpoints.empty()) return base::invalid_argument("--etcd-servers is required");
-    TRY_VOID(check_known("--authorization-mode", f.authorization_modes, {"RBAC", "Node"}));
     const std::string host = f.bind_address == "localhost" ? "127.0.0.1" : f.bind_address;
     c->api.workers = 1;
     c->api.listen_api = net::Endpoint{host, static_cast<std::uint16_t>(f.secure_port)}.to_string();

@@ -12,7 +12,6 @@ struct KubeApiserverFlags {
     std::string cert_dir = "apiserver.local.config/certificates";
     std::string bind_address = "127.0.0.1";
     int secure_port = 6443;
-    std::vector<std::string> authorization_modes;
     // More than none: with controllers, a scheduler and so many hollow nodes.
     int hollow_nodes = 0;
 };

@@ -1,0 +1,146 @@
+#include "apiserver/admission/config.h"
+
+#include <filesystem>
+
+#include "api/names.h"
+#include "apiserver/admission/admission.h"
+#include "apiserver/admission/event_rate_limit.h"
+#include "apiserver/config/config_file.h"
+#include "apiserver/config/files.pb.h"
+#include "base/file.h"
+
+namespace apiserver {
+namespace {
+
+using kinds::Place;
+
+base::Result<kinds::SecurityStandard> read_standard(const std::string& mode,
+                                                    const std::string& level,
+                                                    const std::string& version) {
+    const auto parsed = kinds::parse_security_level(level.empty() ? "privileged" : level);
+    if (!parsed) return parsed.error().with_context("defaults." + mode);
+    const auto minor = kinds::parse_security_version(version.empty() ? "latest" : version);
+    if (!minor) return minor.error().with_context("defaults." + mode + "-version");
+    return kinds::SecurityStandard{*parsed, *minor};
+}
+
+base::Status read_pod_security(const std::string& text, PodSecurityConfig* out) {
+    files::PodSecurityConfiguration file;
+    TRY_VOID(parse_config(
+        text, config_versions("PodSecurityConfiguration", "pod-security.admission.config.k8s.io"),
+        &file));
+    const auto& defaults = file.defaults();
+    TRY(out->enforce, read_standard("enforce", defaults.enforce(), defaults.enforceversion()));
+    TRY(out->warn, read_standard("warn", defaults.warn(), defaults.warnversion()));
+    TRY(out->audit, read_standard("audit", defaults.audit(), defaults.auditversion()));
+    kinds::FieldErrors errors;
+    const auto names = [&](const char* field, const auto& list, Place::Rule rule) {
+        for (int i = 0; i < list.size(); ++i)
+            (Place("exemptions", &errors) / field)[i].needs(list[i], rule);
+        return std::set<std::string>(list.begin(), list.end());
+    };
+    const auto& exempt = file.exemptions();
+    out->exempt_users = names("usernames", exempt.usernames(), nullptr);
+    out->exempt_namespaces = names("namespaces", exempt.namespaces(), api::bad_dns1123_label);
+    out->exempt_runtime_classes =
+        names("runtimeClasses", exempt.runtimeclasses(), api::bad_dns1123_subdomain);
+    return first_error(errors);
+}
+
+base::Status read_event_limits(const std::string& text, AdmissionConfig* out) {
+    files::EventRateLimitConfiguration file;
+    TRY_VOID(
+        parse_config(text, {{"eventratelimit.admission.k8s.io/v1alpha1", "Configuration"}}, &file));
+    kinds::FieldErrors errors;
+    const Place at("limits", &errors);
+    if (file.limits().empty()) at.required();
+    for (int i = 0; i < file.limits_size(); ++i) {
+        const auto& limit = file.limits(i);
+        (at[i] / "type")
+            .needs_one_of(limit.type(), {"Server", "Namespace", "User", "SourceAndObject"});
+        (at[i] / "qps").is_positive(limit.qps());
+        (at[i] / "burst").is_positive(limit.burst());
+        (at[i] / "cacheSize").is_not_negative(limit.cachesize());
+    }
+    out->event_limiter = std::make_shared<EventRateLimiter>(file);
+    return first_error(errors);
+}
+
+base::Status read_limited_resources(const std::string& text, AdmissionConfig* out) {
+    auto file = std::make_shared<files::ResourceQuotaConfiguration>();
+    auto types = config_versions("Configuration", "resourcequota.admission.k8s.io");
+    types.front() = {"apiserver.config.k8s.io/v1", "ResourceQuotaConfiguration"};
+    TRY_VOID(parse_config(text, types, file.get()));
+    kinds::FieldErrors errors;
+    for (int i = 0; i < file->limitedresources_size(); ++i)
+        (Place("limitedResources", &errors)[i] / "resource")
+            .needs(file->limitedresources(i).resource());
+    out->quota = std::move(file);
+    return first_error(errors);
+}
+
+base::Status read_webhook_users(const std::string& text, api::KubeconfigUsers* out) {
+    files::WebhookAdmissionConfiguration file;
+    auto types = config_versions("WebhookAdmission");
+    types.front().kind = "WebhookAdmissionConfiguration";
+    TRY_VOID(parse_config(text, types, &file));
+    if (!file.staticmanifestsdir().empty())
+        return base::invalid_argument("staticManifestsDir is not supported");
+    if (file.kubeconfigfile().empty()) return {};
+    TRY(*out, api::read_kubeconfig_users(file.kubeconfigfile()));
+    return {};
+}
+
+base::Status read_plugin_config(const files::Plugin& plugin, AdmissionConfig* out) {
+    const std::string& name = plugin.name();
+    // It cannot be enabled, so its configuration would have no effect upstream either.
+    if (is_unimplemented_plugin(name)) return {};
+    std::string text = plugin.configuration().raw();
+    if (text.empty() && plugin.path().empty()) return {};
+    if (text.empty()) {
+        const auto directory = std::filesystem::path(out->options.config_file).parent_path();
+        TRY(text, base::read_file(directory / plugin.path()));
+    }
+    if (name == "PodSecurity") return read_pod_security(text, &out->pod_security);
+    if (name == "EventRateLimit") return read_event_limits(text, out);
+    if (name == "ResourceQuota") return read_limited_resources(text, out);
+    if (name == "MutatingAdmissionWebhook")
+        return read_webhook_users(text, &out->mutating_webhook_users);
+    if (name == "ValidatingAdmissionWebhook")
+        return read_webhook_users(text, &out->validating_webhook_users);
+    return base::invalid_argument(
+        "only PodSecurity, EventRateLimit, ResourceQuota, MutatingAdmissionWebhook and "
+        "ValidatingAdmissionWebhook take a configuration");
+}
+
+base::Status read_admission_file(AdmissionConfig* out) {
+    TRY(const std::string text, base::read_file(out->options.config_file));
+    files::AdmissionConfiguration file;
+    auto types = config_versions("AdmissionConfiguration");
+    types.back().api_version = "apiserver.k8s.io/v1alpha1";
+    TRY_VOID(parse_config(text, types, &file));
+    std::set<std::string> seen;
+    for (const auto& plugin : file.plugins()) {
+        // As upstream, the first entry of a plugin counts.
+        if (!seen.insert(plugin.name()).second) continue;
+        if (const auto read = read_plugin_config(plugin, out); !read)
+            return read.error().with_context("plugin " + plugin.name());
+    }
+    return {};
+}
+
+}  // namespace
+
+base::Result<std::shared_ptr<const AdmissionConfig>> AdmissionConfig::read(
+    const AdmissionOptions& options) {
+    const auto ports = PortRange::parse(options.node_port_range);
+    if (!ports) return ports.error().with_context("--service-node-port-range");
+    AdmissionConfig out{options, *ports};
+    if (!options.config_file.empty())
+        if (const auto read = read_admission_file(&out); !read)
+            return read.error().with_context("--admission-control-config-file " +
+                                             options.config_file);
+    return std::make_shared<const AdmissionConfig>(std::move(out));
+}
+
+}  // namespace apiserver

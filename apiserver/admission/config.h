@@ -1,0 +1,46 @@
+#pragma once
+// AdmissionConfig: the settings of the admission plugins, from their flags and from
+// --admission-control-config-file. It is read once, and all API loops share it.
+
+#include <memory>
+#include <set>
+#include <string>
+
+#include "apiserver/admission/node_ports.h"
+#include "apiserver/admission/options.h"
+#include "client/kubeconfig.h"
+#include "kinds/core/pod_security.h"
+
+namespace apiserver {
+
+class EventRateLimiter;
+namespace files {
+class ResourceQuotaConfiguration;
+}
+
+struct PodSecurityConfig {
+    // For namespaces without the corresponding labels.
+    kinds::SecurityStandard enforce;
+    kinds::SecurityStandard warn;
+    kinds::SecurityStandard audit;
+    std::set<std::string> exempt_users;
+    std::set<std::string> exempt_namespaces;
+    std::set<std::string> exempt_runtime_classes;
+};
+
+struct AdmissionConfig {
+    AdmissionOptions options;
+    PortRange node_ports;
+    PodSecurityConfig pod_security;
+    api::KubeconfigUsers mutating_webhook_users;
+    api::KubeconfigUsers validating_webhook_users;
+    // Null unless they are configured.
+    std::shared_ptr<EventRateLimiter> event_limiter;
+    std::shared_ptr<const files::ResourceQuotaConfiguration> quota;
+
+    // Errors name the flag, the plugin and the field.
+    static base::Result<std::shared_ptr<const AdmissionConfig>> read(
+        const AdmissionOptions& options);
+};
+
+}  // namespace apiserver

@@ -1,0 +1,139 @@
+#include "apiserver/audit/webhook_backend.h"
+
+#include <bit>
+
+#include "base/blocking.h"
+#include "base/log.h"
+#include "base/metrics.h"
+
+namespace apiserver::audit {
+namespace {
+
+constexpr std::size_t kMaxBufferedBytes = std::size_t{64} << 20;
+constexpr int kBatchAttempts = 5;
+constexpr base::Millis kBatchTimeout{30'000};
+constexpr base::Millis kDrainTimeout{3'000};
+constexpr base::Millis kQueuePoll{50};
+
+base::Counter& webhook_errors() {
+    static auto& counter = base::metrics().counter(
+        "apiserver_audit_error_total", "Number of audit events that could not be written.",
+        {{"plugin", "webhook"}});
+    return counter;
+}
+
+std::string without_bodies(const std::string& event) {
+    auto parsed = api::parse_json(event, 2 * api::kMaxJsonDepth);
+    if (!parsed) return event;
+    auto& object = parsed->as_object();
+    object.erase("requestObject");
+    object.erase("responseObject");
+    object.emplace("annotations", boost::json::object());
+    object["annotations"].as_object()["audit.k8s.io/truncated"] = "true";
+    return api::json_text(object);
+}
+
+}  // namespace
+
+WebhookBackend::WebhookBackend(const WebhookOptions& options)
+    : options_(options), throttle_(options.batches_per_second, options.burst) {
+    webhook_errors();  // an alert on its increase has to see it at 0
+    loop_.start();
+}
+
+base::Result<std::unique_ptr<WebhookBackend>> WebhookBackend::open(const WebhookOptions& options) {
+    std::unique_ptr<WebhookBackend> out(new WebhookBackend(options));
+    base::Result<std::unique_ptr<WebhookClient>> client = nullptr;
+    out->loop_.run_and_wait([&] { client = WebhookClient::open(out->loop_, options.kubeconfig); });
+    if (!client) return client.error().with_context("--audit-webhook-config-file");
+    out->client_ = std::move(*client);
+    return out;
+}
+
+WebhookBackend::~WebhookBackend() {
+    base::run_on(loop_, [this] { return drain(); });
+    loop_.stop();
+    loop_.join();
+}
+
+base::Awaitable<void> WebhookBackend::drain() {
+    is_draining_ = true;
+    base::Timer deadline(loop_);
+    deadline.after(kDrainTimeout, [this] { client_->close(); });
+    while (is_sending_)
+        (void)co_await base::sleep_for(kQueuePoll);
+    deadline.cancel();
+    co_await tasks_.stop();
+    client_.reset();
+}
+
+void WebhookBackend::add(std::string event) {
+    if (buffered_bytes_ > kMaxBufferedBytes) return lose(1, "the buffer is full");
+    buffered_bytes_ += event.size();
+    loop_.post([this, event = std::move(event)]() mutable { enqueue(std::move(event)); });
+}
+
+void WebhookBackend::enqueue(std::string event) {
+    buffered_bytes_ -= event.size();
+    if (queue_.size() >= options_.buffer_events) return lose(1, "the buffer is full");
+    if (options_.truncate && event.size() > options_.max_event_bytes) {
+        event = without_bodies(event);
+        if (event.size() > options_.max_event_bytes)
+            return lose(1, "an event exceeds --audit-webhook-truncate-max-event-size");
+    }
+    buffered_bytes_ += event.size();
+    queue_.push_back({std::move(event), std::chrono::steady_clock::now() + options_.max_wait});
+    if (!std::exchange(is_sending_, true)) tasks_.spawn("audit batches", send_queued());
+}
+
+bool WebhookBackend::is_batch_due() const {
+    return queue_.size() >= std::min(options_.batch_events, options_.buffer_events / 2) ||
+           buffered_bytes_ > kMaxBufferedBytes / 4 ||
+           queue_.front().due <= std::chrono::steady_clock::now();
+}
+
+base::Awaitable<void> WebhookBackend::send_queued() {
+    while (!queue_.empty()) {
+        if (is_draining_ || (is_batch_due() && (!options_.throttle ||
+                                                throttle_.take(std::chrono::steady_clock::now()))))
+            co_await send_batch();
+        else
+            (void)co_await base::sleep_for(kQueuePoll);
+    }
+    is_sending_ = false;
+}
+
+base::Awaitable<void> WebhookBackend::send_batch() {
+    std::string list =
+        R"({"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},"items":[)";
+    std::size_t events = 0;
+    for (; !queue_.empty() && events < options_.batch_events; ++events, queue_.pop_front()) {
+        const std::string& event = queue_.front().event;
+        if (events > 0 && options_.truncate &&
+            list.size() + event.size() > options_.max_batch_bytes)
+            break;
+        list.append(events > 0 ? "," : "").append(event);
+        buffered_bytes_ -= event.size();
+    }
+    const auto body = net::share(std::move(list) + "]}");
+    base::Millis pause = options_.initial_backoff;
+    for (int attempt = 1;; ++attempt, pause += pause / 2) {
+        const auto sent = co_await client_->post(body, kBatchTimeout);
+        if (sent) co_return;
+        // A batch that the webhook rejects must not hold up the others.
+        if (attempt == kBatchAttempts || is_draining_ ||
+            sent.error().code == base::Code::kInvalidArgument)
+            co_return lose(events, sent.error().message);
+        for (base::Millis waited{0}; waited < pause && !is_draining_; waited += kQueuePoll)
+            (void)co_await base::sleep_for(kQueuePoll);
+    }
+}
+
+void WebhookBackend::lose(std::size_t events, std::string_view reason) {
+    webhook_errors().add(events);
+    if (std::has_single_bit(++losses_))
+        LOG_ERROR("audit", "{} audit events have not reached the webhook so far: {}",
+                  webhook_errors().value(), reason);
+}
+
+}  // namespace apiserver::audit

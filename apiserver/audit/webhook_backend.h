@@ -1,0 +1,52 @@
+#pragma once
+// WebhookBackend: sends audit events to a webhook in batches, in order, from a thread of its own.
+// No request waits for it. Lost events are counted in apiserver_audit_error_total.
+
+#include <atomic>
+#include <deque>
+#include <memory>
+#include <string>
+
+#include "apiserver/audit/options.h"
+#include "apiserver/external/token_bucket.h"
+#include "apiserver/external/webhook_client.h"
+
+namespace apiserver::audit {
+
+class WebhookBackend {
+  public:
+    // Errors name the flag.
+    static base::Result<std::unique_ptr<WebhookBackend>> open(const WebhookOptions& options);
+    // Blocks for a few seconds at most while it sends the remaining events.
+    ~WebhookBackend();
+
+    // Queues the JSON of an Event, or drops it if the buffer is full. Any thread.
+    void add(std::string event);
+
+  private:
+    struct Queued {
+        std::string event;
+        base::SteadyTime due;
+    };
+    explicit WebhookBackend(const WebhookOptions& options);
+    void enqueue(std::string event);
+    bool is_batch_due() const;
+    base::Awaitable<void> send_queued();
+    base::Awaitable<void> send_batch();
+    base::Awaitable<void> drain();
+    void lose(std::size_t events, std::string_view reason);
+
+    const WebhookOptions options_;
+    std::atomic<std::size_t> buffered_bytes_ = 0;
+    std::atomic<std::uint64_t> losses_ = 0;
+    // The members below are used on this loop.
+    base::Loop loop_{"audit-webhook"};
+    base::TaskGroup tasks_{loop_};
+    std::unique_ptr<WebhookClient> client_;
+    std::deque<Queued> queue_;
+    TokenBucket throttle_;
+    bool is_sending_ = false;
+    bool is_draining_ = false;
+};
+
+}  // namespace apiserver::audit

@@ -1,0 +1,15 @@
+#pragma once
+// Builds the authorizer chain from --authorization-config or --authorization-mode. API loop.
+
+#include "apiserver/auth/authorizer.h"
+#include "apiserver/auth/options.h"
+#include "apiserver/config/config_file.h"
+
+namespace apiserver {
+
+// Sets the chain of `authorizer`, now and whenever `file` changes. Errors name the flag and the
+// field. `loop` and `authorizer` outlive `file`.
+base::Status configure_authorizer(base::Loop& loop, const AuthorizationOptions& options,
+                                  Authorizer& authorizer, ReloadedFile& file);
+
+}  // namespace apiserver

@@ -1,0 +1,232 @@
+#include "apiserver/auth/external_tokens.h"
+
+#include <boost/json.hpp>
+
+#include "api/proto/authentication_v1.pb.h"
+#include "api/util.h"
+#include "apiserver/auth/issuer_keys.h"
+#include "base/log.h"
+#include "base/sha256.h"
+
+namespace apiserver {
+namespace {
+
+namespace json = boost::json;
+
+constexpr std::size_t kMaxExternalTokenBytes = 128 << 10;
+constexpr double kJwtCacheSeconds = 10;
+constexpr double kNotBeforeSkewSeconds = 60;
+constexpr std::chrono::seconds kTokenReviewTimeout{30};
+constexpr const char* kWrongAudience = "the token is not valid for any of the target audiences";
+
+// Checks aud, exp and nbf. Returns how long the result may be cached.
+base::Result<base::Millis> check_registered_claims(const json::object& claims,
+                                                   const files::Issuer& issuer) {
+    const auto is_ours = [&](const json::value& one) {
+        return one.is_string() &&
+               std::ranges::count(issuer.audiences(), std::string(one.get_string())) > 0;
+    };
+    const auto* aud = claims.if_contains("aud");
+    if (!aud || !(aud->is_array() ? std::ranges::any_of(aud->get_array(), is_ours) : is_ours(*aud)))
+        return unauthenticated("the token has none of the issuer's configured audiences");
+    const double now = std::chrono::duration<double>(api::wall_now().time_since_epoch()).count();
+    const auto* exp = claims.if_contains("exp");
+    if (!exp || !exp->is_number() || exp->to_number<double>() <= now)
+        return unauthenticated("token is expired");
+    const auto* nbf = claims.if_contains("nbf");
+    if (nbf && (!nbf->is_number() || nbf->to_number<double>() > now + kNotBeforeSkewSeconds))
+        return unauthenticated("the token is not valid yet");
+    return base::Millis(
+        static_cast<int>(1000 * std::min(exp->to_number<double>() - now, kJwtCacheSeconds)));
+}
+
+// The identity is sent to aggregated API servers in headers, where a line break would add others.
+base::Result<User> accept_identity(User user) {
+    std::string all = user.name + user.uid;
+    for (const auto& group : user.groups)
+        all += group;
+    for (const auto& [key, values] : user.extra)
+        for (const auto& value : values)
+            all += value;
+    if (user.name.empty() || all.find_first_of(std::string_view("\r\n\0", 3)) != all.npos)
+        return unauthenticated("the user has no name, or its identity contains a line break");
+    user.add_authenticated_group();
+    return user;
+}
+
+base::Result<Authenticated> read_token_status(const api::authentication::TokenReviewStatus& status,
+                                              const std::vector<std::string>& wanted,
+                                              std::vector<std::string> granted) {
+    constexpr std::size_t kMaxReasonBytes = 256;
+    if (!status.authenticated())
+        return unauthenticated(status.error().empty() ? "the token webhook rejected the token"
+                                                      : status.error().substr(0, kMaxReasonBytes));
+    if (!status.audiences().empty())
+        granted.assign(status.audiences().begin(), status.audiences().end());
+    Authenticated out;
+    out.audiences = common_audiences(granted, wanted);
+    if (out.audiences.empty() && !wanted.empty()) return unauthenticated(kWrongAudience);
+    const auto& info = status.user();
+    User user{info.username(), info.uid(), {info.groups().begin(), info.groups().end()}};
+    for (const auto& [key, values] : info.extra())
+        user.extra[key].assign(values.items().begin(), values.items().end());
+    TRY(out.user, accept_identity(std::move(user)));
+    return out;
+}
+
+base::Awaitable<void> refresh_in_background(std::shared_ptr<IssuerKeys> keys) {
+    (void)co_await keys->refresh();  // it logs its failures
+}
+
+}  // namespace
+
+struct ExternalTokens::Issuer {
+    ClaimRules rules;
+    std::shared_ptr<IssuerKeys> keys;  // survives reloads
+};
+
+ExternalTokens::ExternalTokens(base::Loop& loop, const AuthenticationOptions& options,
+                               const TokenSettings& own, bool reports)
+    : loop_(loop),
+      options_(options),
+      own_(own),
+      file_(loop, "--authentication-config", reports),
+      timer_(loop),
+      tasks_(loop) {}
+
+base::Status ExternalTokens::start() {
+    if (!options_.webhook_kubeconfig.empty()) {
+        auto webhook = WebhookClient::open(loop_, options_.webhook_kubeconfig);
+        if (!webhook)
+            return webhook.error().with_context("--authentication-token-webhook-config-file");
+        webhook_ = std::move(*webhook);
+    }
+    if (options_.oidc != OidcOptions()) {
+        if (!options_.config_file.empty())
+            return base::invalid_argument(
+                "--authentication-config and --oidc-* are mutually exclusive");
+        TRY(auto config, AuthenticationConfig::from_flags(options_.oidc, own_.issuers));
+        return apply(std::move(config));
+    }
+    if (options_.config_file.empty()) return {};
+    return file_.follow(options_.config_file, [this](const std::string& text) -> base::Status {
+        TRY(auto config, AuthenticationConfig::parse(text, own_.issuers));
+        return apply(std::move(config));
+    });
+}
+
+base::Status ExternalTokens::apply(AuthenticationConfig config) {
+    const auto text = [](const auto& section) { return section ? api::to_json(*section) : ""; };
+    if (generation_ > 0 && text(config.anonymous) != text(anonymous_))
+        return base::invalid_argument("anonymous: a change requires a restart");
+    const auto previous = std::exchange(issuers_, {});
+    for (ClaimRules& rules : config.issuers) {
+        const files::Issuer issuer = rules.issuer();
+        const auto old = previous.find(issuer.url());
+        auto keys = old != previous.end() && old->second->keys->serves(issuer)
+                        ? old->second->keys
+                        : std::make_shared<IssuerKeys>(loop_, issuer);
+        issuers_[issuer.url()] =
+            std::make_shared<Issuer>(Issuer{std::move(rules), std::move(keys)});
+    }
+    algorithms_ = std::move(config.algorithms);
+    anonymous_ = std::move(config.anonymous);
+    verified_.clear();
+    ++generation_;
+    refresh_keys();
+    timer_.every(std::chrono::seconds(1), [this] { refresh_keys(); });
+    return {};
+}
+
+void ExternalTokens::refresh_keys() {
+    for (const auto& [url, issuer] : issuers_)
+        if (issuer->keys->is_due()) tasks_.spawn("OIDC keys", refresh_in_background(issuer->keys));
+}
+
+void ExternalTokens::close() {
+    file_.stop();
+    timer_.cancel();
+    if (webhook_) webhook_->close();
+    for (const auto& [url, issuer] : issuers_)
+        issuer->keys->close();
+}
+
+bool ExternalTokens::allows_anonymous(std::string_view path) const {
+    if (!anonymous_) return true;
+    const auto& conditions = anonymous_->conditions();
+    return anonymous_->enabled() &&
+           (conditions.empty() ||
+            std::ranges::any_of(conditions, [&](const auto& one) { return one.path() == path; }));
+}
+
+base::Task<User> ExternalTokens::verify_jwt(std::string token) {
+    const std::string digest = base::sha256(token);
+    if (const User* known = verified_.find(digest)) co_return *known;
+    const auto jws = base::split_jws(token);
+    const auto claims = api::parse_json(jws ? jws->payload : "");
+    std::string url = claims ? string_member(*claims, "iss") : "";
+    // Google omits the scheme in some tokens.
+    if (url == "accounts.google.com") url.insert(0, "https://");
+    if (!issuers_.contains(url)) co_return base::not_found("unknown issuer");
+    const auto issuer = issuers_.at(url);
+    const auto generation = generation_;
+    CO_TRY(const auto header, api::parse_json(jws->header));
+    const std::string algorithm = string_member(header, "alg");
+    if (std::ranges::count(algorithms_, algorithm) == 0 || header.get_object().contains("crit"))
+        co_return unauthenticated("unsupported signing algorithm or critical header");
+    CO_TRY(auto ttl, check_registered_claims(claims->get_object(), issuer->rules.issuer()));
+    if (const auto id = string_member(header, "kid");
+        !issuer->keys->verifies(*jws, algorithm, id)) {
+        CO_TRY_VOID(co_await issuer->keys->refresh());
+        if (!issuer->keys->verifies(*jws, algorithm, id))
+            co_return unauthenticated("invalid signature");
+        CO_TRY(ttl, check_registered_claims(claims->get_object(), issuer->rules.issuer()));
+    }
+    CO_TRY(User user, issuer->rules.user_of(claims->get_object()));
+    CO_TRY(user, accept_identity(std::move(user)));
+    if (generation == generation_) verified_.put(digest, user, ttl);
+    co_return user;
+}
+
+base::Task<Authenticated> ExternalTokens::review_token(std::string token,
+                                                       std::vector<std::string> audiences,
+                                                       std::string cache_key) {
+    api::TypeMeta type{"authentication.k8s.io/" + options_.webhook_version, "TokenReview"};
+    json::object spec{{"token", token}, {"audiences", json::value_from(audiences)}};
+    api::authentication::TokenReview review;
+    const auto sent =
+        co_await webhook_->review(std::move(type), std::move(spec), kTokenReviewTimeout, &review);
+    if (!std::exchange(webhook_is_failing_, !sent) && !sent)
+        LOG_WARN("apiserver", "cannot call the token webhook: {}", sent.error().message);
+    if (!sent) co_return unauthenticated("cannot call the token webhook: " + sent.error().message);
+    auto result = read_token_status(review.status(), audiences, own_.audiences);
+    if (result)
+        accepted_.put(cache_key, *result, options_.webhook_cache_ttl);
+    else if (review.status().error().empty())
+        rejected_.put(cache_key, result.error(), options_.webhook_cache_ttl);
+    co_return result;
+}
+
+base::Task<Authenticated> ExternalTokens::authenticate(std::string token,
+                                                       std::vector<std::string> audiences,
+                                                       base::Error otherwise) {
+    if (token.size() > kMaxExternalTokenBytes) co_return unauthenticated("the token is too long");
+    if (audiences.empty()) audiences = own_.audiences;
+    auto user = co_await verify_jwt(token);
+    if (user) {
+        Authenticated out{std::move(*user), common_audiences(own_.audiences, audiences)};
+        if (!out.audiences.empty() || audiences.empty()) co_return out;
+        otherwise = unauthenticated(kWrongAudience);
+    } else if (user.error().code == base::Code::kResourceExhausted) {
+        co_return user.error();
+    } else if (user.error().code != base::Code::kNotFound) {
+        otherwise = unauthenticated("oidc: " + user.error().message);
+    }
+    if (!webhook_) co_return otherwise;
+    const std::string key = base::sha256(json::serialize(json::value_from(audiences)) + token);
+    if (const auto* known = accepted_.find(key)) co_return *known;
+    if (const auto* known = rejected_.find(key)) co_return *known;
+    co_return co_await reviews_.run(key, review_token(std::move(token), std::move(audiences), key));
+}
+
+}  // namespace apiserver

@@ -1,0 +1,70 @@
+#pragma once
+// ExternalTokens: authenticates the bearer tokens that this cluster did not issue, by the JWT
+// authenticators and then by the token webhook. Each API loop has its own.
+
+#include <map>
+#include <memory>
+#include <optional>
+
+#include "apiserver/auth/authentication_config.h"
+#include "apiserver/auth/service_account_tokens.h"
+#include "apiserver/external/lru_cache.h"
+#include "apiserver/external/single_flight.h"
+#include "apiserver/external/webhook_client.h"
+
+namespace apiserver {
+
+class ExternalTokens {
+  public:
+    // The arguments outlive it. `own` has the API's audiences. See ReloadedFile for `reports`.
+    ExternalTokens(base::Loop& loop, const AuthenticationOptions& options, const TokenSettings& own,
+                   bool reports);
+
+    // Reads the files. Errors name the flag. An issuer that is down is no error.
+    base::Status start();
+    // Fails the calls in progress.
+    void close();
+    // After close(), and before destruction.
+    base::Awaitable<void> join() { return tasks_.stop(); }
+
+    bool is_enabled() const { return !issuers_.empty() || webhook_ != nullptr; }
+    // Whether --authentication-config has an `anonymous` section, and what that allows.
+    bool configures_anonymous() const { return anonymous_.has_value(); }
+    bool allows_anonymous(std::string_view path) const;
+
+    // Empty `audiences` are the API's. Returns `otherwise` if no authenticator is responsible.
+    // TooManyRequests if too many requests wait for the same server, and else Unauthenticated.
+    base::Task<Authenticated> authenticate(std::string token, std::vector<std::string> audiences,
+                                           base::Error otherwise);
+
+  private:
+    struct Issuer;
+    static constexpr std::size_t kCachedTokens = 8192;
+
+    base::Status apply(AuthenticationConfig config);
+    void refresh_keys();
+    // NotFound unless the token names a configured issuer.
+    base::Task<User> verify_jwt(std::string token);
+    base::Task<Authenticated> review_token(std::string token, std::vector<std::string> audiences,
+                                           std::string cache_key);
+
+    base::Loop& loop_;
+    const AuthenticationOptions& options_;
+    const TokenSettings& own_;
+    std::map<std::string, std::shared_ptr<const Issuer>> issuers_;  // by URL
+    std::vector<std::string> algorithms_;
+    std::optional<files::Anonymous> anonymous_;
+    std::uint64_t generation_ = 0;  // of the configuration
+    std::unique_ptr<WebhookClient> webhook_;
+    SingleFlight<Authenticated> reviews_;
+    bool webhook_is_failing_ = false;
+    // By digest. Rejections are kept apart, so that a flood of them evicts no valid token.
+    LruCache<User> verified_{kCachedTokens};
+    LruCache<Authenticated> accepted_{kCachedTokens};
+    LruCache<base::Error> rejected_{kCachedTokens};
+    ReloadedFile file_;
+    base::Timer timer_;
+    base::TaskGroup tasks_;
+};
+
+}  // namespace apiserver

@@ -1,0 +1,59 @@
+#pragma once
+// Parsing, validating and reloading the files of files.proto.
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "api/codec/json.h"
+#include "base/loop.h"
+#include "kinds/place.h"
+#include "schema/cel/program.h"
+
+namespace apiserver {
+
+// `kind` in v1, v1beta1 and v1alpha1 of `group`.
+std::vector<api::TypeMeta> config_versions(const std::string& kind,
+                                           const std::string& group = "apiserver.config.k8s.io");
+// Parses YAML that has one of `types`. Unknown and duplicate fields are errors.
+base::Status parse_config(std::string_view text, const std::vector<api::TypeMeta>& types,
+                          google::protobuf::Message* out);
+// InvalidArgument with the first of `errors`, if there is one.
+base::Status first_error(const kinds::FieldErrors& errors);
+
+// A CEL object type with these fields, and a string field for each of `strings`.
+api::cel::TypePtr cel_object(std::string name, const std::vector<const char*>& strings,
+                             const std::map<std::string, api::cel::TypePtr>& fields = {});
+// On an error, adds it to `at` and returns a program that must not be run.
+api::cel::Program compile_config_expression(const std::string& text,
+                                            const api::cel::Variable& variable,
+                                            api::cel::Type::Kind result, const kinds::Place& at);
+
+// A configuration file that is applied again whenever it changes. Used on one loop.
+class ReloadedFile {
+  public:
+    // Must change nothing if it fails.
+    using Apply = std::function<base::Status(const std::string& text)>;
+
+    // Every API loop follows the file, but only one `reports` reloads in the log and the metrics.
+    ReloadedFile(base::Loop& loop, std::string flag, bool reports)
+        : flag_(std::move(flag)), reports_(reports), timer_(loop) {}
+
+    // Applies the file now, and then follows it. Errors name the flag and the file.
+    base::Status follow(std::string path, Apply apply);
+    void stop() { timer_.cancel(); }
+
+  private:
+    void poll();
+    void report(const base::Status& applied) const;
+
+    const std::string flag_;
+    const bool reports_;
+    std::string path_;
+    Apply apply_;
+    std::string last_read_;
+    std::string last_tried_;
+    base::Timer timer_;
+};
+
+}  // namespace apiserver
