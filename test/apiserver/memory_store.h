@@ -87,7 +87,7 @@ class MemoryStore : public kvstore::Client {
         co_return base::unimplemented("lease_keep_alive");
     }
     base::Task<etcdserverpb::StatusResponse> status() override {
-        co_return base::unimplemented("status");
+        co_return etcdserverpb::StatusResponse();
     }
     base::Task<std::shared_ptr<kvstore::Watcher>> watch(kvstore::WatchOptions) override {
         co_return base::unimplemented("watch");
