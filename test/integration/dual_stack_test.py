@@ -9,6 +9,7 @@ import difflib
 import itertools
 import json
 import re
+import time
 
 from configured_api import NS, PROGRAM, ConfiguredApi
 from harness import COXSWAIN, SOURCE, Skip, contains, equal, eventually, main
@@ -57,7 +58,7 @@ def outcome(api, method, path, body):
         return "; ".join(f"{cause['field']} {cause['message'].split(': ')[-1]}" for cause in got["details"]["causes"])
     got = got["spec"]
     text = " ".join([got.get("ipFamilyPolicy", "-"), *got.get("ipFamilies", []), *got.get("clusterIPs", [])])
-    return re.sub(r"(10\.96\.(?!0\.9\b)|fd00:96:(?!:9\b))\S+", r"\1*", text)
+    return re.sub(r"(10\.96\.(?!0\.9\b)|fd00:96:(?!:9(?: |$)))\S+", r"\1*", text)
 
 
 def outcomes(api, with_updates):
@@ -159,13 +160,18 @@ def a_kube_apiserver_shares_the_datastore():
         for port in range(31000, 31020):
             equal(sorted(pool.map(create, (ours, theirs), (port, port))), [201, 422], f"a race for {port}")
 
-    def lists_both(api):
-        """Each server writes its own port, which shows who wrote last."""
-        subset = api.expect(200, "GET", NS + "/endpoints/kubernetes")["subsets"][0]
-        return subset["ports"][0]["port"] == api.port and len(subset["addresses"]) == 2
+    def lease():
+        return theirs.store.etcdctl("get", "/registry/masterleases/192.0.2.1", "--hex")
 
-    eventually("Coxswain lists both servers", lambda: lists_both(ours), seconds=60)
-    eventually("kube-apiserver lists both servers", lambda: lists_both(theirs), seconds=60)
+    def both_servers_agree():
+        """kube-apiserver reconciles the Endpoints right after it has renewed its lease."""
+        before, renewed = ours.expect(200, "GET", NS + "/endpoints/kubernetes"), lease()
+        equal(before["subsets"][0]["addresses"], [{"ip": "192.0.2.1"}, {"ip": "192.0.2.2"}])
+        eventually("it renews its lease", lambda: lease() != renewed, pause=1)
+        time.sleep(1)
+        return ours.expect(200, "GET", NS + "/endpoints/kubernetes") == before
+
+    eventually("neither server removes the other", both_servers_agree, seconds=60)
     trust = ours.expect(200, "GET", "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication")
     equal(trust["data"]["client-ca-file"].count("BEGIN"), 2)
 

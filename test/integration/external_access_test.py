@@ -81,7 +81,8 @@ def the_token_webhook_is_retried_and_cached():
 
 def few_requests_wait_for_a_slow_token_webhook():
     clients = [api.guest.new_connection() for _ in range(257)]
-    equal({client.get("/livez")["status"] for client in clients}, {200})
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        equal(set(pool.map(lambda client: client.get("/livez")["status"], clients)), {200})
     with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
         calls = [pool.submit(api.whoami, bearer("slow"), client) for client in clients]
         first = next(concurrent.futures.as_completed(calls)).result()
@@ -312,8 +313,7 @@ def errors_name_the_flag():
     api.rejects(
         "set --requestheader-allowed-names",
         f"--requestheader-client-ca-file={api.ca}",
-        "--requestheader-allowed-names",
-        "",
+        "--requestheader-allowed-names=",
     )
     api.rejects("does not match", f"--proxy-client-cert-file={PROXY[0]}", f"--proxy-client-key-file={STRANGER[1]}")
     api.rejects('--authorization-mode: Unsupported value: "ABAC"', "--authorization-mode=ABAC")
@@ -323,7 +323,7 @@ def errors_name_the_flag():
     api.rejects("authorizers[0].webhook.timeout", chain_flag(timeout="1m"))
     api.rejects("matchConditions[0].expression", chain_flag(matchConditions=[{"expression": "request.usr == ''"}]))
     api.rejects("--authentication-token-webhook-config-file", TOKENS + ".missing")
-    api.rejects("--audit-webhook-config-file", *audit_flags("config-file=" + PROXY[0]))
+    api.rejects("--audit-webhook-config-file", audit_flags()[0], "--audit-webhook-config-file=" + PROXY[0])
     api.rejects("--audit-webhook-mode", "--audit-webhook-mode=blocking-strict")
 
 
