@@ -7,6 +7,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "base/log.h"
+#include "client/batch.h"
 
 namespace api {
 
@@ -125,11 +126,19 @@ base::Awaitable<void> EventRecorder::run() {
             co_await base::suspend<bool>(wait);
             continue;
         }
-        auto next = waiting_.extract(queue_.front());
-        queue_.pop_front();
-        const auto written = co_await write(std::move(next.key()), std::move(next.mapped()));
-        if (!written)
-            LOG_DEBUG("events", "cannot record an event: {}", written.error().to_string());
+        // A backlog is written in parallel, or it would outlast its cause by minutes. Queued keys
+        // are distinct, so no two writes concern the same Event.
+        constexpr std::size_t kMaxParallel = 32;
+        std::vector<base::Task<void>> batch;
+        for (auto n = std::min(1 + queue_.size() / 8, kMaxParallel); n > 0; --n) {
+            auto next = waiting_.extract(queue_.front());
+            queue_.pop_front();
+            batch.push_back(write(std::move(next.key()), std::move(next.mapped())));
+        }
+        const auto results = co_await run_all(std::move(batch));
+        for (const auto& written : results)
+            if (!written)
+                LOG_DEBUG("events", "cannot record an event: {}", written.error().to_string());
     }
 }
 

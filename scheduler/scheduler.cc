@@ -29,7 +29,7 @@ Queue::Time steady_now() {
 api::EventRecorderOptions recorder_options(const std::string& name) {
     api::EventRecorderOptions out;
     out.component = name;
-    // Pods are bound in parallel and Events are written one by one, so bursts queue up.
+    // Every binding has an Event, so bursts queue up.
     out.max_queue = 10 * 1000;
     return out;
 }
