@@ -32,7 +32,14 @@ METRIC_GROUPS = {
 }
 # Metrics whose labels are built in a variable. docs_test.py compares all labels with a running server's.
 GRPC_LABELS = ("grpc_method", "grpc_service", "grpc_type")
+FLOW_LABELS = ("flow_schema", "priority_level")
 INDIRECT_LABELS = {
+    "apiserver_flowcontrol_current_executing_requests": FLOW_LABELS,
+    "apiserver_flowcontrol_current_executing_seats": FLOW_LABELS,
+    "apiserver_flowcontrol_current_inqueue_requests": FLOW_LABELS,
+    "apiserver_flowcontrol_dispatched_requests_total": FLOW_LABELS,
+    "apiserver_flowcontrol_rejected_requests_total": (*FLOW_LABELS, "reason"),
+    "apiserver_flowcontrol_request_wait_duration_seconds": ("execute", *FLOW_LABELS),
     "grpc_server_handled_total": ("grpc_code", *GRPC_LABELS),
     "grpc_server_msg_received_total": GRPC_LABELS,
     "grpc_server_msg_sent_total": GRPC_LABELS,
