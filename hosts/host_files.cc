@@ -6,7 +6,9 @@
 #include "base/bytes.h"
 #include "base/duration.h"
 #include "base/file.h"
+#include "base/random.h"
 #include "hosts/api_names.h"
+#include "hosts/key_handover.h"
 #include "hosts/kubeconfig.h"
 #include "hosts/stored_keyring.h"
 #include "net/http.h"
@@ -26,6 +28,47 @@ void add_host(net::CertificateSpec* spec, const std::string& host) {
     if (!parse_api_name(host)) return;
     const std::string ip = canonical_ip(host);
     add(ip.empty() ? &spec->dns_names : &spec->ip_addresses, ip.empty() ? host : ip);
+}
+
+constexpr const char* kServingFile = "apiserver.pem";
+constexpr const char* kProxyCaFile = "front-proxy-ca.crt";
+constexpr const char* kProxyClientFile = "front-proxy-client.pem";
+constexpr const char* kAccountKeysFile = "sa.pub";
+
+struct WantedCertificate {
+    std::string file;
+    const Authorities* cas;
+    net::CertificateSpec spec;
+};
+
+std::vector<WantedCertificate> wanted_certificates(const HostFiles& files, const Keyring& keyring,
+                                                   net::CertificateSpec server) {
+    net::CertificateSpec client = kubelet_client_spec(server.validity);
+    std::vector<WantedCertificate> out{{files.master(), &keyring.masters, server},
+                                       {files.kubelet_client(), &keyring.api_cas(), client}};
+    if (!keyring.is_adopted) return out;
+    server.common_name = "kube-apiserver";
+    server.organizations.clear();
+    server.client = false;
+    out.push_back({files.path(kServingFile), &keyring.users, server});
+    client.common_name = keyring.front_proxy_user;
+    out.push_back({files.path(kProxyClientFile), &keyring.front_proxy, client});
+    return out;
+}
+
+bool is_certificate_revoked(const Keyring& keyring, std::string_view pem) {
+    const auto info = net::parse_certificate(pem);
+    return info && keyring.revoked.contains(info->common_name, info->public_key,
+                                            Clock::to_time_t(info->not_before));
+}
+
+bool is_kubeconfig_revoked(const Keyring& keyring, std::string_view text) {
+    constexpr std::string_view kField = "client-certificate-data: ";
+    const std::size_t at = text.find(kField);
+    if (at == text.npos) return false;
+    text.remove_prefix(at + kField.size());
+    return is_certificate_revoked(keyring,
+                                  base::base64_decode(text.substr(0, text.find('\n'))).value_or(""));
 }
 
 }  // namespace
@@ -65,6 +108,36 @@ std::string api_url(const Keyring& keyring, const std::string& own) {
     return own;
 }
 
+std::string HostFiles::api_authority() const {
+    const auto own = open_keyring();
+    return own && own->is_adopted ? users_authority() : authority();
+}
+
+std::vector<std::pair<std::string, std::string>> HostFiles::adopted_settings() const {
+    return {{"tls-cert-file", path(kServingFile)},
+            {"tls-private-key-file", path(kServingFile)},
+            {"root-ca-file", users_authority()},
+            {"requestheader-client-ca-file", path(kProxyCaFile)},
+            {"proxy-client-cert-file", path(kProxyClientFile)},
+            {"proxy-client-key-file", path(kProxyClientFile)},
+            {"service-account-key-file", path(kAccountKeysFile)}};
+}
+
+base::Result<std::string> HostFiles::node_key() const {
+    auto key = base::read_file(path("node.key"));
+    if (key || key.error().code != base::Code::kNotFound) return key;
+    key = base::random_bytes(kNodeKeyBytes);
+    TRY_VOID(base::write_file_atomic(path("node.key"), *key, kSecret));
+    return key;
+}
+
+std::string HostFiles::key_for(std::string_view sealed, const std::string& cluster_key) const {
+    if (handover_of(sealed).empty()) return cluster_key;
+    const auto own = base::read_file(path("node.key"));
+    return own ? take_over(handover_of(sealed), cluster_key, *own).value_or(cluster_key)
+               : cluster_key;
+}
+
 base::Result<std::string> HostFiles::cluster_key() const {
     TRY(std::string text, base::read_file(path("cluster.key")));
     while (!text.empty() && text.back() == '\n')
@@ -85,7 +158,7 @@ base::Result<std::string> HostFiles::keyring() const {
 base::Result<Keyring> HostFiles::open_keyring() const {
     TRY(const std::string key, cluster_key());
     TRY(const std::string sealed, keyring());
-    return hosts::open_keyring(sealed, key);
+    return hosts::open_keyring(sealed, key_for(sealed, key));
 }
 
 base::Status HostFiles::write_keyring(std::string_view sealed) const {
@@ -96,8 +169,11 @@ base::Result<HostFiles::ToConfiguration> HostFiles::secret_keys_reader() const {
     TRY(const std::string key, cluster_key());
     TRY(const Keyring own, open_keyring());
     return ToConfiguration(
-        [key, secrets = own.secrets](std::string_view sealed) -> base::Result<std::string> {
-            const auto stored = open_stored_keyring(sealed, key);
+        [files = *this, key, secrets = own.secrets](std::string_view sealed) -> base::Result<std::string> {
+            auto stored = open_stored_keyring(sealed, key);
+            if (!stored && !handover_of(sealed).empty())
+                stored = open_stored_keyring(
+                    sealed, files.key_for(sealed, files.cluster_key().value_or(key)));
             if (stored) return stored->secrets.configuration();
             // Another cluster's keyring, as after an import, need not stop a node that does not
             // encrypt.
@@ -121,29 +197,34 @@ base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const
         return base::write_file_atomic(file, content, mode);
     };
     // Whom to believe comes first, then what somebody is to believe.
-    const std::string authority = believed(keyring.masters);
-    TRY_VOID(write(this->authority(), authority, 0644));
+    TRY_VOID(write(authority(), believed(keyring.masters), 0644));
     TRY_VOID(write(users_authority(), believed(keyring.users), 0644));
     TRY_VOID(write(accounts(), keyring.accounts, kSecret));
+    if (keyring.is_adopted) {
+        TRY_VOID(write(path(kProxyCaFile), believed(keyring.front_proxy), 0644));
+        TRY_VOID(write(path(kAccountKeysFile), keyring.account_public_keys, 0644));
+    }
 
-    const std::pair<std::string, net::CertificateSpec> certificates[] = {
-        {master(), master_spec(keyring, host, lifetimes)},
-        {kubelet_client(), kubelet_client_spec(lifetimes.certificate)}};
-    for (const auto& [file, spec] : certificates) {
+    for (const auto& [file, cas, spec] :
+         wanted_certificates(*this, keyring, master_spec(keyring, host, lifetimes))) {
         const auto own = base::read_file(file);
-        if (!at_once && own && !is_due(keyring.masters, *own, spec, now)) continue;
-        TRY(const net::KeyPair pair, issue(keyring.masters, spec));
+        if (!at_once && own && !is_due(*cas, *own, spec, now) &&
+            !is_certificate_revoked(keyring, *own))
+            continue;
+        TRY(const net::KeyPair pair, issue(*cas, spec));
         TRY_VOID(write(file, pair.key + pair.certificate, kSecret));
     }
-    std::error_code ignored;
-    if (written.empty() && std::filesystem::exists(kubeconfig(), ignored)) return written;
+    const auto current = base::read_file(kubeconfig());
+    const bool is_current = written.empty() && current && !is_kubeconfig_revoked(keyring, *current);
+    TRY_VOID(write(revoked(), keyring.revoked.encode(), kSecret));
+    if (is_current) return written;
     net::CertificateSpec admin;
-    admin.common_name = "kubernetes-admin";
-    admin.organizations = {"system:masters"};
+    admin.common_name = kAdminUser;
+    admin.organizations = {keyring.admin_group};
     admin.client = true;
     admin.validity = lifetimes.certificate;
     TRY(const net::KeyPair user, issue(keyring.users, admin));
-    TRY_VOID(write(kubeconfig(), hosts::kubeconfig(host.api_url, authority, user), kSecret));
+    TRY_VOID(write(kubeconfig(), hosts::kubeconfig(host.api_url, believed(keyring.api_cas()), user), kSecret));
     return written;
 }
 

@@ -10,6 +10,11 @@
 //   kubelet-client.pem  the API server's key and certificate for requests to kubelets
 //   sa.key            signs the tokens of service accounts
 //   admin.kubeconfig  an administrator's, for kubectl
+//   revoked           the client certificates that the API rejects
+//   node.key          receives a new cluster.key (key_handover.h)
+//
+// A cluster that came from kubeadm also has apiserver.pem, front-proxy-ca.crt,
+// front-proxy-client.pem and sa.pub.
 
 #include <functional>
 #include <string>
@@ -42,6 +47,16 @@ class HostFiles {
     std::string kubelet_client() const { return path("kubelet-client.pem"); }
     std::string accounts() const { return path("sa.key"); }
     std::string kubeconfig() const { return path("admin.kubeconfig"); }
+    std::string revoked() const { return path("revoked"); }
+    // The file that verifies the API server.
+    std::string api_authority() const;
+    // The lines of config.yaml that select the files of an adopted keyring.
+    std::vector<std::pair<std::string, std::string>> adopted_settings() const;
+
+    // Creates it if it is missing. Only the server calls this.
+    base::Result<std::string> node_key() const;
+    // The key that `sealed` hands over to this node, or else `cluster_key`.
+    std::string key_for(std::string_view sealed, const std::string& cluster_key) const;
 
     base::Result<std::string> cluster_key() const;
     base::Status write_cluster_key(std::string_view key) const;
@@ -51,7 +66,7 @@ class HostFiles {
     base::Status write_keyring(std::string_view sealed) const;
 
     // For an API server: turns the keyring in the datastore into an EncryptionConfiguration. The
-    // function reads no file, and may be called from any thread.
+    // function reads files only if the cluster key has been replaced. Any thread.
     using ToConfiguration = std::function<base::Result<std::string>(std::string_view sealed)>;
     base::Result<ToConfiguration> secret_keys_reader() const;
 

@@ -44,7 +44,7 @@ base::Awaitable<void> JoinService::serve(std::shared_ptr<net::Exchange> exchange
     if (target == kAuthorityPath && method == "GET") {
         AuthorityAnswer answer;
         answer.time = Clock::to_time_t(Clock::now());
-        auto certificates = base::read_file(options_.files.authority());
+        auto certificates = base::read_file(api_authority_);
         if (!certificates)
             co_return exchange->respond(net::Response::of(500, certificates.error().message));
         answer.certificates = std::move(*certificates);

@@ -34,6 +34,7 @@ class JoinService {
 
     std::shared_ptr<kvstore::Client> store_;
     Options options_;
+    std::string api_authority_ = options_.files.api_authority();
     base::SteadyTime quiet_until_;
 };
 

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "hosts/join.h"
+#include "hosts/key_handover.h"
 #include "hosts/put_at.h"
 #include "hosts/stored_keyring.h"
 
@@ -27,6 +29,28 @@ base::Gauge& secret_keys_gauge() {
                                  "Number of keys for Secrets in this node's keyring.");
 }
 
+// `coxctl revoke` reads this.
+base::Status report_serial(const Keyring& keyring, const HostFiles& files) {
+    TRY(const std::string key, files.node_key());
+    TRY(const std::string public_key, node_public_key(key));
+    base::metrics()
+        .gauge("coxswain_keyring_serial", "Number of revocation steps that this node has applied.",
+               {{"public_key", public_key}})
+        .set(keyring.serial);
+    return {};
+}
+
+// After the keyring's file, which the old key can open too: either file may be the last one written
+// before a crash.
+base::Status replace_cluster_key(const HostFiles& files, const std::string& key,
+                                 std::int64_t serial) {
+    TRY(const std::string old, base::read_file(files.path("cluster.key")));
+    const std::string kept = files.path("cluster.key.before-") + std::to_string(serial);
+    TRY_VOID(base::write_file_atomic(kept, old, 0600));
+    LOG_WARN("keys", "cluster.key was replaced; earlier snapshots need {}", kept);
+    return files.write_cluster_key(key);
+}
+
 base::Status refresh_from(const Keyring& keyring, const KeeperOptions& options) {
     secret_keys_gauge().set(std::ssize(keyring.secrets.keys));
     HostIdentity host;
@@ -41,13 +65,14 @@ base::Status refresh_from(const Keyring& keyring, const KeeperOptions& options) 
 
 }  // namespace
 
-base::Status refresh(const KeeperOptions& options) {
+base::Result<std::int64_t> refresh(const KeeperOptions& options) {
     TRY(const Keyring keyring, options.files.open_keyring());
-    return refresh_from(keyring, options);
+    TRY_VOID(refresh_from(keyring, options));
+    return keyring.serial;
 }
 
-Keeper::Keeper(base::Loop& loop, std::shared_ptr<kvstore::Client> store, KeeperOptions options)
-    : store_(std::move(store)), options_(std::move(options)), tasks_(loop) {}
+Keeper::Keeper(base::Loop& loop, std::shared_ptr<kvstore::Client> store, KeeperOptions options, std::int64_t serial)
+    : store_(std::move(store)), options_(std::move(options)), started_at_serial_(serial), tasks_(loop) {}
 
 void Keeper::start() {
     tasks_.spawn("keeper of the host's keys", run());
@@ -61,6 +86,11 @@ base::Awaitable<void> Keeper::run() {
         auto keyring = co_await follow();
         base::Status done =
             keyring ? refresh_from(*keyring, options_) : base::Status(keyring.error());
+        if (done && keyring->restart_serial > started_at_serial_) {
+            LOG_WARN("keys", "restarting, to end all connections that revoked keys have opened");
+            co_return options_.restart();
+        }
+        if (done) done = report_serial(*keyring, options_.files);
         if (!done && !tasks_.stopping())
             LOG_ERROR("keys", "cannot renew this node's certificates: {}", done.error().message);
         if (auto slept = co_await wait_for_change(pause); !slept) co_return;
@@ -84,8 +114,10 @@ base::Task<void> Keeper::wait_for_change(base::Millis pause) {
 }
 
 base::Task<Keyring> Keeper::follow() {
-    CO_TRY(const std::string cluster_key, options_.files.cluster_key());
+    CO_TRY(const std::string saved_key, options_.files.cluster_key());
     CO_TRY(std::string own, options_.files.keyring());
+    std::string cluster_key = options_.files.key_for(own, saved_key);
+    const auto local = open_keyring(own, cluster_key);
     pb::RangeRequest request;
     request.set_key(std::string(kKeyringKey));
     // What this member has will do, and a standby answers nothing else: a change is made only where
@@ -100,12 +132,19 @@ base::Task<Keyring> Keeper::follow() {
     }
     const auto& kv = stored->kvs(0);
     seen_revision_ = kv.mod_revision();
+    cluster_key = options_.files.key_for(kv.value(), cluster_key);
     auto keyring = open_stored_keyring(kv.value(), cluster_key);
     if (!keyring) co_return keyring.error().with_context("the keyring in the datastore");
+    if (local && local->serial > keyring->serial) {
+        // The write fails if this member is only catching up.
+        (void)co_await replace(store_.get(), own, kv.mod_revision());
+        co_return local;
+    }
     // If an older keyring has replaced the current one, this file may have the last copy of a key.
-    const auto local = open_keyring(own, cluster_key);
     const bool lacks_keys = local && keyring->secrets.merge(local->secrets);
     if (kv.value() != own && !lacks_keys) CO_TRY_VOID(options_.files.write_keyring(kv.value()));
+    if (cluster_key != saved_key && !lacks_keys)
+        CO_TRY_VOID(replace_cluster_key(options_.files, cluster_key, keyring->serial));
     CO_TRY(const bool is_new, renew(&*keyring, options_.lifetimes, Clock::now()));
     if (!is_new && !lacks_keys) co_return std::move(*keyring);
     CO_TRY(std::string sealed, seal_keyring(*keyring, cluster_key));

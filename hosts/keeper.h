@@ -18,16 +18,19 @@ struct KeeperOptions {
     std::string name;
     std::vector<std::string> addresses;
     std::string own_api_url;
+    // Called when a revocation takes full effect only after a restart.
+    std::function<void()> restart;
 };
 
 // Makes the files what this host's own keyring says. Before a master starts: its certificate may
 // have ended while it was off, and without one it finds no other.
-base::Status refresh(const KeeperOptions& options);
+// Returns the keyring's serial.
+base::Result<std::int64_t> refresh(const KeeperOptions& options);
 
 class Keeper {
   public:
-    // `store` is this loop's.
-    Keeper(base::Loop& loop, std::shared_ptr<kvstore::Client> store, KeeperOptions options);
+    // `store` is this loop's. `serial` is the result of refresh() at the start of the process.
+    Keeper(base::Loop& loop, std::shared_ptr<kvstore::Client> store, KeeperOptions options, std::int64_t serial);
 
     void start();
     base::Awaitable<void> stop() {
@@ -45,6 +48,7 @@ class Keeper {
 
     std::shared_ptr<kvstore::Client> store_;
     KeeperOptions options_;
+    std::int64_t started_at_serial_;
     std::int64_t seen_revision_ = 0;  // of the keyring that follow() has last read
     base::TaskGroup tasks_;
 };

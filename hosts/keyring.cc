@@ -24,7 +24,7 @@ json::array to_json(const Authorities& authorities) {
     json::array out;
     for (const Authority& a : authorities)
         out.push_back(json::object{
-            {"certificate", a.pair.certificate}, {"key", a.pair.key}, {"byLast", a.by_last}});
+            {"certificate", a.pair.certificate}, {"key", a.pair.key}, {"byLast", a.by_last}, {"revoked", a.is_revoked}});
     return out;
 }
 
@@ -35,6 +35,7 @@ Authorities authorities_of(const json::value& list) {
         a.pair.certificate = item.at("certificate").as_string();
         a.pair.key = item.at("key").as_string();
         a.by_last = item.at("byLast").as_string();
+        a.is_revoked = item.as_object().contains("revoked") && item.at("revoked").as_bool();
         out.push_back(std::move(a));
     }
     return out;
@@ -63,6 +64,27 @@ json::object to_json(const SecretKeys& secrets) {
 // The name of the field for the cluster CAs. Earlier releases require the first one.
 const char* cluster_cas_field(bool needs_secret_keys) {
     return needs_secret_keys ? "clusterCAs" : "masters";
+}
+
+// The name of the field for the user CAs. Earlier releases require the first one, so they cannot
+// open a keyring whose revocations or adopted CAs they would ignore.
+const char* user_cas_field(const Keyring& k) {
+    return k.is_adopted || k.serial > 0 ? "userCAs" : "users";
+}
+
+constexpr std::string_view kHandoverPrefix = "coxswain-handover ";
+
+// Throws if a field is missing or has the wrong type.
+void read_optional_fields(const json::object& root, Keyring* out) {
+    if (!root.contains("serial")) return;
+    out->admin_group = root.at("adminGroup").as_string();
+    out->revoked = net::Revocations::decode(root.at("revoked").as_string()).value();
+    out->serial = root.at("serial").as_int64();
+    out->restart_serial = root.at("restartSerial").as_int64();
+    out->is_adopted = root.at("adopted").as_bool();
+    out->front_proxy = authorities_of(root.at("frontProxyCAs"));
+    out->front_proxy_user = root.at("frontProxyUser").as_string();
+    out->account_public_keys = root.at("accountPublicKeys").as_string();
 }
 
 // Throws if a field is missing or has the wrong type.
@@ -100,7 +122,10 @@ base::Result<bool> renew(Authorities* all, const char* kind, const Lifetimes& li
                          Clock::time_point now, bool at_once) {
     TRY(bool changed, repair_dates(all, now));
     TRY(auto newest, net::parse_certificate(all->front().pair.certificate));
-    if (at_once || now >= newest.not_after - lifetimes.authority / 2) {
+    // An adopted CA stays for as long as it can sign a certificate of the full lifetime.
+    const auto margin =
+        newest.common_name.starts_with(kind) ? lifetimes.authority / 2 : lifetimes.certificate;
+    if (at_once || now >= newest.not_after - margin) {
         Authority next;
         TRY(next.pair, net::make_ca(new_name(kind), lifetimes.authority));
         if (newest.not_after > now) {
@@ -149,14 +174,30 @@ base::Result<std::string> seal_keyring(const Keyring& k, std::string_view cluste
     const json::object text{
         {cluster_cas_field(k.secrets.mode != SecretKeys::Mode::kOff), to_json(k.masters)},
         {"secrets", to_json(k.secrets)},
-        {"users", to_json(k.users)},
+        {user_cas_field(k), to_json(k.users)},
+        {"adminGroup", k.admin_group},
+        {"revoked", k.revoked.encode()},
+        {"serial", k.serial},
+        {"restartSerial", k.restart_serial},
+        {"adopted", k.is_adopted},
+        {"frontProxyCAs", to_json(k.front_proxy)},
+        {"frontProxyUser", k.front_proxy_user},
+        {"accountPublicKeys", k.account_public_keys},
         {"accounts", k.accounts},
         {"names", to_json(k.names)},
         {"settings", to_json(k.settings)}};
-    return base::seal(cluster_key, json::serialize(text));
+    TRY(const std::string sealed, base::seal(cluster_key, json::serialize(text)));
+    return (k.handover.empty() ? "" : std::string(kHandoverPrefix) + k.handover + "\n") + sealed;
+}
+
+std::string_view handover_of(std::string_view sealed) {
+    if (!sealed.starts_with(kHandoverPrefix)) return {};
+    return sealed.substr(0, sealed.find('\n')).substr(kHandoverPrefix.size());
 }
 
 base::Result<Keyring> open_keyring(std::string_view sealed, std::string_view cluster_key) {
+    const std::string_view handover = handover_of(sealed);
+    if (!handover.empty()) sealed.remove_prefix(sealed.find('\n') + 1);
     TRY(const std::string text, base::unseal(cluster_key, sealed));
     try {
         const json::value root = json::parse(text);
@@ -164,7 +205,9 @@ base::Result<Keyring> open_keyring(std::string_view sealed, std::string_view clu
         TRY(out.secrets, secret_keys_of(root.as_object()));
         out.masters =
             authorities_of(root.at(cluster_cas_field(out.secrets.mode != SecretKeys::Mode::kOff)));
-        out.users = authorities_of(root.at("users"));
+        out.handover = handover;
+        read_optional_fields(root.as_object(), &out);
+        out.users = authorities_of(root.at(user_cas_field(out)));
         out.accounts = root.at("accounts").as_string();
         out.names = strings_of(root.at("names"));
         out.settings = strings_of(root.at("settings"));
@@ -185,13 +228,15 @@ base::Result<bool> renew(Keyring* k, const Lifetimes& lifetimes, Clock::time_poi
                          bool at_once) {
     TRY(const bool masters, renew(&k->masters, kMasters, lifetimes, now, at_once));
     TRY(const bool users, renew(&k->users, kUsers, lifetimes, now, at_once));
-    return masters || users;
+    if (k->front_proxy.empty()) return masters || users;
+    TRY(const bool proxy, renew(&k->front_proxy, "coxswain-proxy-ca", lifetimes, now, at_once));
+    return masters || users || proxy;
 }
 
 std::string believed(const Authorities& authorities) {
     std::string out;
     for (const Authority& a : authorities)
-        out += a.pair.certificate;
+        if (!a.is_revoked) out += a.pair.certificate;
     return out;
 }
 

@@ -16,6 +16,7 @@
 #include "base/result.h"
 #include "hosts/secret_keys.h"
 #include "net/pki.h"
+#include "net/revocations.h"
 
 namespace hosts {
 
@@ -30,6 +31,8 @@ struct Lifetimes {
 struct Authority {
     net::KeyPair pair;
     std::string by_last;  // its certificate as signed by the one before; "" for the first
+    // It is not trusted. Chains still lead to it, for clients that trust nothing newer.
+    bool is_revoked = false;
 };
 using Authorities = std::vector<Authority>;
 
@@ -40,7 +43,26 @@ struct Keyring {
     std::vector<std::string> names;     // of the API beside each master's own: host or host:port
     std::vector<std::string> settings;  // "key: value", in every master's configuration
     SecretKeys secrets;
+    std::string admin_group = "system:masters";  // of admin.kubeconfig
+
+    net::Revocations revoked;
+    std::int64_t serial = 0;          // counts the steps of revocations, which nodes never undo
+    std::int64_t restart_serial = 0;  // a server that started with a lower serial restarts
+    std::string handover;             // of the current cluster key (key_handover.h); not sealed
+
+    // Of a cluster that came from kubeadm. `users` begins with kubeadm's CA, and also signs what
+    // the API server presents to its clients and to kubelets.
+    bool is_adopted = false;
+    Authorities front_proxy;
+    std::string front_proxy_user;
+    std::string account_public_keys;  // PEM
+
+    // What the API server's clients trust.
+    const Authorities& api_cas() const { return is_adopted ? users : masters; }
 };
+
+inline constexpr const char* kAdminUser = "kubernetes-admin";
+inline constexpr const char* kAdminGroup = "coxswain:cluster-admins";
 
 base::Result<Keyring> make_keyring(const Lifetimes& lifetimes);
 
@@ -49,6 +71,8 @@ base::Result<Keyring> make_keyring(const Lifetimes& lifetimes);
 // secrets.mode is kOff, so they can neither start with it, join, restore, nor drop its keys.
 base::Result<std::string> seal_keyring(const Keyring& keyring, std::string_view cluster_key);
 base::Result<Keyring> open_keyring(std::string_view sealed, std::string_view cluster_key);
+// Its Keyring::handover.
+std::string_view handover_of(std::string_view sealed);
 
 // Makes each CA that is not valid yet, because a wrong clock dated it, valid from `now`. It keeps
 // its key and name, so members may do this independently of each other.
@@ -59,7 +83,7 @@ base::Status repair_dates(Keyring* keyring, Clock::time_point now);
 base::Result<bool> renew(Keyring* keyring, const Lifetimes& lifetimes, Clock::time_point now,
                          bool at_once = false);
 
-// All certificates, for those who believe them.
+// The certificates of those that are not revoked.
 std::string believed(const Authorities& authorities);
 // A certificate of the newest, followed by what leads from it to older ones.
 base::Result<net::KeyPair> issue(const Authorities& authorities, const net::CertificateSpec& spec);

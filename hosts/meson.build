@@ -1,6 +1,7 @@
 # hosts: what masters on hosts of their own have in common, and how a host becomes one. May use net/, base/ and the store's client.
 subdir('upstream_flags')
 sources = files(
+  'key_handover.cc',
   'api_names.cc', 'host_files.cc', 'join.cc', 'join_service.cc', 'keeper.cc', 'keyring.cc', 'kubeconfig.cc', 'presence.cc', 'secret_keys.cc')
 hosts_lib = static_library('hosts', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   dependencies: [net_dep, base_dep, dep_json, kv_proto_dep])
@@ -8,6 +9,7 @@ hosts_dep = declare_dependency(link_with: hosts_lib, dependencies: [upstream_fla
 
 # Creating, joining, starting and removing control-plane nodes; load balancers; the runbook.
 sources = files(
+  'lifecycle/credentials.cc', 'lifecycle/host_api.cc', 'lifecycle/revocation.cc', 'lifecycle/self_restart.cc',
   'lifecycle/child_process.cc', 'lifecycle/cluster.cc', 'lifecycle/config_lines.cc', 'lifecycle/daemon.cc', 'lifecycle/haproxy.cc',
   'lifecycle/host_store.cc', 'lifecycle/http_call.cc', 'lifecycle/join_host.cc', 'lifecycle/master_host.cc', 'lifecycle/member_warning.cc', 'lifecycle/node_token.cc',
   'lifecycle/own_address.cc', 'lifecycle/recovery.cc', 'lifecycle/role_channel.cc', 'lifecycle/runbook.cc', 'lifecycle/standby.cc', 'lifecycle/systemd_notify.cc',
@@ -15,3 +17,12 @@ sources = files(
 lifecycle_lib = static_library('hosts_lifecycle', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   link_with: secretbox_lib, override_options: cold, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml])
 lifecycle_dep = declare_dependency(link_with: lifecycle_lib, dependencies: [hosts_dep, kv_admin_dep, client_dep])
+
+# From kubeadm and back.
+sources = files(
+  'lifecycle/migration/cut_over.cc', 'lifecycle/migration/kubeadm_node.cc', 'lifecycle/migration/migrating_node.cc',
+  'lifecycle/migration/preflight.cc', 'lifecycle/migration/rendezvous.cc', 'lifecycle/migration/replace_pods.cc',
+  'lifecycle/migration/rollback.cc', 'lifecycle/migration/snapshot_tail.cc', 'lifecycle/migration/static_pods.cc',
+  'lifecycle/migration/stored_objects.cc')
+migration_lib = static_library('hosts_migration', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  override_options: cold, dependencies: lifecycle_dep)

@@ -21,19 +21,21 @@ namespace {
 // What newer ones sign leads to it, and all masters know it.
 base::Result<std::string> lasting_authority(const MasterHost& host, std::chrono::seconds life) {
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
+    hosts::Authorities cas = keyring.api_cas();
+    std::erase_if(cas, [](const auto& ca) { return ca.is_revoked; });
     // Whoever believes an older one believes what the newer ones sign, too.
-    for (auto a = keyring.masters.rbegin(); a != keyring.masters.rend(); ++a) {
+    for (auto a = cas.rbegin(); a != cas.rend(); ++a) {
         TRY(const auto info, net::parse_certificate(a->pair.certificate));
         if (info.not_after > hosts::Clock::now() + life) return a->pair.certificate;
     }
     // None lasts so long: the newest may not have signed what this host shows at the moment.
     TRY(const std::string shown, base::read_file(host.files().master()));
     TRY(const auto own, net::parse_certificate(shown));
-    for (const auto& a : keyring.masters) {
+    for (const auto& a : cas) {
         TRY(const auto info, net::parse_certificate(a.pair.certificate));
         if (info.common_name == own.issuer) return a.pair.certificate;
     }
-    return keyring.masters.front().pair.certificate;
+    return cas.front().pair.certificate;
 }
 
 }  // namespace
@@ -105,7 +107,7 @@ base::Result<std::string> make_join_line(const MasterHost& host, int uses,
 }
 
 base::Result<hosts::Keyring> change_keyring(
-    const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change) {
+    const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change, const std::string& new_cluster_key) {
     constexpr int kAttempts = 5;
     TRY(const Target store, host_target(host));
     TRY(const std::string key, host.files().cluster_key());
@@ -117,7 +119,7 @@ base::Result<hosts::Keyring> change_keyring(
             return base::not_found("the datastore has no keyring yet; try again in a few seconds");
         TRY(hosts::Keyring keyring, hosts::open_keyring(found.kvs(0).value(), key));
         TRY_VOID(change(&keyring));
-        TRY(const std::string sealed, hosts::seal_keyring(keyring, key));
+        TRY(const std::string sealed, hosts::seal_keyring(keyring, new_cluster_key.empty() ? key : new_cluster_key));
         const auto txn = hosts::put_at(found.kvs(0).mod_revision(), hosts::kKeyringKey, sealed);
         TRY(const auto done, call_at<pb::TxnResponse>(store, "/etcdserverpb.KV/Txn", txn));
         if (!done.succeeded()) continue;

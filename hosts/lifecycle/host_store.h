@@ -31,8 +31,9 @@ base::Result<std::string> make_join_line(const MasterHost& host, int uses,
                                          std::chrono::seconds life, const char* command = "join");
 
 // Changes the keyring in the store, and on this host; the other masters follow. `change` may be
-// called again when another master changed it meanwhile.
+// called again when another master changed it meanwhile. `new_cluster_key`, if set, seals it from
+// now on, and `change` must set the handover.
 base::Result<hosts::Keyring> change_keyring(
-    const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change);
+    const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change, const std::string& new_cluster_key = {});
 
 }  // namespace tools

@@ -13,6 +13,7 @@
 #include "api/codec/quote.h"
 #include "base/file.h"
 #include "hosts/api_names.h"
+#include "hosts/fence.h"
 #include "hosts/join.h"
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/http_call.h"
@@ -90,7 +91,7 @@ base::Status check_port(const std::string& host, std::uint16_t port, const char*
 bool has_files(const std::string& directory) {
     std::error_code ec;
     for (const auto& entry : fs::directory_iterator(directory, ec))
-        if (entry.path().filename() != kJoining && entry.path().filename() != "state") return true;
+        if (entry.path().filename() != kJoining && entry.path().filename() != "state" && entry.path().extension() != ".tmp") return true;
     return false;
 }
 
@@ -142,7 +143,7 @@ base::Result<MasterHost> MasterHost::plan(HostOptions o, const std::vector<std::
     if (!may_be_own(o.address))
         return base::invalid_argument("--address " + o.address + " is not an address of this host");
     const std::string host = listen_address(o.address);
-    TRY_VOID(check_port(host, o.api_port, "--api-port"));
+    if (!o.replaces_api_server) TRY_VOID(check_port(host, o.api_port, "--api-port"));
     TRY_VOID(check_port(host, o.client_port, "--client-port"));
     TRY_VOID(check_port(host, o.peer_port, "--peer-port"));
     return MasterHost(std::move(o));
@@ -195,6 +196,17 @@ net::TlsFiles MasterHost::tls() const {
     return out;
 }
 
+net::ClientTls MasterHost::api_tls() const {
+    net::ClientTls out = tls().client();
+    out.ca.file = files_.api_authority();
+    return out;
+}
+
+base::Status MasterHost::check_not_standby() const {
+    if (!is_standby()) return {};
+    return base::invalid_argument("this host is a standby; run the command on a control-plane node");
+}
+
 hosts::HostIdentity MasterHost::identity(const hosts::Keyring& keyring) const {
     hosts::HostIdentity out;
     out.name = options_.name;
@@ -228,8 +240,11 @@ base::Status MasterHost::write_configuration(const hosts::Keyring& keyring,
         api::json_quote(options_.name), api::json_quote(options_.directory),
         api::json_quote(data_dir()));
     for (const auto& [flag, value] : address_lines())
-        text += flag + ": " + value + "\n";
+        if (!has_key(how, flag)) text += flag + ": " + value + "\n";
     text += how;
+    if (keyring.is_adopted)
+        for (const auto& [flag, file] : files_.adopted_settings())
+            text += flag + ": " + api::json_quote(file) + "\n";
     const std::pair<std::string, std::string> defaults[] = {
         {"service-account-issuer:", "https://kubernetes.default.svc.cluster.local"},
         {"snapshot-dir:", api::json_quote(options_.state + "/snapshots")},
@@ -346,12 +361,14 @@ base::Status MasterHost::drop_shadowed_settings() const {
     });
 }
 
+base::Status MasterHost::check_config(const std::string& file) {
+    if (run_in_shell(shell_word(server_program()) + " __check-config " + shell_word(file))) return {};
+    return base::invalid_argument("coxswain rejects " + file + "; see the error above");
+}
+
 base::Status MasterHost::configure_service() const {
     TRY_VOID(drop_shadowed_settings());
-    if (!run_in_shell(shell_word(server_program()) + " __check-config " +
-                      shell_word(config_file())))
-        return base::invalid_argument("coxswain rejects " + config_file() +
-                                      "; see the error above");
+    TRY_VOID(check_config(config_file()));
     if (!has_systemd()) return {};
     // Replacing the unit of other programs disables the service; start() enables it again.
     if (has_own_unit()) TRY_VOID(write_unit(server_program()));
@@ -395,8 +412,15 @@ base::Status MasterHost::stop() const {
 }
 
 base::Status MasterHost::forget() const {
+    std::error_code ignored;
+    if (files_.api_authority() != files_.authority())
+        for (const auto& [flag, file] : files_.adopted_settings())
+            fs::remove(file, ignored);
+    for (const auto& entry : fs::directory_iterator(options_.directory, ignored))
+        if (entry.path().filename().string().starts_with("cluster.key.before-"))
+            fs::remove(entry.path(), ignored);
     for (const char* name : {"config.yaml", "cluster.key", "keyring", "ca.crt", "users-ca.crt",
-                             "master.pem", "kubelet-client.pem", "sa.key", "admin.kubeconfig"}) {
+                             "master.pem", "kubelet-client.pem", "sa.key", "admin.kubeconfig", "revoked", "node.key", hosts::kMigrationFile}) {
         std::error_code ec;
         fs::remove(files_.path(name), ec);
         if (ec) return base::unavailable("remove " + files_.path(name) + ": " + ec.message());
@@ -405,6 +429,10 @@ base::Status MasterHost::forget() const {
     (void)::rmdir(options_.state.c_str());
     (void)::rmdir(options_.directory.c_str());
     return {};
+}
+
+base::Status MasterHost::forget(const std::string& directory) {
+    return MasterHost({.directory = directory, .state = directory + "/state"}).forget();
 }
 
 std::string MasterHost::last_words() const {
@@ -429,7 +457,7 @@ base::Status MasterHost::wait_ready(base::Millis timeout) const {
     // A standby has no API, and its store is never ready for clients.
     const std::string health = is_standby() ? client_url() + "/livez" : api_url() + "/readyz";
     for (;;) {
-        const auto ready = http_call(health, tls().client(), kCallTimeout);
+        const auto ready = http_call(health, is_standby() ? tls().client() : api_tls(), kCallTimeout);
         if (ready && ready->status == 200) return {};
         if (!has_systemd() && daemon().pid() == 0)
             return base::unavailable("the control plane exited: " + last_words());

@@ -26,6 +26,7 @@ struct HostOptions {
     std::uint16_t client_port = 2379;
     std::uint16_t peer_port = 2380;
     hosts::Lifetimes lifetimes;
+    bool replaces_api_server = false;  // so that api_port may still be in use
     // Of a host that follows without a vote: client URLs of the masters when it began.
     std::optional<std::vector<std::string>> follows;
 };
@@ -56,17 +57,22 @@ class MasterHost {
     // Where the store answers: here, and for a standby, which answers little, at the masters'.
     std::vector<std::string> stores() const;
     bool is_standby() const { return options_.follows.has_value(); }
+    base::Status check_not_standby() const;
     const std::string& state() const { return options_.state; }
     std::string data_dir() const { return options_.state + "/data"; }
     std::string config_file() const { return files_.path("config.yaml"); }
-    // For this host's store and API, as this master.
+    // For this host's store, and for its API, as this master.
     net::TlsFiles tls() const;
+    net::ClientTls api_tls() const;
     hosts::HostIdentity identity(const hosts::Keyring& keyring) const;
 
     // Makes the directory and all files in it; a certificate that is there stays while it is good.
-    // `how`: lines of config.yaml that say how the master begins: initial-cluster or join.
+    // `how`: lines of config.yaml that say how the master begins: initial-cluster or join. They
+    // take precedence over the default addresses.
     base::Status write(const hosts::Keyring& keyring, const std::string& cluster_key,
                        const std::string& how) const;
+    // InvalidArgument, after the server has printed why, if it rejects the keys or values in `file`.
+    static base::Status check_config(const std::string& file);
     // Changes where this stopped master listens, and its certificate.
     base::Status set_address(const std::string& address);
     // From its next start on a stopped standby is a master like others.
@@ -86,6 +92,7 @@ class MasterHost {
     base::Status remove() const;
     // Removes what is in the directory, of a master that never started.
     base::Status forget() const;
+    static base::Status forget(const std::string& directory);
     // What start() would do, for people.
     std::string describe_start() const;
 

@@ -157,11 +157,11 @@ base::Task<void> publish(std::shared_ptr<api::Client> client, Invitation invitat
 base::Result<std::string> make_node_join_line(const MasterHost& host, std::chrono::seconds life) {
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
     TRY(const auto api, net::Endpoint::parse(host.identity(keyring).api_url));
-    const Invitation invitation{api.to_string(), hosts::believed(keyring.masters),
+    const Invitation invitation{api.to_string(), hosts::believed(keyring.api_cas()),
                                 api::make_bootstrap_token(api::wall_now() + life, kGroup)};
     net::ClientOptions options;
     TRY(options.endpoint, net::Endpoint::parse(host.api_url()));
-    options.tls = host.tls().client();
+    options.tls = host.api_tls();
     options.user_agent = "coxctl";
     TRY_VOID(base::run_blocking<void>([&](base::Loop& loop) {
         return publish(api::make_http_client(loop, options), invitation);

@@ -141,11 +141,16 @@ base::Result<std::string> keyring_in(const std::string& path) {
     if (out.empty())
         return base::invalid_argument(path +
                                       " contains no cluster CAs or keys, because coxctl init did "
-                                      "not create its cluster; use coxctl snapshot restore");
+                                      "not create its cluster; use coxctl snapshot restore, or "
+                                      "coxctl init --from-snapshot for a kubeadm cluster");
     return out;
 }
 
 }  // namespace
+
+base::Status restore_data(const MasterHost& host, const std::string& snapshot) {
+    return make_data(host, snapshot);
+}
 
 base::Status recover(const RecoveryOptions& flags) {
     TRY(MasterHost host, MasterHost::open(flags.host.directory));

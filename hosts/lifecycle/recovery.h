@@ -24,4 +24,7 @@ base::Status promote(const RecoveryOptions& flags);
 // From a snapshot, on a host that has no node.
 base::Status restore(const RecoveryOptions& flags);
 
+// Only creates the data directory, for a cluster of this host alone.
+base::Status restore_data(const MasterHost& host, const std::string& snapshot);
+
 }  // namespace tools

@@ -152,6 +152,56 @@ RunbookPage damage(const RunbookFacts& facts) {
     return page;
 }
 
+RunbookPage leaked_kubeconfig(const RunbookFacts& facts) {
+    return {"leaked-kubeconfig",
+            "A kubeconfig has leaked",
+            "A kubeconfig with a client certificate is in the wrong hands.",
+            {{facts.host, "coxctl revoke user USER", "revoked all certificates",
+              "The user of admin.kubeconfig is kubernetes-admin. That file is replaced for you."},
+             {facts.host, "coxctl kubeconfig create --user USER --ttl 720h", "kind: Config",
+              "Add --group for each of the user's groups, and give the user the output."}},
+            "Check the audit log for credentials and bindings that were created with it."};
+}
+
+RunbookPage stolen_node(const RunbookFacts& facts) {
+    return {"stolen-node",
+            "The disk of a control-plane node or standby is in the wrong hands",
+            "A host or disk was stolen, or was disposed of without being erased.",
+            {{facts.host, "coxctl revoke node NAME --force", "revoked the old keys",
+              "The API is unavailable for a few seconds. Running pods are not affected."},
+             {facts.host, "coxctl snapshot save SNAPSHOT", "",
+              "Back it up, and separately the new " + facts.directory + "/cluster.key."},
+             balance(facts.host)},
+            "Follow the worker-credentials page at once, issue new kubeconfigs, and change the "
+            "contents of all Secrets."};
+}
+
+RunbookPage old_ca(const RunbookFacts& facts) {
+    return {"old-ca",
+            "A CA must no longer be trusted",
+            "Certificates of unknown holders exist, or a policy limits the age of CAs.",
+            {{facts.host, "coxctl certs renew --authority", "/ca.crt", ""},
+             {facts.host, "coxctl revoke old-cas --force", "revoked the old CAs",
+              "First issue new kubeconfigs, and follow the worker-credentials page."}},
+            "Repeat the first step of that page, so that kubelets reject the old CA too."};
+}
+
+RunbookPage worker_credentials(const RunbookFacts& facts) {
+    return {"worker-credentials",
+            "A worker node needs credentials of the new CA",
+            "The CAs were replaced. After a revocation, the node is NotReady.",
+            {{"each worker node", "", "",
+              "Replace /etc/kubernetes/pki/ca.crt with " + facts.api_ca + " of " + facts.host + "."},
+             {facts.host,
+              "coxctl kubeconfig create --user system:node:NODE --group system:nodes --ttl 1h",
+              "kind: Config", "Save the output on NODE as /etc/kubernetes/bootstrap-kubelet.conf."},
+             {"each worker node", "", "",
+              "Delete /etc/kubernetes/kubelet.conf and /var/lib/kubelet/pki/kubelet-client-*, and "
+              "restart the kubelet."}},
+            "The kubelet requests a new certificate and new tokens for its pods. Do all nodes "
+            "within five minutes of the first, or the pods of the remaining ones are evicted."};
+}
+
 }  // namespace
 
 std::vector<RunbookPage> runbook(const RunbookFacts& facts) {
@@ -166,6 +216,8 @@ std::vector<RunbookPage> runbook(const RunbookFacts& facts) {
     out.push_back(full_disk(facts));
     out.push_back(ended_certificates(facts));
     out.push_back(damage(facts));
+    for (const auto page : {leaked_kubeconfig, stolen_node, old_ca, worker_credentials})
+        out.push_back(page(facts));
     return out;
 }
 

@@ -17,6 +17,7 @@ struct RunbookFacts {
     std::vector<Master> standbys;
     std::string directory;  // its files
     std::string state;      // its data and snapshots
+    std::string api_ca;     // the file that verifies its API server
 };
 
 struct RunbookStep {

@@ -67,9 +67,7 @@ base::Status check_members_support_encryption(const Target& store) {
 
 base::Result<SecretsCluster> open_secrets_cluster(const std::string& directory) {
     TRY(const MasterHost host, MasterHost::open(directory));
-    if (host.is_standby())
-        return base::invalid_argument(
-            "this host is a standby; run the command on a control-plane node");
+    TRY_VOID(host.check_not_standby());
     TRY(const Target store, host_target(host));
     SecretsCluster cluster;
     TRY(cluster.cluster_key, host.files().cluster_key());

@@ -127,7 +127,9 @@ std::uint64_t restored_cluster_id(const RestoreRequest& flags,
     for (const auto& m : members)
         for (const auto& url : m.peer_urls)
             names.push_back(m.name + "=" + url);
-    names.push_back(fmt::format("restored from {} bump {} compacted {}", snapshot.sha256,
+    const std::string content =
+        flags.tail ? fmt::format("{} to {}", snapshot.compacted, snapshot.revision) : snapshot.sha256;
+    names.push_back(fmt::format("restored from {} bump {} compacted {}", content,
                                 flags.bump_revision, flags.mark_compacted));
     return cluster_id(flags.token, names);
 }
@@ -136,6 +138,7 @@ base::Status restore_into(const std::string& directory, const RestoreRequest& fl
                           std::vector<kvstore::Member> members, kvstore::Restored* restored) {
     kvstore::RestoreOptions options;
     options.snapshot = flags.file;
+    options.tail = flags.tail;
     options.directory = directory;
     options.id = raft::NodeId(member_id(flags.token, flags.name));
     options.members = std::move(members);

@@ -24,6 +24,7 @@ struct RestoreRequest {
     std::int64_t bump_revision = 0;
     bool mark_compacted = false;
     bool skip_hash_check = false;
+    kvstore::ReadTail tail;
 };
 // Makes a member's data directory, whole or not at all. InvalidArgument names the flag.
 base::Result<kvstore::Restored> restore_member(const RestoreRequest& request);

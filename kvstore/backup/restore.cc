@@ -45,11 +45,33 @@ base::Status write_versions(const SnapshotFile& file, Database& db) {
     return {};
 }
 
-base::Status write_leases_and_users(const SnapshotFile& file, Database& db) {
-    TRY_VOID(file.for_each_lease([&](std::int64_t id, const LeaseRecord& lease) {
+void write_tail(const SnapshotTail& tail, Database& db) {
+    MvccStore store(db);
+    store.wants_events = false;
+    std::int64_t revision = 0, sub = 0;
+    for (const auto& event : tail.events) {
+        const mvccpb::KeyValue& kv = event.kv();
+        sub = std::exchange(revision, kv.mod_revision()) == kv.mod_revision() ? sub + 1 : 0;
+        if (event.type() == mvccpb::Event::DELETE)
+            store.take_deletion(revision, sub, kv.key());
+        else
+            store.take_version(revision, sub, {kv.key(), kv.create_revision(), revision, kv.version(), kv.value(), kv.lease()});
+    }
+    for (const auto& [id, ttl_seconds] : tail.lease_ttl_seconds) {
+        LeaseRecord lease;
+        lease.set_ttl_seconds(ttl_seconds);
+        db.put(schema::lease_key(id), lease.SerializeAsString());
+    }
+}
+
+base::Status write_leases(const SnapshotFile& file, Database& db) {
+    return file.for_each_lease([&](std::int64_t id, const LeaseRecord& lease) {
         db.put(schema::lease_key(id), lease.SerializeAsString());
         return base::Status();
-    }));
+    });
+}
+
+base::Status write_users(const SnapshotFile& file, Database& db) {
     const auto put = [&db](std::string_view space, const auto& record) {
         db.put(std::string(space) + record.name(), record.SerializeAsString());
         return base::Status();
@@ -75,13 +97,21 @@ base::Result<Restored> write_database(const RestoreOptions& options, const raft:
     if (out.snapshot.revision > std::numeric_limits<std::int64_t>::max() - options.bump_revision)
         return base::invalid_argument(fmt::format("--bump-revision {} overflows revision {}",
                                                   options.bump_revision, out.snapshot.revision));
-    out.revision = out.snapshot.revision + options.bump_revision;
-    out.cluster_id = options.cluster_id(out.snapshot);
     TRY_VOID(base::make_directories(options.directory, 0700));
     DatabaseDirectory directory(options.directory + "/db", {});
     TRY(const auto db, directory.open());
     TRY_VOID(write_versions(*file, *db));
-    TRY_VOID(write_leases_and_users(*file, *db));
+    if (options.tail) {
+        TRY_VOID(db->sync());
+        TRY(const SnapshotTail tail, options.tail(out.snapshot));
+        write_tail(tail, *db);
+        out.snapshot.revision = tail.revision;
+    } else {
+        TRY_VOID(write_leases(*file, *db));
+    }
+    TRY_VOID(write_users(*file, *db));
+    out.revision = out.snapshot.revision + options.bump_revision;
+    out.cluster_id = options.cluster_id(out.snapshot);
     db->put(schema::kMetaFormat, schema::encode_number(schema::kFormat));
     db->put(schema::kMetaRevision, schema::encode_number(out.revision));
     // What cannot be read any more, and was not freed yet, is freed by the store.

@@ -6,17 +6,30 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
 #include "kvstore/backup/snapshot_file.h"
+#include "kvstore/proto/kv.pb.h"
 #include "kvstore/replica/replica.h"
 
 namespace kvstore {
 
+// What happened to a store after its snapshot.
+struct SnapshotTail {
+    std::vector<mvccpb::Event> events;                       // in order, without a gap
+    std::map<std::int64_t, std::int64_t> lease_ttl_seconds;  // all leases at the end, by ID
+    std::int64_t revision = 0;
+};
+using ReadTail = std::function<base::Result<SnapshotTail>(const SnapshotSummary&)>;
+
 struct RestoreOptions {
     std::string snapshot;
+    // If set, it is called once the snapshot's keys are on disk, and may block. Members may then
+    // have different snapshots, if their compacted revisions and the ends of their tails agree.
+    ReadTail tail;
     // Whether the file may have no SHA-256: an etcd member's own, of which nobody can tell whether
     // it is damaged. InvalidArgument otherwise.
     bool without_checksum = false;

@@ -29,7 +29,7 @@ TEST_F(HostFilesTest, OnlyWhatIsDueIsWritten) {
     const auto now = Clock::now();
     EXPECT_EQ(files.refresh(keyring, host, lives_, now).value(),
               (std::vector<std::string>{"ca.crt", "users-ca.crt", "sa.key", "master.pem",
-                                        "kubelet-client.pem", "admin.kubeconfig"}));
+                                        "kubelet-client.pem", "revoked", "admin.kubeconfig"}));
     EXPECT_EQ(files.refresh(keyring, host, lives_, now).value(), std::vector<std::string>());
     keyring.names = {"[fd00::1]:8443", "lb.example"};
     EXPECT_EQ(files.refresh(keyring, host, lives_, now).value(),

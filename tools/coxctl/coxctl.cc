@@ -30,6 +30,8 @@ int main(int argc, char** argv) {
     tools::add_standby_commands(app, &exit_code);
     tools::add_recovery_commands(app, &exit_code);
     tools::add_host_admin_commands(app, &exit_code);
+    tools::add_credential_commands(app, &exit_code);
+    tools::add_migrate_commands(app, &exit_code);
     tools::add_balancer_commands(app, &exit_code);
     tools::add_cluster_commands(app, &exit_code);
     tools::add_key_commands(app, &exit_code);

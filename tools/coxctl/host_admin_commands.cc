@@ -52,9 +52,7 @@ base::Status create_token() {
     TRY(const base::Millis life, base::parse_duration("--ttl", flags.life));
     const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(life);
     if (seconds.count() < 1) return base::invalid_argument("--ttl must be at least 1s");
-    if (host.is_standby())
-        return base::invalid_argument(
-            "this host is a standby; run the command on a control-plane node");
+    TRY_VOID(host.check_not_standby());
     if (!flags.replaces.empty()) {
         TRY(const Target store, host_target(host));
         TRY(const auto list, members_of(store));
@@ -99,9 +97,9 @@ base::Result<std::vector<Row>> certificates(const MasterHost& host) {
         TRY_VOID(add("kubelet client", files.kubelet_client(), *pem));
     TRY(const hosts::Keyring keyring, files.open_keyring());
     for (const auto& a : keyring.masters)
-        TRY_VOID(add("authority of masters", files.authority(), a.pair.certificate));
+        if (!a.is_revoked) TRY_VOID(add("authority of masters", files.authority(), a.pair.certificate));
     for (const auto& a : keyring.users)
-        TRY_VOID(add("authority of users", files.users_authority(), a.pair.certificate));
+        if (!a.is_revoked) TRY_VOID(add("authority of users", files.users_authority(), a.pair.certificate));
     return out;
 }
 
@@ -138,7 +136,7 @@ base::Status certs_status() {
 base::Status wait_until_served(const MasterHost& host, const hosts::Keyring& keyring) {
     constexpr base::Millis kPatience{10'000}, kPause{100}, kCallTimeout{2000};
     net::ClientTls newest;
-    newest.ca = net::PemSource::from_text(keyring.masters.front().pair.certificate);
+    newest.ca = net::PemSource::from_text(keyring.api_cas().front().pair.certificate);
     const auto until = std::chrono::steady_clock::now() + kPatience;
     for (;;) {
         const auto answer = http_call(host.api_url() + "/livez", newest, kCallTimeout);
@@ -193,6 +191,7 @@ base::Result<RunbookFacts> runbook_facts() {
     RunbookFacts facts;
     facts.host = host.name();
     facts.directory = host.files().directory();
+    facts.api_ca = host.files().api_authority();
     facts.state = host.state();
     TRY(const Target store, host_target(host));
     const auto list = call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
@@ -283,7 +282,7 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
                           "them automatically.",
                           certs_renew);
     renew->add_flag("--authority", flags.authority,
-                    "Also rotate the cluster's CAs. The old CAs stay trusted until they expire.");
+                    "Also rotate the cluster's CAs. The old CAs stay trusted until they expire, or until coxctl revoke old-cas.");
     renew
         ->add_option("--add-name", flags.names,
                      "Add a host or host:port at which clients reach the API to the serving "

@@ -13,9 +13,12 @@
 #include "base/random.h"
 #include "base/seal.h"
 #include "hosts/api_names.h"
+#include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/join_host.h"
+#include "hosts/lifecycle/migration/migrate.h"
 #include "hosts/lifecycle/own_address.h"
+#include "hosts/lifecycle/recovery.h"
 #include "hosts/lifecycle/shell.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"
@@ -36,6 +39,8 @@ struct Flags {
     // init
     std::vector<std::string> api_names;
     std::vector<std::string> settings;
+    std::string snapshot;
+    std::string pki;
     int masters = 3;
     // start
     std::string address;
@@ -71,15 +76,26 @@ base::Status check_settings(const std::vector<std::string>& settings) {
     return {};
 }
 
-base::Status write_first_host(const MasterHost& host) {
-    TRY(hosts::Keyring keyring, hosts::make_keyring(host.lifetimes()));
-    keyring.names = flags.api_names;
-    keyring.settings = flags.settings;
-    keyring.secrets.add_key();
-    return host.write(
+base::Result<hosts::Keyring> first_keyring(const MasterHost& host) {
+    TRY(hosts::Keyring keyring, flags.pki.empty() && flags.snapshot.empty() ? hosts::make_keyring(host.lifetimes())
+                                                  : adopt_offline(flags.snapshot, flags.pki, host));
+    keyring.names.insert(keyring.names.begin(), flags.api_names.begin(), flags.api_names.end());
+    for (const auto& line : flags.settings) {
+        const std::string key = line.substr(0, line.find(':') + 1);
+        std::erase_if(keyring.settings, [&](const auto& old) { return old.starts_with(key); });
+        keyring.settings.push_back(line);
+    }
+    keyring.admin_group = hosts::kAdminGroup;
+    if (!keyring.is_adopted) keyring.secrets.add_key();
+    return keyring;
+}
+
+base::Status write_first_host(const MasterHost& host, const hosts::Keyring& keyring) {
+    TRY_VOID(host.write(
         keyring, base::random_bytes(base::kSealKeyBytes),
         fmt::format("cluster-token: \"{}\"\ninitial-cluster: {}={}\n",
-                    base::hex_encode(base::random_bytes(8)), host.name(), host.peer_url()));
+                    base::hex_encode(base::random_bytes(8)), host.name(), host.peer_url())));
+    return keyring.is_adopted ? restore_data(host, flags.snapshot) : base::Status();
 }
 
 base::Status init() {
@@ -88,6 +104,7 @@ base::Status init() {
         if (auto valid = hosts::parse_api_name(name); !valid)
             return valid.error().with_context("--api-address");
     TRY(const MasterHost host, MasterHost::plan(flags.host, flags.settings, ""));
+    TRY(const hosts::Keyring keyring, first_keyring(host));
     say("initializing the first control-plane node, {}, at {}", host.name(), host.address());
     if (flags.dry_run) {
         fmt::print(
@@ -98,7 +115,7 @@ base::Status init() {
             host.files().directory(), host.config_file(), host.data_dir(), host.describe_start());
         return {};
     }
-    if (auto written = write_first_host(host); !written) {
+    if (auto written = write_first_host(host, keyring); !written) {
         (void)host.forget();
         return written;
     }
@@ -108,6 +125,7 @@ base::Status init() {
         (void)host.remove();
         return ready.error().with_context("init failed and was rolled back");
     }
+    bind_administrators(host);
     end_well(host);
     say("back up {} to another host: restoring a snapshot and its Secrets requires it",
         host.files().path("cluster.key"));
@@ -317,6 +335,12 @@ void add_host_commands(CLI::App& app, int* exit_code) {
     first->add_option(
         "--set", flags.settings,
         "Add a \"flag: value\" line to the configuration of every control-plane node.");
+    auto* snapshot = first->add_option("--from-snapshot", flags.snapshot,
+                                       "Snapshot of a stopped kubeadm cluster's etcd to start from.");
+    auto* pki = first->add_option("--pki", flags.pki,
+                                  "That cluster's /etc/kubernetes/pki. The settings come from the manifests beside it.");
+    snapshot->needs(pki);
+    pki->needs(snapshot);
     auto* other = command(app, exit_code, "join",
                           "Add this host to a cluster as a control-plane node. coxctl init and "
                           "coxctl token create print the full command.",

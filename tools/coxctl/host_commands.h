@@ -21,6 +21,8 @@ void add_recovery_commands(CLI::App& app, int* exit_code);
 void add_standby_commands(CLI::App& app, int* exit_code);
 void add_promote_command(CLI::App& standby, int* exit_code);
 void add_host_admin_commands(CLI::App& app, int* exit_code);
+void add_credential_commands(CLI::App& app, int* exit_code);  // after the previous one
+void add_migrate_commands(CLI::App& app, int* exit_code);
 void add_balancer_commands(CLI::App& app, int* exit_code);
 
 // A command with the flag --dir, the host's directory.

@@ -21,6 +21,7 @@ void use_host_files(Config* c) {
     use(&c->tls.ca, files.authority());
     use(&c->tls.certificate, files.master());
     use(&c->tls.key, files.master());
+    c->tls.revoked = files.revoked();
     use(&c->api.client_ca, files.users_authority());
     if (c->api.kubelet_certificate.empty() && c->api.kubelet_key.empty())
         c->api.kubelet_certificate = c->api.kubelet_key = files.kubelet_client();

@@ -2,12 +2,17 @@
 
 #include "api/address_range.h"
 #include "base/blocking.h"
+#include "base/file.h"
+#include "hosts/fence.h"
 #include "hosts/keeper.h"
 #include "hosts/lifecycle/own_address.h"
+#include "hosts/lifecycle/self_restart.h"
 
 namespace tools {
 
 namespace {
+
+std::int64_t g_prepared_serial = 0;
 
 // Where others find this host: in its certificate.
 std::vector<std::string> own_hosts(const Config& c) {
@@ -35,7 +40,7 @@ std::string own_api_url(const Config& c) {
 }
 
 base::Result<hosts::KeeperOptions> keeper_options(const Config& c) {
-    hosts::KeeperOptions out{host_files(c), {}, c.name, own_hosts(c), own_api_url(c)};
+    hosts::KeeperOptions out{host_files(c), {}, c.name, own_hosts(c), own_api_url(c), restart_self};
     TRY(out.lifetimes, lifetimes(c));
     return out;
 }
@@ -45,6 +50,7 @@ base::Result<hosts::KeeperOptions> keeper_options(const Config& c) {
 struct HostRole::Impl {
     base::Loop loop{"keys"};
     std::unique_ptr<hosts::Keeper> keeper;
+    base::TaskGroup tasks{loop};
     bool started = false;
 };
 
@@ -57,7 +63,8 @@ base::Status HostRole::prepare(const Config& config) {
     if (config.host_dir.empty()) return {};
     TRY(const auto options, keeper_options(config));
     const auto refreshed = hosts::refresh(options);
-    return refreshed ? refreshed : refreshed.error().with_context("--host-dir");
+    g_prepared_serial = refreshed.value_or(0);
+    return refreshed ? base::Status() : refreshed.error().with_context("--host-dir");
 }
 
 base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, StoreRole& store) {
@@ -66,8 +73,12 @@ base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, St
     impl->loop.start();
     impl->loop.run_and_wait([&] {
         impl->keeper = std::make_unique<hosts::Keeper>(impl->loop, store.client(impl->loop),
-                                                       std::move(options));
+                                                       std::move(options), g_prepared_serial);
         impl->keeper->start();
+        const hosts::HostFiles files = host_files(config);
+        if (!config.standby && base::read_file(files.path(hosts::kMigrationFile)))
+            impl->tasks.spawn("fence", stop_serving_when_fenced(store.client(impl->loop), files,
+                                                                !config.store.etcd_server.empty()));
     });
     impl->started = true;
     return std::unique_ptr<HostRole>(new HostRole(std::move(impl)));
@@ -75,6 +86,7 @@ base::Result<std::unique_ptr<HostRole>> HostRole::start(const Config& config, St
 
 void HostRole::stop() {
     if (!std::exchange(impl_->started, false)) return;
+    base::run_on(impl_->loop, [this] { return impl_->tasks.stop(); });
     base::run_on(impl_->loop, [this] { return impl_->keeper->stop(); });
     impl_->loop.run_and_wait([this] { impl_->keeper.reset(); });
     impl_->loop.stop();

@@ -158,6 +158,11 @@ void add_flags(CLI::App& app, StoreConfig& c) {
          "Interval at which the remaining TTLs of long leases are checkpointed for the next "
          "leader, in seconds. 0 disables checkpoints.")
         ->check(CLI::Range(0, 1000000));
+    // Hidden: only coxctl migrate sets these.
+    flag(app, "migration-etcd-server", c.etcd_server, "")->group("");
+    flag(app, "migration-etcd-cafile", c.etcd_tls.ca, "")->group("");
+    flag(app, "migration-etcd-certfile", c.etcd_tls.certificate, "")->group("");
+    flag(app, "migration-etcd-keyfile", c.etcd_tls.key, "")->group("");
     add_service_flags(app, c);
     add_peer_tls_flags(app, c);
 }

@@ -31,6 +31,9 @@ struct StoreConfig {
     std::vector<std::string> join;
     std::string join_user;  // "name:password" of the running cluster's; "": the certificate says it
     std::string advertise_peer;  // URL; from listen_peer when empty
+    // During a migration: the etcd member that takes the place of this one.
+    std::string etcd_server;
+    net::TlsFiles etcd_tls;
     bool without_fsync = false;
     kvstore::Settings settings;
     std::string auto_compaction_mode = "periodic";

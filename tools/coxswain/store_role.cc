@@ -19,6 +19,7 @@
 #include "kvstore/lanes.h"
 #include "kvstore/local_client.h"
 #include "kvstore/node.h"
+#include "kvstore/remote_client.h"
 #include "kvstore/replica/host.h"
 #include "kvstore/server/etcd_service.h"
 #include "kvstore/server/json_gateway.h"
@@ -355,6 +356,7 @@ struct StoreRole::Impl {
     Times times;
     std::optional<Clock::time_point> next_snapshot;
     std::function<void()> on_removed;
+    std::optional<kvstore::RemoteClientOptions> etcd;  // if set, nothing else is started
     bool started = false;
 };
 
@@ -364,6 +366,12 @@ StoreRole::~StoreRole() {
 }
 
 base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) {
+    if (!config.store.etcd_server.empty()) {
+        TRY(const auto endpoint, net::Endpoint::parse(config.store.etcd_server));
+        auto impl = std::make_unique<Impl>(config, Identity());
+        impl->etcd = kvstore::RemoteClientOptions{{endpoint}, config.store.etcd_tls.client()};
+        return std::unique_ptr<StoreRole>(new StoreRole(std::move(impl)));
+    }
     if (config.store.without_fsync) base::do_without_syncs();
     TRY_VOID(base::make_directories(config.store.data_dir, 0700));
     TRY(Identity identity, find_identity(identity_options(config)));
@@ -378,15 +386,16 @@ base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) 
 }
 
 std::shared_ptr<kvstore::Client> StoreRole::client(base::Loop& home) {
+    if (impl_->etcd) return kvstore::make_remote_client(home, *impl_->etcd);
     return kvstore::make_local_client(home, impl_->loop, *impl_->node);
 }
 
 void StoreRole::on_removed(std::function<void()> f) {
-    impl_->loop.run_and_wait([&] { impl_->on_removed = std::move(f); });
+    if (impl_->started) impl_->loop.run_and_wait([&] { impl_->on_removed = std::move(f); });
 }
 
 void StoreRole::leave() {
-    impl_->loop.run_and_wait([&] { impl_->node->leave(); });
+    if (impl_->started) impl_->loop.run_and_wait([&] { impl_->node->leave(); });
 }
 
 void StoreRole::stop() {

@@ -1,0 +1,25 @@
+#pragma once
+// Requests to this node's Kubernetes API, with the node's own credentials. Blocking; main thread.
+
+#include <boost/json/value.hpp>
+#include <string>
+
+#include "hosts/lifecycle/master_host.h"
+
+namespace tools {
+
+// A PATCH is a merge patch. NotFound for 404, Aborted for 409, and Unavailable for other failures.
+base::Result<boost::json::value> call_api(const MasterHost& host, const std::string& method,
+                                          const std::string& path,
+                                          const boost::json::value& body = nullptr);
+
+// The string at a JSON pointer, or "".
+std::string string_at(const boost::json::value& root, std::string_view pointer);
+// The array at a JSON pointer, or an empty one.
+boost::json::array array_at(const boost::json::value& root, std::string_view pointer);
+
+// Binds hosts::kAdminGroup to cluster-admin, unless that binding exists. Only prints a failure,
+// because the admission policies of an adopted cluster may forbid it.
+void bind_administrators(const MasterHost& host);
+
+}  // namespace tools

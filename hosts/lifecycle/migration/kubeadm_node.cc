@@ -1,0 +1,242 @@
+#include "hosts/lifecycle/migration/kubeadm_node.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <set>
+
+#include "api/codec/quote.h"
+#include "api/scheme.h"
+#include "base/file.h"
+#include "base/jws.h"
+#include "client/kubeconfig.h"
+#include "hosts/api_names.h"
+#include "hosts/host_files.h"
+#include "hosts/lifecycle/http_call.h"
+#include "hosts/lifecycle/own_address.h"
+#include "hosts/upstream_flags/translate.h"
+#include "net/tls_session.h"
+
+namespace tools {
+
+namespace fs = std::filesystem;
+
+namespace {
+
+// Kubernetes supports kubelets that are this many minor versions older than the API server.
+constexpr int kMaxVersionSkew = 3;
+
+base::Result<std::string> read_flag_file(const StaticPod& pod, const std::string& flag) {
+    if (pod.value(flag).empty())
+        return base::invalid_argument("the manifests do not set --" + flag + ", as kubeadm's do");
+    auto text = base::read_file(pod.value(flag));
+    if (!text) return text.error().with_context("--" + flag);
+    return text;
+}
+
+base::Result<net::CertificateInfo> read_flag_certificate(const StaticPod& pod,
+                                                         const std::string& flag) {
+    TRY(const std::string pem, read_flag_file(pod, flag));
+    auto info = net::parse_certificate(pem);
+    if (!info) return info.error().with_context(pod.value(flag));
+    return info;
+}
+
+// kubeadm keeps the key beside the certificate.
+base::Result<hosts::Authorities> read_ca(const StaticPod& pod, const std::string& flag) {
+    TRY(const auto info, read_flag_certificate(pod, flag));
+    const std::string file = pod.value(flag), key_file = fs::path(file).replace_extension(".key");
+    TRY(const std::string pem, base::read_file(file));
+    if (!info.is_ca || info.not_after < hosts::Clock::now() ||
+        pem.find("-----BEGIN") != pem.rfind("-----BEGIN"))
+        return base::invalid_argument(
+            file + " must hold exactly one valid CA; complete the CA's rotation first");
+    const auto key = base::read_file(key_file);
+    if (!key) return key.error().with_context("Coxswain needs the CA's key to renew certificates");
+    net::ServerTls pair;
+    pair.certificate.file = file;
+    pair.key.file = key_file;
+    TRY_VOID(net::TlsContext::for_server(pair));
+    return hosts::Authorities{{{pem.ends_with('\n') ? pem : pem + "\n", *key}, ""}};
+}
+
+base::Status read_account_keys(const StaticPod& api, hosts::Keyring* keyring) {
+    const std::string flag = "service-account-signing-key-file";
+    TRY(keyring->accounts, read_flag_file(api, flag));
+    for (const auto& file : api.values("service-account-key-file")) {
+        TRY(const std::string pem, base::read_file(file));
+        keyring->account_public_keys += pem + "\n";
+    }
+    const auto signer = base::JwsKey::read_all(keyring->accounts);
+    const auto verifiers = base::JwsKey::read_all(keyring->account_public_keys);
+    if (signer && verifiers && !signer->empty() &&
+        std::ranges::count(*verifiers, signer->front().id(), &base::JwsKey::id) > 0)
+        return {};
+    return base::invalid_argument(api.value(flag) + " does not match " +
+                                  api.value("service-account-key-file", "any public key"));
+}
+
+base::Result<hosts::Keyring> adopt_keys(const StaticPod& api, const StaticPod& controllers) {
+    TRY(hosts::Keyring out, hosts::make_keyring({}));
+    out.is_adopted = true;
+    out.admin_group = hosts::kAdminGroup;
+    TRY(out.users, read_ca(api, "client-ca-file"));
+    TRY(out.front_proxy, read_ca(api, "requestheader-client-ca-file"));
+    TRY(const auto proxy, read_flag_certificate(api, "proxy-client-cert-file"));
+    out.front_proxy_user = proxy.common_name;
+    TRY_VOID(read_account_keys(api, &out));
+    TRY(const auto ca, read_flag_certificate(api, "client-ca-file"));
+    for (const std::string flag : {"root-ca-file", "cluster-signing-cert-file"}) {
+        if (controllers.value(flag).empty()) continue;
+        TRY(const auto other, read_flag_certificate(controllers, flag));
+        if (other.public_key != ca.public_key)
+            return base::invalid_argument("--" + flag + " must be the CA of --client-ca-file");
+    }
+    for (const std::string flag : {"kubelet-client-certificate", "tls-cert-file"}) {
+        TRY(const auto info, read_flag_certificate(api, flag));
+        if (info.issuer != ca.common_name)
+            return base::invalid_argument("--" + flag + " must be signed by --client-ca-file");
+    }
+    return out;
+}
+
+// The endpoint of admin.conf comes first, because kubeconfigs get the first name.
+base::Result<std::vector<std::string>> api_names(const StaticPods& pods, const StaticPod& api) {
+    const auto admin = api::read_kubeconfig(pods.directory() + "/admin.conf");
+    if (!admin) return admin.error();
+    std::vector<std::string> out{admin->client.endpoint.to_string()};
+    TRY(const auto info, read_flag_certificate(api, "tls-cert-file"));
+    out.insert(out.end(), info.dns_names.begin(), info.dns_names.end());
+    out.insert(out.end(), info.ip_addresses.begin(), info.ip_addresses.end());
+    return out;
+}
+
+// Whether the host directory takes the place of this setting.
+bool is_managed(const std::string& key) {
+    static const std::set<std::string> keys{"store",
+                                            "etcd-cafile",
+                                            "etcd-certfile",
+                                            "etcd-keyfile",
+                                            "client-ca-file",
+                                            "cluster-signing-cert-file",
+                                            "cluster-signing-key-file",
+                                            "kubelet-client-certificate",
+                                            "kubelet-client-key",
+                                            "service-account-signing-key-file",
+                                            "service-account-private-key-file"};
+    return keys.contains(key) ||
+           std::ranges::any_of(hosts::HostFiles("").adopted_settings(),
+                               [&](const auto& setting) { return setting.first == key; });
+}
+
+void add_setting(const std::string& key, const hosts::upstream_flags::TranslatedSetting& setting,
+                 KubeadmNode* node) {
+    std::string values;
+    bool is_own = key == "listen-api" || key == "advertise-address";
+    for (const auto& value : setting.values) {
+        values += (values.empty() ? "" : ", ") + api::json_quote(value);
+        if (key == "bind-address") is_own = value != "127.0.0.1" && !is_everywhere(value);
+        if (!setting.is_file || value.empty()) continue;
+        node->files.push_back(value);
+        if (::access(value.c_str(), R_OK) != 0)
+            node->blockers.push_back(base::errno_error(errno, "--" + key + ": " + value).message);
+    }
+    const std::string line =
+        key + ": " + (setting.values.size() == 1 ? values : "[" + values + "]");
+    if (is_own)
+        node->own_settings += line + "\n";
+    else
+        node->keyring.settings.push_back(line);
+}
+
+// -1 for text that is not a version of Kubernetes.
+int minor_version(const std::string& version) {
+    return version.starts_with("v1.") ? int(std::strtol(&version[3], nullptr, 10)) : -1;
+}
+
+}  // namespace
+
+base::Result<KubeadmNode> KubeadmNode::read(const StaticPods& pods, const std::string& pki) {
+    using hosts::upstream_flags::Component;
+    KubeadmNode out;
+    std::vector<StaticPod> all;
+    std::string original_pki;
+    constexpr const char* kDefaultPorts[] = {"6443", "10257", "10259"};
+    for (const std::string name : kStatelessPods) {
+        TRY(StaticPod pod, pods.read(name));
+        if (all.empty()) original_pki = fs::path(pod.value("client-ca-file")).parent_path();
+        if (!pki.empty()) pod.move_paths(original_pki, pki);
+        if (pod.has_environment) out.notes.push_back(name + ": its environment variables");
+        const std::string port = pod.value("secure-port", kDefaultPorts[all.size()]);
+        out.listens.push_back({pod.value("bind-address", "0.0.0.0"),
+                               std::uint16_t(std::strtoul(port.c_str(), nullptr, 10))});
+        all.push_back(std::move(pod));
+    }
+    out.api_server = all[0];
+    // Go listens on both families for either wildcard.
+    const auto ips = all[0].value("advertise-address") + all[0].value("service-cluster-ip-range");
+    if (is_everywhere(out.listens[0].host) && ips.find(':') != ips.npos && can_listen("::", 0))
+        out.listens[0].host = "::";
+    TRY(out.keyring, adopt_keys(all[0], all[1]));
+    TRY(out.keyring.names, api_names(pods, all[0]));
+    auto translated = hosts::upstream_flags::translate_control_plane(
+        {{Component::kApiServer, all[0].arguments},
+         {Component::kControllerManager, all[1].arguments},
+         {Component::kScheduler, all[2].arguments}});
+    translated.settings["listen-api"].values = {out.listens[0].to_string()};
+    out.blockers = translated.blockers;
+    out.notes.insert(out.notes.end(), translated.notes.begin(), translated.notes.end());
+    for (const auto& [key, setting] : translated.settings)
+        if (!is_managed(key)) add_setting(key, setting, &out);
+    return out;
+}
+
+void KubeadmNode::check_version(const std::string& version) {
+    const int ours = minor_version(api::kKubernetesVersion), theirs = minor_version(version);
+    if (theirs < ours - kMaxVersionSkew || theirs > ours)
+        blockers.push_back(
+            fmt::format("kube-apiserver has the version {}; Coxswain needs 1.{} to 1.{}", version,
+                        ours - kMaxVersionSkew, ours));
+}
+
+base::Status KubeadmNode::verdict() const {
+    if (blockers.empty()) return {};
+    const std::string more = fmt::format(" (and {} more problems)", blockers.size() - 1);
+    return base::Error(base::Code::kFailedPrecondition,
+                       blockers.front() + (blockers.size() > 1 ? more : ""));
+}
+
+base::Result<std::string> KubeadmNode::get(const std::string& path) const {
+    net::CertificateSpec spec;
+    spec.common_name = "coxctl-migrate";
+    spec.organizations = {"system:masters"};
+    spec.client = true;
+    spec.validity = std::chrono::minutes(5);
+    TRY(const net::KeyPair pair, hosts::issue(keyring.users, spec));
+    net::ClientTls tls;
+    tls.ca.pem = hosts::believed(keyring.users);
+    tls.certificate.pem = pair.certificate;
+    tls.key.pem = pair.key;
+    const net::Endpoint own{api_server.value("advertise-address"), listens[0].port};
+    const std::string url = "https://" + own.to_string() + path;
+    const auto response = http_call(url, tls, base::Millis(10'000));
+    if (!response) return response.error().with_context(url);
+    if (response->status == 200) return std::string(response->text());
+    return base::unavailable(fmt::format("{} returned {}", url, response->status));
+}
+
+base::Status check_disk_space(const std::string& directory, std::uint64_t database_bytes) {
+    // The snapshot, the database while LevelDB compacts it, and the first segments of the log.
+    const std::uint64_t needed = 3 * database_bytes + (std::uint64_t{256} << 20);
+    fs::path existing = fs::absolute(directory);
+    for (std::error_code ignored; !fs::exists(existing, ignored) && existing.has_relative_path();)
+        existing = existing.parent_path();
+    const std::uint64_t free = base::free_bytes(existing);
+    if (free >= needed) return {};
+    return base::Error(base::Code::kResourceExhausted,
+                       fmt::format("{} has {} MiB free and needs {} MiB; free some space",
+                                   directory, free >> 20, needed >> 20));
+}
+
+}  // namespace tools

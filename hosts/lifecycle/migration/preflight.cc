@@ -1,0 +1,131 @@
+// The checks before an online or offline migration.
+
+#include <unistd.h>
+
+#include <boost/json.hpp>
+#include <filesystem>
+
+#include "hosts/join.h"
+#include "hosts/lifecycle/host_api.h"
+#include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/migration/migrating_node.h"
+#include "hosts/lifecycle/progress.h"
+
+namespace tools {
+
+namespace fs = std::filesystem;
+namespace json = boost::json;
+
+namespace {
+
+base::Status check_no_etcd_users(ImportSource& source) {
+    TRY(const Accounts accounts, source.accounts());
+    if (accounts.users.empty()) return {};
+    return base::invalid_argument("etcd has users; disable its authentication and delete them");
+}
+
+base::Status check_server_accepts(const KubeadmNode& node) {
+    std::string text = node.own_settings;
+    for (const auto& line : node.keyring.settings)
+        text += line + "\n";
+    TRY(const auto file, base::UnnamedFile::open("/tmp"));
+    TRY_VOID(base::write_all(file->fd(), text, file->path()));
+    if (MasterHost::check_config(fmt::format("/proc/{}/fd/{}", ::getpid(), file->fd()))) return {};
+    return base::invalid_argument("coxswain rejects the value of a flag; see the error above");
+}
+
+base::Status check_etcd_members(const MigratingNode& node) {
+    TRY(const auto list, members_of(node.etcd));
+    for (const auto& member : list.members())
+        if (member.islearner() || member.clienturls().empty())
+            return base::invalid_argument(
+                fmt::format("etcd's member {:x} is still joining; wait or remove it", member.id()));
+    TRY(const auto servers, read_prefix(*node.session, "/registry/masterleases/"));
+    if (std::ssize(servers) <= list.members_size()) return {};
+    return base::invalid_argument(
+        fmt::format("there are {} API servers for {} etcd members; stop those without a member",
+                    servers.size(), list.members_size()));
+}
+
+}  // namespace
+
+base::Status MigratingNode::check_cluster() {
+    const auto require = [this](const auto& result) {
+        if (!result) kubeadm.blockers.push_back(result.error().message);
+        return bool(result);
+    };
+    if (const auto version = kubeadm.get("/version"); require(version)) {
+        boost::system::error_code ignored;
+        kubeadm.check_version(string_at(json::parse(*version, ignored), "/gitVersion"));
+    }
+    const auto status = member_status(*session);
+    if (!status) return status.error().with_context("etcd");
+    for (const auto& error : status->errors())
+        kubeadm.blockers.push_back("etcd is not healthy: " + error);
+    require(check_etcd_members(*this));
+    if (const auto host = plan_host(); require(host))
+        require(check_disk_space(host->state(), status->dbsize()));
+    require(check_server_accepts(kubeadm));
+    const auto source = make_api_source(*session, "/registry/");
+    require(check_no_etcd_users(*source));
+    return kubeadm.check_objects(*source);
+}
+
+base::Status check_migration(const MigrateOptions& options, bool as_json) {
+    TRY(MigratingNode node, MigratingNode::open(options));
+    if (node.step != MigrationStep::kNone)
+        return base::invalid_argument("coxctl migrate has already run on this node");
+    TRY_VOID(node.check_cluster());
+    KubeadmNode& found = node.kubeadm;
+    found.notes.push_back(
+        fmt::format("etcd: its flags and its CA. The datastore uses ports {} and {}",
+                    options.host.client_port, options.host.peer_port));
+    std::vector<std::string> keys;
+    for (const char* flag :
+         {"client-ca-file", "requestheader-client-ca-file", "service-account-signing-key-file"})
+        keys.push_back(found.api_server.value(flag));
+    json::object report;
+    const auto section = [&](const char* key, const char* title, const auto& lines) {
+        report[key] = json::value_from(lines);
+        if (!as_json && !lines.empty()) fmt::print("{}:\n  {}\n", title, fmt::join(lines, "\n  "));
+    };
+    section("keys", "CAs and keys that carry over", keys);
+    section("names", "API server names that carry over", found.keyring.names);
+    section("settings", "Settings that carry over", found.keyring.settings);
+    section("files", "Files that every control-plane node must keep", found.files);
+    section("notes", "Not needed or not carried over", found.notes);
+    section("blockers", "Blockers", found.blockers);
+    if (as_json) fmt::print("{}\n", json::serialize(report));
+    (void)std::fflush(stdout);
+    TRY_VOID(found.verdict());
+    say("nothing blocks the migration of this node");
+    return {};
+}
+
+base::Result<hosts::Keyring> adopt_offline(const std::string& snapshot, const std::string& pki,
+                                           const MasterHost& host) {
+    std::error_code ec;
+    const fs::path directory = fs::canonical(pki, ec);
+    if (ec) return base::invalid_argument("--pki " + pki + ": " + ec.message());
+    const StaticPods pods(directory.parent_path());
+    auto node = KubeadmNode::read(pods, directory);
+    if (!node && node.error().code == base::Code::kNotFound)
+        return node.error().with_context("--pki must be in a complete copy of /etc/kubernetes");
+    if (!node) return node.error();
+    const std::string image = node->api_server.image.substr(0, node->api_server.image.find('@'));
+    node->check_version(image.substr(image.rfind(':') + 1));
+    TRY(const auto source, open_snapshot_source(snapshot, "/registry/"));
+    TRY(const auto own_keys, open_snapshot_source(snapshot, std::string(hosts::kKeyringKey)));
+    TRY(const auto keyrings, own_keys->next());
+    if (!keyrings.empty())
+        return base::invalid_argument(snapshot + " is of a Coxswain cluster; use coxctl restore");
+    TRY_VOID(check_no_etcd_users(*source));
+    TRY_VOID(node->check_objects(*source));
+    TRY_VOID(node->verdict());
+    TRY_VOID(check_disk_space(host.state(), fs::file_size(snapshot, ec)));
+    for (const auto& file : node->files)
+        say("every control-plane node needs {}", file);
+    return std::move(node->keyring);
+}
+
+}  // namespace tools

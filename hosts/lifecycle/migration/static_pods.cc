@@ -1,0 +1,96 @@
+#include "hosts/lifecycle/migration/static_pods.h"
+
+#include <filesystem>
+#include <map>
+
+#include "api/codec/yaml.h"
+#include "base/file.h"
+#include "hosts/lifecycle/host_api.h"
+
+namespace tools {
+namespace {
+
+bool move_path(std::string* argument, std::string from, const std::string& to) {
+    while (from.ends_with('/'))
+        from.pop_back();
+    const std::size_t at = argument->find('=') + 1;
+    if (from.empty() || !(argument->substr(at) + "/").starts_with(from + "/")) return false;
+    argument->replace(at, from.size(), to);
+    return true;
+}
+
+void resolve_mounts(const boost::json::value& pod, std::vector<std::string>* arguments) {
+    std::map<std::string, std::string, std::greater<>> mounts;  // inner ones first
+    for (const auto& mount : array_at(pod, "/spec/containers/0/volumeMounts"))
+        for (const auto& volume : array_at(pod, "/spec/volumes")) {
+            const std::string path = string_at(volume, "/hostPath/path");
+            const std::string below = string_at(mount, "/subPath");
+            if (!path.empty() && string_at(volume, "/name") == string_at(mount, "/name"))
+                mounts[string_at(mount, "/mountPath")] = below.empty() ? path : path + "/" + below;
+        }
+    for (std::string& argument : *arguments)
+        for (const auto& [inside, outside] : mounts)
+            if (move_path(&argument, inside, outside)) break;
+}
+
+}  // namespace
+
+std::vector<std::string> StaticPod::values(const std::string& flag) const {
+    const std::string prefix = "--" + flag + "=";
+    std::vector<std::string> out;
+    for (const auto& argument : arguments)
+        if (argument.starts_with(prefix)) out.push_back(argument.substr(prefix.size()));
+    return out;
+}
+
+std::string StaticPod::value(const std::string& flag, const std::string& fallback) const {
+    const auto all = values(flag);
+    return all.empty() ? fallback : all.back();
+}
+
+void StaticPod::move_paths(const std::string& from, const std::string& to) {
+    for (std::string& argument : arguments)
+        move_path(&argument, from, to);
+}
+
+base::Result<StaticPod> StaticPods::read(const std::string& name) const {
+    std::error_code ignored;
+    const bool is_disabled = !std::filesystem::exists(folder(true) + name + ".yaml", ignored) &&
+                             std::filesystem::exists(folder(false) + name + ".yaml", ignored);
+    const std::string file = folder(!is_disabled) + name + ".yaml";
+    TRY(const std::string text, base::read_file(file));
+    const auto pod = api::parse_yaml(text);
+    if (!pod) return pod.error().with_context(file);
+    if (!string_at(*pod, "/spec/containers/0/command/0").ends_with(name) ||
+        array_at(*pod, "/spec/containers").size() != 1)
+        return base::invalid_argument(file + ": expected one container, with the command " + name);
+    StaticPod out;
+    out.image = string_at(*pod, "/spec/containers/0/image");
+    out.has_environment = !array_at(*pod, "/spec/containers/0/env").empty();
+    auto& words = out.arguments;
+    for (const char* list : {"/spec/containers/0/command", "/spec/containers/0/args"})
+        for (const auto& item : array_at(*pod, list)) {
+            const std::string word = string_at(item, "");
+            if (word.find("$(") != word.npos)
+                return base::invalid_argument(file + ": replace the variable in " + word);
+            if (words.size() > 1 && !word.starts_with('-') && words.back().find('=') == word.npos)
+                words.back() += "=" + word;
+            else
+                words.push_back(word);
+        }
+    words.erase(words.begin());
+    resolve_mounts(*pod, &words);
+    out.move_paths(kKubernetesDirectory, directory_);
+    return out;
+}
+
+base::Status StaticPods::set_enabled(const std::string& name, bool enabled) const {
+    const std::string from = folder(!enabled) + name + ".yaml";
+    TRY_VOID(base::make_directories(folder(enabled), 0700));
+    if (::rename(from.c_str(), (folder(enabled) + name + ".yaml").c_str()) != 0)
+        return errno == ENOENT ? base::Status() : base::errno_error(errno, "move " + from);
+    TRY_VOID(base::sync_directory(folder(enabled)));
+    return base::sync_directory(folder(!enabled));
+}
+
+}  // namespace tools

@@ -1,0 +1,95 @@
+// KubeadmNode::check_objects().
+
+#include <fmt/format.h>
+
+#include <map>
+#include <set>
+
+#include "api/codec/envelope.h"
+#include "api/codec/yaml.h"
+#include "api/scheme.h"
+#include "base/file.h"
+#include "hosts/lifecycle/host_api.h"
+#include "hosts/lifecycle/migration/kubeadm_node.h"
+
+namespace tools {
+namespace {
+
+// The prefixes of the values that an EncryptionConfiguration can decrypt.
+base::Result<std::set<std::string>> decryptable_prefixes(const std::string& file) {
+    std::set<std::string> out;
+    if (file.empty()) return out;
+    TRY(const std::string text, base::read_file(file));
+    const auto config = api::parse_yaml(text);
+    if (!config) return config.error().with_context(file);
+    for (const auto& rule : array_at(*config, "/resources"))
+        for (const auto& provider : array_at(rule, "/providers")) {
+            const bool is_named = provider.is_object() && !provider.get_object().empty();
+            const std::string kind(is_named ? provider.get_object().begin()->key() : "");
+            if (string_at(provider, "/kms/apiVersion") == "v2")
+                out.insert("k8s:enc:kms:v2:" + string_at(provider, "/kms/name") + ":");
+            else if (kind == "aescbc" || kind == "aesgcm" || kind == "secretbox")
+                for (const auto& key : array_at(provider, "/" + kind + "/keys"))
+                    out.insert("k8s:enc:" + kind + ":v1:" + string_at(key, "/name") + ":");
+            else if (kind != "identity")
+                return base::invalid_argument(
+                    fmt::format("{}: the provider \"{}\" is not supported; use aescbc, aesgcm, "
+                                "secretbox or KMS v2",
+                                file, kind));
+        }
+    return out;
+}
+
+// Why Coxswain could not read the value, or "".
+std::string problem_of(std::string_view value, const std::set<std::string>& prefixes) {
+    if (value.starts_with("k8s:enc:")) {
+        if (std::ranges::any_of(prefixes, [&](const auto& p) { return value.starts_with(p); }))
+            return "";
+        return "encrypted with a key that kube-apiserver's --encryption-provider-config lacks";
+    }
+    if (!api::is_envelope(value)) return "";
+    const auto envelope = api::decode_envelope(value);
+    if (!envelope) return "corrupt; delete them";
+    const auto& [version, kind] = envelope->type;
+    if (kind == "RangeAllocation" || api::find_kind(version, kind) != nullptr) return "";
+    return fmt::format(
+        "stored as {} {}, which Coxswain does not serve; rewrite them with kubectl replace, or "
+        "delete them",
+        version, kind);
+}
+
+// The base64 of a PEM certificate.
+std::string_view pem_body(std::string_view pem) {
+    pem.remove_prefix(pem.find('\n', pem.find("-----BEGIN")) + 1);
+    return pem.substr(0, pem.find("-----END"));
+}
+
+}  // namespace
+
+base::Status KubeadmNode::check_objects(ImportSource& source) {
+    const auto prefixes = decryptable_prefixes(api_server.value("encryption-provider-config"));
+    if (!prefixes) return blockers.push_back(prefixes.error().message), base::Status();
+    std::map<std::string, std::pair<std::size_t, std::string>> problems;  // count and example
+    std::string published_cas;
+    for (;;) {
+        TRY(const auto page, source.next());
+        if (page.empty()) break;
+        for (const auto& kv : page) {
+            if (kv.key() == "/registry/configmaps/kube-system/extension-apiserver-authentication")
+                published_cas = kv.value();
+            const std::string problem = problem_of(kv.value(), *prefixes);
+            if (!problem.empty() && problems[problem].first++ == 0)
+                problems[problem].second = kv.key();
+        }
+    }
+    if (!published_cas.starts_with("k8s:enc:") &&
+        published_cas.find(pem_body(keyring.users.front().pair.certificate)) == std::string::npos)
+        blockers.push_back("the data does not belong to the cluster of " +
+                           api_server.value("client-ca-file") + "; use that cluster's own files");
+    for (const auto& [problem, found] : problems)
+        blockers.push_back(
+            fmt::format("{} objects, such as {}, are {}", found.first, found.second, problem));
+    return {};
+}
+
+}  // namespace tools

@@ -1,0 +1,201 @@
+#!/usr/bin/env python3
+"""Executes docs/migration.md under load, on kubeadm's manifests with the real kube-apiserver and etcd, and hollow
+nodes. One node's commands are killed at each step. The argument is the number of control-plane nodes."""
+
+import contextlib
+import re
+import shutil
+import subprocess
+import sys
+import types
+
+import kubeadm_cluster as cluster
+from harness import SOURCE, contains, equal, eventually, main
+from kubeadm_cluster import DISKS, KUBECONFIG, OWN, documented, execute, file_of, kubectl, on_each
+
+COUNT = int(sys.argv[1]) if sys.argv[1:] else 2
+PKI = "/etc/kubernetes/pki"
+MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+[CHECK], [MIGRATE], [ROLL_BACK] = map(documented, ("Check", "Migrate", "Roll back"))
+nodes = []
+state = types.SimpleNamespace()
+
+
+def set_up(node):
+    execute(
+        node,
+        f"cd {node.disk}; mkdir etc work lib log\n"
+        "mount -t overlay -o lowerdir=/etc,upperdir=etc,workdir=work etc /etc\n"
+        f"mount --bind lib /var/lib; mount --bind log /var/log; mkdir -p {PKI}/etcd /etc/encryption",
+    )
+    file_of(node, "/etc/encryption/config.yaml").write_text(cluster.ENCRYPTION)
+    for pattern in ("**/*ca.*", "sa.*") if node is not nodes[0] else ():
+        for file in file_of(nodes[0], PKI).glob(pattern):
+            shutil.copy(file, file_of(node, PKI) / file.relative_to(file_of(nodes[0], PKI)))
+    members = ",".join(f"{n.name}=https://{n.address}:2380" for n in nodes)
+    # There are no containers, and so no mounts.
+    config = cluster.CLUSTER.replace(" /encryption", " /etc/encryption") + "encryptionAlgorithm: ECDSA-P256\n"
+    config += f'etcd: {{local: {{extraArgs: [{{name: initial-cluster, value: "{members}"}}]}}}}\n'
+    file_of(node, "/etc/kubeadm.yaml").write_text(config)
+    for phase in ("certs all", "kubeconfig all", "etcd local", "control-plane all"):
+        node.run("kubeadm", "init", "phase", *phase.split(), "--config", "/etc/kubeadm.yaml")
+    pods = ["etcd", "kube-apiserver", *(["kube-controller-manager", "kube-scheduler"] if node is nodes[-1] else [])]
+    node.start(sys.executable, SOURCE / "test/integration/static_pod_runner.py", *pods)
+
+
+def etcdctl(*args, **how):
+    identity = f"{PKI}/etcd/healthcheck-client"
+    tls = ("--cacert", f"{PKI}/etcd/ca.crt", "--cert", identity + ".crt", "--key", identity + ".key")
+    return nodes[0].run("etcdctl", "--endpoints", f"https://{nodes[0].address}:2379", *tls, *args, **how)
+
+
+def is_rejected(script, reason):
+    code, output = nodes[0].run("bash", "-c", script.strip() + " >/dev/null", check=False)
+    contains(output, reason)
+    equal((code, output.count("\n")), (1, 1), output)
+
+
+@contextlib.contextmanager
+def edited(path, old, new):
+    file = file_of(nodes[0], path)
+    before = file.read_text()
+    file.write_text(before.replace(old or before, new))
+    yield
+    file.write_text(before)
+
+
+def nothing_is_lost():
+    state.load.verify()
+    equal(eventually("the API responds", cluster.workload_state), state.workloads)
+    cluster.check_token(state.token)
+
+
+def a_stock_cluster_runs():
+    nodes.extend(cluster.Host(f"cp{i}", 10 + i, disk_mb=2048) for i in range(1, COUNT + 1))
+    for node in nodes:
+        set_up(node)
+    shutil.copy(file_of(nodes[0], "/etc/kubernetes/super-admin.conf"), KUBECONFIG)
+    cluster.start_balancer(nodes)
+    for address in [*(node.address for node in nodes), OWN]:
+        eventually("ready", lambda a=address: kubectl("get", "--raw=/readyz", f"--server=https://{a}:6443"), 180, 1)
+    state.load = cluster.Load()
+    tls = ("--ca-file", file_of(nodes[0], PKI + "/ca.crt"), "--cert-file", state.load.pem, "--key-file", state.load.pem)
+    subprocess.Popen(["coxswain", "hollow-nodes", "--count=2", "--log-level=off", f"--server=https://{OWN}:6443", *tls])
+    kubectl("create", "secret", "generic", "password", "--from-literal=a=b")
+    kubectl("create", "deployment", "web", "--image=web", "--replicas=3")
+    kubectl("expose", "deployment/web", "--port=80", '--overrides={"spec":{"ipFamilyPolicy":"RequireDualStack"}}')
+    kubectl("rollout", "status", "deployment/web", "--timeout=180s")
+    state.token, state.workloads = kubectl("create", "token", "default").strip(), cluster.workload_state()
+
+
+def blockers_stop_it_before_any_change():
+    contains(execute(nodes[0], CHECK), 'encryption-provider-config: "/etc/encryption/config.yaml"')
+    other_key = file_of(nodes[0], PKI + "/apiserver.key").read_text()
+    for path, old, new, reason in (
+        (MANIFEST, "--allow-privileged=true", "--etcd-prefix=/other", "--etcd-prefix=/other"),
+        (PKI + "/ca.key", None, other_key, "ca.key does not match"),
+        (PKI + "/sa.key", None, other_key, "sa.key does not match"),
+        ("/etc/encryption/config.yaml", "key1", "key2", "/registry/secrets/default/password"),
+        ("/etc/encryption/config.yaml", "aescbc", "rot13", '"rot13" is not supported'),
+    ):
+        with edited(path, old, new):
+            is_rejected(MIGRATE, reason)
+    key = "/registry/podsecuritypolicy/old"
+    etcdctl("put", key, stdin="k8s\0\n\x23\n\x0epolicy/v1beta1\x12\x11PodSecurityPolicy")
+    is_rejected(CHECK, "stored as policy/v1beta1 PodSecurityPolicy")
+    etcdctl("del", key)
+    execute(nodes[0], "mkdir /run/small; mount -t tmpfs -o size=8m small /run/small")
+    is_rejected("coxctl migrate --state-dir /run/small/state", "has 8 MiB free")
+    contains(nodes[0].run("coxctl", "migrate", "chekc", check=False)[1], "not expected: chekc")
+    equal(file_of(nodes[0], "/etc/coxswain").exists(), False)
+    equal(etcdctl("get", "--prefix", "/coxswain/"), "")
+
+
+def one_node_runs_beside_kube_apiserver_and_returns():
+    execute(nodes[0], MIGRATE, kill_at="stopping kube-apiserver")
+    execute(nodes[0], MIGRATE, kill_at="Coxswain serves")
+    nothing_is_lost()
+    execute(nodes[0], ROLL_BACK)
+    equal(file_of(nodes[0], "/etc/coxswain").exists(), False)
+    equal(etcdctl("get", "--prefix", "/coxswain/"), "")
+
+
+def the_migration_survives_kills():
+    def migrate(node):
+        if node is nodes[0]:
+            execute(node, MIGRATE, kill_at="copying etcd's data")
+            execute(node, MIGRATE, kill_at="etcd no longer accepts writes")
+            contains(etcdctl("del", "/registry/secrets/default/password", check=False)[1], "corrupt cluster")
+            is_rejected(ROLL_BACK, "the cut-over has begun")
+            execute(node, MIGRATE, kill_at="starting the datastore")
+        contains(execute(node, MIGRATE), "the migration is complete")
+        equal(list(file_of(node, "/etc/kubernetes/manifests").iterdir()), [])
+
+    on_each(nodes, migrate)
+    nothing_is_lost()
+    cluster.check_controllers("migrated", "web")
+
+    def hashes_agree():
+        hashes = re.findall(r"hash=(\w+)", nodes[0].run("coxctl", "hash"))
+        return len(hashes) == COUNT and len(set(hashes)) == 1
+
+    with state.load.lock:
+        eventually("all members have the same data", hashes_agree)
+
+
+def only_the_new_ca_opens_the_datastore():
+    for pem, opens in (("/etc/coxswain/master.pem", True), (state.load.pem, False)):
+        curl = ("curl", "-sf", "--cacert", "/etc/coxswain/ca.crt", "--cert", pem, "-d", '{"key":"eA=="}')
+        equal(nodes[0].run(*curl, f"https://{nodes[0].address}:2479/v3/kv/range", check=False)[0] == 0, opens, pem)
+
+
+def the_rollback_survives_kills():
+    is_rejected("coxctl migrate rollback --etcdutl /missing", "--etcdutl /missing failed")
+
+    def roll_back(node):
+        for line in ("no longer accepts writes", "waiting for the kubelet") if node is nodes[0] else ():
+            execute(node, ROLL_BACK, kill_at=line)
+        execute(node, ROLL_BACK)
+        equal(file_of(node, "/etc/coxswain").exists(), False)
+
+    on_each(nodes, roll_back)
+    nothing_is_lost()
+    contains(kubectl("get", "--raw=/version"), "v1.34")
+    equal(etcdctl("get", "--prefix", "/coxswain/"), "")
+
+
+def the_offline_form_gives_a_whole_cluster():
+    stop_writers, save, stop_etcd, init = documented("Migrate offline")
+    first, second = nodes[:2]
+    on_each(nodes, lambda node: execute(node, stop_writers))
+    execute(first, save)
+    on_each(nodes, lambda node: execute(node, stop_etcd))
+    with edited(MANIFEST.replace("manifests", "manifests-before-coxswain"), ":v1.34.3", ":v1.30.0"):
+        is_rejected(init, "Coxswain needs 1.34")
+    other = DISKS / "other"
+    first.run("cp", "-r", "/etc/kubernetes", other)
+    shutil.rmtree(other / "pki")
+    first.run("kubeadm", "init", "phase", "certs", "all", "--cert-dir", other / "pki", "--kubernetes-version=v1.34.3")
+    is_rejected(init.replace("/etc/kubernetes", str(other)), "does not belong to the cluster")
+    equal(file_of(first, "/etc/coxswain").exists(), False)
+    second.run(*first.run("bash", "-ec", init).splitlines()[-1].split())
+    second.run("coxctl", "certs", "renew", "--authority")
+    first.run("coxctl", "leave", "--force")
+    second.run("coxctl", "recover", "--force")
+    nothing_is_lost()
+    second.run("coxctl", "revoke", "keys", "--force", timeout=200)
+    eventually("kubeadm's CA is revoked", lambda: "logged in" in kubectl("get", "--raw=/api", check=False)[1])
+    contains(kubectl("--kubeconfig", file_of(second, "/etc/coxswain/admin.kubeconfig"), "get", "secrets"), "password")
+
+
+cluster.enter()
+TESTS = [
+    a_stock_cluster_runs,
+    blockers_stop_it_before_any_change,
+    one_node_runs_beside_kube_apiserver_and_returns,
+    the_migration_survives_kills,
+    only_the_new_ca_opens_the_datastore,
+    the_rollback_survives_kills,
+    the_offline_form_gives_a_whole_cluster,
+]
+main(cluster.stop_at_failure(TESTS, nodes))

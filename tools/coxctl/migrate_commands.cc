@@ -1,0 +1,42 @@
+// `coxctl migrate`.
+
+#include <CLI/CLI.hpp>
+
+#include "hosts/lifecycle/migration/migrate.h"
+#include "tools/coxctl/host_commands.h"
+#include "tools/coxctl/store_client.h"
+
+namespace tools {
+
+void add_migrate_commands(CLI::App& app, int* exit_code) {
+    static MigrateOptions options;
+    const auto add = [exit_code](CLI::App& parent, const char* name, const char* help,
+                                 std::function<base::Status()> run) {
+        auto* sub =
+            host_command(parent, exit_code, name, help, std::move(run), &options.host.directory);
+        sub->add_option("--kubernetes-dir", options.kubernetes_dir, "Directory of kubeadm's files.")
+            ->envname("COXSWAIN_KUBERNETES_DIR")
+            ->capture_default_str();
+        return sub;
+    };
+    auto* move =
+        add(app, "migrate", "Replace a kubeadm control plane. Run it on every control-plane node.",
+            [] { return migrate(options); });
+    move->require_subcommand(0, 1);
+    auto* check = add(*move, "check", "Show what carries over and what blocks. Changes nothing.",
+                      [] { return check_migration(options, as_json()); });
+    for (auto* sub : {move, check}) {
+        add_host_options(sub, &options.host);
+        sub->remove_option(sub->get_option("--address"));
+        sub->remove_option(sub->get_option("--api-port"));
+        sub->get_option("--name")->description("Name of this node. Default: its etcd member's.");
+    }
+    auto* back = add(*move, "rollback",
+                     "Return to kubeadm's control plane, with all data. Run it on every node.",
+                     [] { return roll_back_migration(options); });
+    back->add_option("--etcdutl", options.etcdutl, "Program that restores etcd's data directory.")
+        ->capture_default_str();
+    back->add_flag("--force", options.force, "Proceed although revoked certificates become valid.");
+}
+
+}  // namespace tools
