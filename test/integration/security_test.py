@@ -467,7 +467,7 @@ def what_cannot_work_gets_a_warning():
     for path, name, spec, wanted in (
         ("/apis/apps/v1/namespaces/default/statefulsets", "s" * 52, stateful, None),
         ("/apis/apps/v1/namespaces/default/statefulsets", "s" * 53, stateful, "controller-revision-hash"),
-        ("/apis/resource.k8s.io/v1/deviceclasses", "d", {"extendedResourceName": "example.test/gpu"}, "no effect"),
+        ("/apis/resource.k8s.io/v1/deviceclasses", "d", {"extendedResourceName": "example.test/gpu"}, None),
     ):
         answer = api.ask({"method": "POST", "path": path, "body": {"metadata": {"name": name}, "spec": spec}})
         equal((answer["status"], [wanted in w for w in answer["warnings"]]), (201, [True] if wanted else []), path)

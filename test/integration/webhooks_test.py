@@ -4,10 +4,12 @@ import base64
 import json
 import time
 
-from harness import Cluster, contains, equal, free_port, main
+from harness import Cluster, contains, equal, eventually, free_port, main
 from https_server import Json, serve
 
 c = Cluster("--members", "1")
+# Otherwise the first webhook may see the controllers create these.
+eventually("the CA is published", lambda: c.kubectl("get", "configmaps", "-A").count("kube-root-ca.crt") == 4)
 seen = []  # requests, as they came
 
 
