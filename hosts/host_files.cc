@@ -67,8 +67,8 @@ bool is_kubeconfig_revoked(const Keyring& keyring, std::string_view text) {
     const std::size_t at = text.find(kField);
     if (at == text.npos) return false;
     text.remove_prefix(at + kField.size());
-    return is_certificate_revoked(keyring,
-                                  base::base64_decode(text.substr(0, text.find('\n'))).value_or(""));
+    return is_certificate_revoked(
+        keyring, base::base64_decode(text.substr(0, text.find('\n'))).value_or(""));
 }
 
 }  // namespace
@@ -168,18 +168,18 @@ base::Status HostFiles::write_keyring(std::string_view sealed) const {
 base::Result<HostFiles::ToConfiguration> HostFiles::secret_keys_reader() const {
     TRY(const std::string key, cluster_key());
     TRY(const Keyring own, open_keyring());
-    return ToConfiguration(
-        [files = *this, key, secrets = own.secrets](std::string_view sealed) -> base::Result<std::string> {
-            auto stored = open_stored_keyring(sealed, key);
-            if (!stored && !handover_of(sealed).empty())
-                stored = open_stored_keyring(
-                    sealed, files.key_for(sealed, files.cluster_key().value_or(key)));
-            if (stored) return stored->secrets.configuration();
-            // Another cluster's keyring, as after an import, need not stop a node that does not
-            // encrypt.
-            if (secrets.mode == SecretKeys::Mode::kOff) return secrets.configuration();
-            return stored.error();
-        });
+    return ToConfiguration([files = *this, key, secrets = own.secrets](
+                               std::string_view sealed) -> base::Result<std::string> {
+        auto stored = open_stored_keyring(sealed, key);
+        if (!stored && !handover_of(sealed).empty())
+            stored = open_stored_keyring(sealed,
+                                         files.key_for(sealed, files.cluster_key().value_or(key)));
+        if (stored) return stored->secrets.configuration();
+        // Another cluster's keyring, as after an import, need not stop a node that does not
+        // encrypt.
+        if (secrets.mode == SecretKeys::Mode::kOff) return secrets.configuration();
+        return stored.error();
+    });
 }
 
 base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const HostIdentity& host,
@@ -224,7 +224,8 @@ base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const
     admin.client = true;
     admin.validity = lifetimes.certificate;
     TRY(const net::KeyPair user, issue(keyring.users, admin));
-    TRY_VOID(write(kubeconfig(), hosts::kubeconfig(host.api_url, believed(keyring.api_cas()), user), kSecret));
+    TRY_VOID(write(kubeconfig(), hosts::kubeconfig(host.api_url, believed(keyring.api_cas()), user),
+                   kSecret));
     return written;
 }
 

@@ -71,8 +71,12 @@ base::Result<std::int64_t> refresh(const KeeperOptions& options) {
     return keyring.serial;
 }
 
-Keeper::Keeper(base::Loop& loop, std::shared_ptr<kvstore::Client> store, KeeperOptions options, std::int64_t serial)
-    : store_(std::move(store)), options_(std::move(options)), started_at_serial_(serial), tasks_(loop) {}
+Keeper::Keeper(base::Loop& loop, std::shared_ptr<kvstore::Client> store, KeeperOptions options,
+               std::int64_t serial)
+    : store_(std::move(store)),
+      options_(std::move(options)),
+      started_at_serial_(serial),
+      tasks_(loop) {}
 
 void Keeper::start() {
     tasks_.spawn("keeper of the host's keys", run());

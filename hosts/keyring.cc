@@ -23,8 +23,10 @@ std::string new_name(const char* kind) {
 json::array to_json(const Authorities& authorities) {
     json::array out;
     for (const Authority& a : authorities)
-        out.push_back(json::object{
-            {"certificate", a.pair.certificate}, {"key", a.pair.key}, {"byLast", a.by_last}, {"revoked", a.is_revoked}});
+        out.push_back(json::object{{"certificate", a.pair.certificate},
+                                   {"key", a.pair.key},
+                                   {"byLast", a.by_last},
+                                   {"revoked", a.is_revoked}});
     return out;
 }
 

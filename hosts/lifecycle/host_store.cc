@@ -107,7 +107,8 @@ base::Result<std::string> make_join_line(const MasterHost& host, int uses,
 }
 
 base::Result<hosts::Keyring> change_keyring(
-    const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change, const std::string& new_cluster_key) {
+    const MasterHost& host, const std::function<base::Status(hosts::Keyring*)>& change,
+    const std::string& new_cluster_key) {
     constexpr int kAttempts = 5;
     TRY(const Target store, host_target(host));
     TRY(const std::string key, host.files().cluster_key());
@@ -119,7 +120,8 @@ base::Result<hosts::Keyring> change_keyring(
             return base::not_found("the datastore has no keyring yet; try again in a few seconds");
         TRY(hosts::Keyring keyring, hosts::open_keyring(found.kvs(0).value(), key));
         TRY_VOID(change(&keyring));
-        TRY(const std::string sealed, hosts::seal_keyring(keyring, new_cluster_key.empty() ? key : new_cluster_key));
+        TRY(const std::string sealed,
+            hosts::seal_keyring(keyring, new_cluster_key.empty() ? key : new_cluster_key));
         const auto txn = hosts::put_at(found.kvs(0).mod_revision(), hosts::kKeyringKey, sealed);
         TRY(const auto done, call_at<pb::TxnResponse>(store, "/etcdserverpb.KV/Txn", txn));
         if (!done.succeeded()) continue;

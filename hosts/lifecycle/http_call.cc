@@ -15,7 +15,8 @@ base::Task<net::Response> call_task(base::Loop* loop, net::ClientOptions options
 }  // namespace
 
 base::Result<net::Response> http_call(const std::string& url, std::optional<net::ClientTls> tls,
-                                      base::Millis timeout, std::string body, const std::string& method) {
+                                      base::Millis timeout, std::string body,
+                                      const std::string& method) {
     net::ClientOptions options;
     const auto slash = url.find('/', url.find("://") + 3);
     TRY(options.endpoint, net::Endpoint::parse(url.substr(0, slash)));
@@ -24,7 +25,8 @@ base::Result<net::Response> http_call(const std::string& url, std::optional<net:
     request.target = slash == std::string::npos ? "/" : url.substr(slash);
     if (!body.empty()) {
         request.method = "POST";
-        request.headers.add("content-type", method == "PATCH" ? "application/merge-patch+json" : "application/json");
+        request.headers.add("content-type", method == "PATCH" ? "application/merge-patch+json"
+                                                              : "application/json");
         request.body = net::share(std::move(body));
     }
     if (!method.empty()) request.method = method;

@@ -91,7 +91,9 @@ base::Status check_port(const std::string& host, std::uint16_t port, const char*
 bool has_files(const std::string& directory) {
     std::error_code ec;
     for (const auto& entry : fs::directory_iterator(directory, ec))
-        if (entry.path().filename() != kJoining && entry.path().filename() != "state" && entry.path().extension() != ".tmp") return true;
+        if (entry.path().filename() != kJoining && entry.path().filename() != "state" &&
+            entry.path().extension() != ".tmp")
+            return true;
     return false;
 }
 
@@ -204,7 +206,8 @@ net::ClientTls MasterHost::api_tls() const {
 
 base::Status MasterHost::check_not_standby() const {
     if (!is_standby()) return {};
-    return base::invalid_argument("this host is a standby; run the command on a control-plane node");
+    return base::invalid_argument(
+        "this host is a standby; run the command on a control-plane node");
 }
 
 hosts::HostIdentity MasterHost::identity(const hosts::Keyring& keyring) const {
@@ -362,7 +365,8 @@ base::Status MasterHost::drop_shadowed_settings() const {
 }
 
 base::Status MasterHost::check_config(const std::string& file) {
-    if (run_in_shell(shell_word(server_program()) + " __check-config " + shell_word(file))) return {};
+    if (run_in_shell(shell_word(server_program()) + " __check-config " + shell_word(file)))
+        return {};
     return base::invalid_argument("coxswain rejects " + file + "; see the error above");
 }
 
@@ -420,7 +424,8 @@ base::Status MasterHost::forget() const {
         if (entry.path().filename().string().starts_with("cluster.key.before-"))
             fs::remove(entry.path(), ignored);
     for (const char* name : {"config.yaml", "cluster.key", "keyring", "ca.crt", "users-ca.crt",
-                             "master.pem", "kubelet-client.pem", "sa.key", "admin.kubeconfig", "revoked", "node.key", hosts::kMigrationFile}) {
+                             "master.pem", "kubelet-client.pem", "sa.key", "admin.kubeconfig",
+                             "revoked", "node.key", hosts::kMigrationFile}) {
         std::error_code ec;
         fs::remove(files_.path(name), ec);
         if (ec) return base::unavailable("remove " + files_.path(name) + ": " + ec.message());
@@ -457,7 +462,8 @@ base::Status MasterHost::wait_ready(base::Millis timeout) const {
     // A standby has no API, and its store is never ready for clients.
     const std::string health = is_standby() ? client_url() + "/livez" : api_url() + "/readyz";
     for (;;) {
-        const auto ready = http_call(health, is_standby() ? tls().client() : api_tls(), kCallTimeout);
+        const auto ready =
+            http_call(health, is_standby() ? tls().client() : api_tls(), kCallTimeout);
         if (ready && ready->status == 200) return {};
         if (!has_systemd() && daemon().pid() == 0)
             return base::unavailable("the control plane exited: " + last_words());

@@ -187,19 +187,20 @@ RunbookPage old_ca(const RunbookFacts& facts) {
 }
 
 RunbookPage worker_credentials(const RunbookFacts& facts) {
-    return {"worker-credentials",
-            "A worker node needs credentials of the new CA",
-            "The CAs were replaced. After a revocation, the node is NotReady.",
-            {{"each worker node", "", "",
-              "Replace /etc/kubernetes/pki/ca.crt with " + facts.api_ca + " of " + facts.host + "."},
-             {facts.host,
-              "coxctl kubeconfig create --user system:node:NODE --group system:nodes --ttl 1h",
-              "kind: Config", "Save the output on NODE as /etc/kubernetes/bootstrap-kubelet.conf."},
-             {"each worker node", "", "",
-              "Delete /etc/kubernetes/kubelet.conf and /var/lib/kubelet/pki/kubelet-client-*, and "
-              "restart the kubelet."}},
-            "The kubelet requests a new certificate and new tokens for its pods. Do all nodes "
-            "within five minutes of the first, or the pods of the remaining ones are evicted."};
+    return {
+        "worker-credentials",
+        "A worker node needs credentials of the new CA",
+        "The CAs were replaced. After a revocation, the node is NotReady.",
+        {{"each worker node", "", "",
+          "Replace /etc/kubernetes/pki/ca.crt with " + facts.api_ca + " of " + facts.host + "."},
+         {facts.host,
+          "coxctl kubeconfig create --user system:node:NODE --group system:nodes --ttl 1h",
+          "kind: Config", "Save the output on NODE as /etc/kubernetes/bootstrap-kubelet.conf."},
+         {"each worker node", "", "",
+          "Delete /etc/kubernetes/kubelet.conf and /var/lib/kubelet/pki/kubelet-client-*, and "
+          "restart the kubelet."}},
+        "The kubelet requests a new certificate and new tokens for its pods. Do all nodes "
+        "within five minutes of the first, or the pods of the remaining ones are evicted."};
 }
 
 }  // namespace

@@ -127,8 +127,9 @@ std::uint64_t restored_cluster_id(const RestoreRequest& flags,
     for (const auto& m : members)
         for (const auto& url : m.peer_urls)
             names.push_back(m.name + "=" + url);
-    const std::string content =
-        flags.tail ? fmt::format("{} to {}", snapshot.compacted, snapshot.revision) : snapshot.sha256;
+    const std::string content = flags.tail
+                                    ? fmt::format("{} to {}", snapshot.compacted, snapshot.revision)
+                                    : snapshot.sha256;
     names.push_back(fmt::format("restored from {} bump {} compacted {}", content,
                                 flags.bump_revision, flags.mark_compacted));
     return cluster_id(flags.token, names);

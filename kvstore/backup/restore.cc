@@ -55,7 +55,9 @@ void write_tail(const SnapshotTail& tail, Database& db) {
         if (event.type() == mvccpb::Event::DELETE)
             store.take_deletion(revision, sub, kv.key());
         else
-            store.take_version(revision, sub, {kv.key(), kv.create_revision(), revision, kv.version(), kv.value(), kv.lease()});
+            store.take_version(
+                revision, sub,
+                {kv.key(), kv.create_revision(), revision, kv.version(), kv.value(), kv.lease()});
     }
     for (const auto& [id, ttl_seconds] : tail.lease_ttl_seconds) {
         LeaseRecord lease;

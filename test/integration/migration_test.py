@@ -120,6 +120,15 @@ def one_node_runs_beside_kube_apiserver_and_returns():
     equal(etcdctl("get", "--prefix", "/coxswain/"), "")
 
 
+def a_cut_over_can_be_abandoned():
+    execute(nodes[0], MIGRATE, kill_at="etcd no longer accepts writes")
+    nodes[0].run("coxctl", "leave", "--force")
+    etcdctl("alarm", "disarm")
+    etcdctl("del", "--prefix", "/coxswain/")
+    execute(nodes[0], "mv /etc/kubernetes/manifests-before-coxswain/* /etc/kubernetes/manifests/")
+    nothing_is_lost()
+
+
 def the_migration_survives_kills():
     def migrate(node):
         if node is nodes[0]:
@@ -192,10 +201,10 @@ cluster.enter()
 TESTS = [
     a_stock_cluster_runs,
     blockers_stop_it_before_any_change,
-    one_node_runs_beside_kube_apiserver_and_returns,
+    one_node_runs_beside_kube_apiserver_and_returns if COUNT > 1 else a_cut_over_can_be_abandoned,
     the_migration_survives_kills,
     only_the_new_ca_opens_the_datastore,
     the_rollback_survives_kills,
-    the_offline_form_gives_a_whole_cluster,
+    *([the_offline_form_gives_a_whole_cluster] if COUNT > 1 else []),
 ]
 main(cluster.stop_at_failure(TESTS, nodes))

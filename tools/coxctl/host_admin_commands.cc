@@ -97,9 +97,11 @@ base::Result<std::vector<Row>> certificates(const MasterHost& host) {
         TRY_VOID(add("kubelet client", files.kubelet_client(), *pem));
     TRY(const hosts::Keyring keyring, files.open_keyring());
     for (const auto& a : keyring.masters)
-        if (!a.is_revoked) TRY_VOID(add("authority of masters", files.authority(), a.pair.certificate));
+        if (!a.is_revoked)
+            TRY_VOID(add("authority of masters", files.authority(), a.pair.certificate));
     for (const auto& a : keyring.users)
-        if (!a.is_revoked) TRY_VOID(add("authority of users", files.users_authority(), a.pair.certificate));
+        if (!a.is_revoked)
+            TRY_VOID(add("authority of users", files.users_authority(), a.pair.certificate));
     return out;
 }
 
@@ -282,7 +284,8 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
                           "them automatically.",
                           certs_renew);
     renew->add_flag("--authority", flags.authority,
-                    "Also rotate the cluster's CAs. The old CAs stay trusted until they expire, or until coxctl revoke old-cas.");
+                    "Also rotate the cluster's CAs. The old CAs stay trusted until they expire, or "
+                    "until coxctl revoke old-cas.");
     renew
         ->add_option("--add-name", flags.names,
                      "Add a host or host:port at which clients reach the API to the serving "

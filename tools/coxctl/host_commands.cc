@@ -77,8 +77,9 @@ base::Status check_settings(const std::vector<std::string>& settings) {
 }
 
 base::Result<hosts::Keyring> first_keyring(const MasterHost& host) {
-    TRY(hosts::Keyring keyring, flags.pki.empty() && flags.snapshot.empty() ? hosts::make_keyring(host.lifetimes())
-                                                  : adopt_offline(flags.snapshot, flags.pki, host));
+    TRY(hosts::Keyring keyring, flags.pki.empty() && flags.snapshot.empty()
+                                    ? hosts::make_keyring(host.lifetimes())
+                                    : adopt_offline(flags.snapshot, flags.pki, host));
     keyring.names.insert(keyring.names.begin(), flags.api_names.begin(), flags.api_names.end());
     for (const auto& line : flags.settings) {
         const std::string key = line.substr(0, line.find(':') + 1);
@@ -337,10 +338,12 @@ void add_host_commands(CLI::App& app, int* exit_code) {
     first->add_option(
         "--set", flags.settings,
         "Add a \"flag: value\" line to the configuration of every control-plane node.");
-    auto* snapshot = first->add_option("--from-snapshot", flags.snapshot,
-                                       "Snapshot of a stopped kubeadm cluster's etcd to start from.");
-    auto* pki = first->add_option("--pki", flags.pki,
-                                  "That cluster's /etc/kubernetes/pki. The settings come from the manifests beside it.");
+    auto* snapshot =
+        first->add_option("--from-snapshot", flags.snapshot,
+                          "Snapshot of a stopped kubeadm cluster's etcd to start from.");
+    auto* pki = first->add_option(
+        "--pki", flags.pki,
+        "That cluster's /etc/kubernetes/pki. The settings come from the manifests beside it.");
     snapshot->needs(pki);
     pki->needs(snapshot);
     auto* other = command(app, exit_code, "join",

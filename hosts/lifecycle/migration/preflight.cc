@@ -4,6 +4,7 @@
 
 #include <boost/json.hpp>
 #include <filesystem>
+#include <set>
 
 #include "hosts/join.h"
 #include "hosts/lifecycle/host_api.h"
@@ -40,7 +41,15 @@ base::Status check_etcd_members(const MigratingNode& node) {
         if (member.islearner() || member.clienturls().empty())
             return base::invalid_argument(
                 fmt::format("etcd's member {:x} is still joining; wait or remove it", member.id()));
-    TRY(const auto servers, read_prefix(*node.session, "/registry/masterleases/"));
+    TRY(const auto leases, read_prefix(*node.session, "/registry/masterleases/"));
+    // A node that has just changed over has both kube-apiserver's IP and Coxswain's IP:PORT.
+    const std::string port = fmt::format(":{}", node.kubeadm.listens[0].port);
+    std::set<std::string> servers;
+    for (const auto& [name, kv] : leases) {
+        std::string ip = name.ends_with(port) ? name.substr(0, name.rfind(':')) : name;
+        std::erase_if(ip, [](char c) { return c == '[' || c == ']'; });
+        servers.insert(ip);
+    }
     if (std::ssize(servers) <= list.members_size()) return {};
     return base::invalid_argument(
         fmt::format("there are {} API servers for {} etcd members; stop those without a member",
