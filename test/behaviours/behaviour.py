@@ -49,6 +49,9 @@ class Place:
         name = f"{self.name}-{len(self.made)}"
         self.api.things("namespaces").create({"metadata": {"name": name, "labels": {"place": self.name, **labels}}})
         self.made.append(name)
+        # As upstream's framework does: otherwise these could turn up in a test's lists and watches.
+        for resource, default in (("serviceaccounts", "default"), ("configmaps", "kube-root-ca.crt")):
+            eventually(f"{name} has {default}", lambda: not self.api.things(resource, name).gone(default))
         return name
 
     def things(self, resource, namespace=None):

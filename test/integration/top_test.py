@@ -122,9 +122,9 @@ def the_live_view_follows_keys_and_size_and_restores_the_terminal():
     reports[second]["users"].append(row("newcomer", 2))
     press("u", "c", until=lambda text: first_row(text).startswith("newcomer"))
     run(*server, "resize-window", "-x", 80, "-y", 12)
-    text = eventually("it fits", lambda: "MEMBER" not in (t := screen()) and "q quit" in t.splitlines()[11] and t)
-    for wanted in (AGENT, "TOP REQUEST"):
-        contains(text, wanted)
+    # Until the view is redrawn, tmux shows the bottom of the larger one.
+    text = eventually("it fits", lambda: AGENT in (t := screen()) and "q quit" in t.splitlines()[11] and t)
+    equal(("MEMBER" in text, "TOP REQUEST" in text), (False, True), text)
     statuses[first] = 503
     eventually("it goes on without the first server", lambda: "status 503" in (t := screen()) and "newcomer" in t)
     statuses.clear()
