@@ -11,8 +11,8 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t kLargeBody = 64 << 10;
 
-// Whether it may make the stored objects much larger. Reviews and tokens are not stored, and a
-// Lease is needed to keep a node or a controller alive.
+// Whether to reject it before its body is read. Reviews and tokens are not stored, and a Lease is
+// needed to keep a node or a controller alive. reserve_growth() bounds whatever this lets through.
 bool may_grow_store(const RequestInfo& request, std::size_t body_bytes) {
     if (!request.is_resource || is_long_running(request)) return false;
     return body_bytes > kLargeBody ||
@@ -92,28 +92,36 @@ void MemoryGuard::tick() {
     for (auto it = heavy_users_.begin(); it != heavy_users_.end();)
         it = --it->second == 0 ? heavy_users_.erase(it) : std::next(it);
     if (pressure_ != Pressure::kNone) return;
+    overdrawn_.clear();
     for (auto it = written_.begin(); it != written_.end();) {
         it->second = it->second * kFade - kForgottenPerSecond;
         it = it->second <= 0 ? written_.erase(it) : std::next(it);
     }
 }
 
+bool MemoryGuard::may_grow(const std::string& user) const {
+    if (pressure_ != Pressure::kHigh) return pressure_ == Pressure::kNone;
+    const auto it = written_.find(user);
+    return it == written_.end() || it->second <= static_cast<double>(budget_.limit()) / 32;
+}
+
 bool MemoryGuard::admits(const std::string& user, const RequestInfo& request,
                          std::size_t body_bytes) const {
     if (pressure_ == Pressure::kNone) return true;
-    const bool grows = may_grow_store(request, body_bytes);
-    if (grows && pressure_ == Pressure::kCritical) return false;
-    if (const auto it = written_.find(user); grows && it != written_.end())
-        if (it->second > static_cast<double>(budget_.limit()) / 32) return false;
+    if (may_grow_store(request, body_bytes) && !may_grow(user)) return false;
     return !heavy_users_.contains(user) || is_essential(request, body_bytes);
 }
 
-void MemoryGuard::note_write(const std::string& user, const RequestInfo& request,
-                             std::size_t body_bytes) {
-    // Keys, indexes and managedFields.
-    constexpr std::size_t kObjectBytes = 1 << 10;
-    if (may_grow_store(request, body_bytes))
-        written_[user] += static_cast<double>(body_bytes + kObjectBytes);
+bool MemoryGuard::reserve_growth(const std::string& user, std::size_t bytes) {
+    // For status updates and new Leases.
+    constexpr std::size_t kOverdraftBytes = 256 << 10;
+    if (!may_grow(user)) {
+        std::size_t& overdrawn = overdrawn_[user];
+        if (overdrawn + bytes > kOverdraftBytes) return false;
+        overdrawn += bytes;
+    }
+    written_[user] += static_cast<double>(bytes);
+    return true;
 }
 
 }  // namespace apiserver::flow

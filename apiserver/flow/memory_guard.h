@@ -28,14 +28,15 @@ class MemoryGuard {
     void tick();
 
     bool admits(const std::string& user, const RequestInfo& request, std::size_t body_bytes) const;
-    // Remembers who makes the stored objects grow.
-    void note_write(const std::string& user, const RequestInfo& request, std::size_t body_bytes);
+    // Whether `user` may make the stored objects larger by `bytes`. If so, they are counted.
+    bool reserve_growth(const std::string& user, std::size_t bytes);
     Pressure pressure() const { return pressure_; }
     const MemoryBudget& budget() const { return budget_; }
 
   private:
     // False if there was nothing to shed.
     bool shed();
+    bool may_grow(const std::string& user) const;
 
     MemoryBudget& budget_;
     Lists consumers_;
@@ -47,6 +48,8 @@ class MemoryGuard {
     std::unordered_map<std::string, int> heavy_users_;
     // Bytes by user. They fade, except under pressure.
     std::unordered_map<std::string, double> written_;
+    // Bytes that each user has added although it may not grow, until the pressure ends.
+    std::unordered_map<std::string, std::size_t> overdrawn_;
 };
 
 }  // namespace apiserver::flow

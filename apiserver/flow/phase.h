@@ -1,6 +1,6 @@
 #pragma once
-// The time of the request that is running: where it goes, for the log of slow requests, and whether
-// it is up. API loop.
+// The request that is running, as the layers below its handler see it: where its time goes, for the
+// log of slow requests, and whether it may go on. API loop.
 
 #include <array>
 #include <chrono>
@@ -43,5 +43,8 @@ class PhaseScope {
 
 // Fails if a request is running and has timed out. A write that is not yet committed then stops.
 base::Status check_deadline();
+// Fails if a request is running, and the memory budget has no room for a stored object to grow so.
+// `bytes_before` is 0 for a new object.
+base::Status admit_growth(std::size_t bytes_before, std::size_t bytes_after);
 
 }  // namespace apiserver::flow

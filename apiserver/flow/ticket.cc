@@ -144,10 +144,19 @@ base::Task<void> Ticket::admit_body(std::size_t bytes) {
     hold(kCopies * bytes);
     if (is_own_ || schema_->level().seats->limits.exempt) co_return base::Status();
     if (!control_.memory().admits(*payer_.user, context_->info, bytes)) co_return reject("memory");
-    control_.memory().note_write(*payer_.user, context_->info, bytes);
     if (claim_.is_executing() && wanted_width_ >= width_for(bytes)) co_return base::Status();
     release_seats();
     co_return co_await take_seats(width_for(bytes));
+}
+
+base::Status Ticket::admit_growth(std::size_t bytes) {
+    if (context_ == nullptr || !schema_ || schema_->level().seats->limits.exempt) return {};
+    if (context_->info.verb.starts_with("delete")) return {};
+    // A controller writes for all tenants, so it is stopped only when everybody is.
+    if (is_own_ && control_.memory().pressure() != Pressure::kCritical) return {};
+    if (control_.memory().reserve_growth(*payer_.user, bytes)) return {};
+    if (context_->exchange->started()) return base::cancelled("the request has ended");
+    return reject("memory");
 }
 
 base::Task<void> Ticket::pace_fan_out(std::size_t watches) {
@@ -342,6 +351,16 @@ base::Status check_deadline() {
     const auto* ticket = dynamic_cast<const Ticket*>(base::current_account().get());
     if (ticket == nullptr || !ticket->has_timed_out()) return {};
     return api::timeout(kTimedOut);
+}
+
+base::Status admit_growth(std::size_t bytes_before, std::size_t bytes_after) {
+    // Its key and its index entries.
+    constexpr std::size_t kObjectBytes = 512;
+    if (bytes_after <= bytes_before) return {};
+    auto* ticket = dynamic_cast<Ticket*>(base::current_account().get());
+    if (ticket == nullptr) return {};
+    return ticket->admit_growth(bytes_after - bytes_before +
+                                (bytes_before == 0 ? kObjectBytes : 0));
 }
 
 PhaseScope::PhaseScope(Phase phase)

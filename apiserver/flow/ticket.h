@@ -25,7 +25,7 @@ class Schema;
 class Ticket final : public Consumer {
   public:
     // `context` must live until finish(). `connection` is null for the server's own controllers
-    // and scheduler, whose requests take turns but need no seats and are never rejected.
+    // and scheduler, whose requests take turns but need no seats.
     Ticket(FlowControl& control, RequestContext& context,
            std::shared_ptr<ClientConnection> connection);
 
@@ -40,6 +40,8 @@ class Ticket final : public Consumer {
     base::Task<void> admit_body(std::size_t bytes);
     // Before a write that goes to many watches: waits until its flow may cause that many events.
     base::Task<void> pace_fan_out(std::size_t watches);
+    // Before a write that makes the stored objects larger. On failure it has sent the 429.
+    base::Status admit_growth(std::size_t bytes);
     // Counts memory that the handler holds.
     void hold(std::size_t bytes) { held_bytes_ += bytes; }
     // For a request that goes on indefinitely without much work.

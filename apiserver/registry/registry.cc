@@ -300,6 +300,8 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
         m->clear_resourceversion();
         std::string key = resource.storage_key(m->namespace_(), m->name());
         auto value = co_await encode(resource, shared);
+        if (value)
+            if (auto room = flow::admit_growth(0, value->size()); !room) value = room.error();
         if (!value) {
             co_await admission_->release(std::move(reserved), nullptr);
             co_return value.error();
@@ -428,6 +430,10 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
             CO_TRY(const bool erased, co_await erase(resource, key, revision, std::move(held),
                                                      context.term, &current));
             if (erased) written = revision;
+        } else if (auto room = flow::admit_growth(current->bytes().size(), changed->value.size());
+                   !room) {
+            co_await admission_->release(std::move(changed->reserved), old);
+            co_return room.error();
         } else {
             CO_TRY(written, co_await write(resource, key, std::move(changed->value), revision,
                                            context.term, &current));

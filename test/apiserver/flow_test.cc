@@ -253,10 +253,13 @@ TEST(MemoryGuard, RejectsTheHeaviestWriterFirstAndAllGrowthAtTheLimit) {
                 out += guard.admits(user, *parse_request(method, path), 100) ? 'y' : 'n';
         return out;
     };
-    guard.note_write("writer", *parse_request("POST", maps), kLimit / 4);
+    EXPECT_TRUE(guard.reserve_growth("writer", kLimit / 4));
     EXPECT_EQ(admitted(70), "yyyyyy");
     EXPECT_EQ(admitted(85), "nyyyyy");
     EXPECT_EQ(admitted(95), "nyynyy");
+    EXPECT_TRUE(guard.reserve_growth("other", 200 << 10));
+    EXPECT_FALSE(guard.reserve_growth("other", 200 << 10));
+    EXPECT_TRUE(guard.reserve_growth("a node", 100));
     for (int second = 0; second < 3; ++second) {
         EXPECT_FALSE(budget.is_full_of_stored_objects());
         budget.tick();

@@ -192,6 +192,41 @@ def clients_that_never_read_are_shed_at_the_memory_limit():
         connection.close()
 
 
+def stored_objects_cannot_outgrow_the_budget():
+    """Each way adds to the stored objects without a large or ordinary create of its author's."""
+    padding, leases = "x" * 60_000, "/apis/coordination.k8s.io/v1/namespaces/default/leases"
+    connection = api.new_connection()
+
+    def write(user, method, path, body):
+        kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        headers = {"Content-Type": kind, "Impersonate-User": user}
+        return connection.send(method, path, headers, json.dumps(body).encode())[0]
+
+    def new_lease(i):
+        return write("lessee", "POST", leases, {"metadata": {"name": f"l{i}", "annotations": {"a": padding}}})
+
+    def small_patch(i):
+        if i % 5 == 0:
+            api.expect(201, "POST", MAPS, {"metadata": {"name": f"grown-{i // 5}"}})
+        return write("patcher", "PATCH", f"{MAPS}/grown-{i // 5}", {"data": {f"k{i}": padding}})
+
+    api.expect(201, "POST", leases, {"metadata": {"name": "held"}, "spec": {"holderIdentity": "a"}})
+    equal(write("lessee", "PATCH", leases + "/held", {"spec": {"holderIdentity": "b"}}), 200)
+    for attempt in (new_lease, small_patch):
+        statuses = map(attempt, range(MEMORY_LIMIT // len(padding)))
+        equal(next((status for status in statuses if status > 201), None), 429, attempt.__name__)
+
+    containers = [{"name": "c", "image": "i", "args": [padding]}]
+    template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": containers, "nodeName": "none"}}
+    spec = {"replicas": 5000, "selector": {"matchLabels": {"a": "b"}}, "template": template}
+    sets = "/apis/apps/v1/namespaces/default/replicasets"
+    api.expect(201, "POST", sets, {"metadata": {"name": "huge"}, "spec": spec})
+    rejected = 'apiserver_flowcontrol_rejected_requests_total{flow_schema="kube-system-service-accounts"'
+    eventually("the controller is stopped", lambda: metric(rejected) > 0, seconds=120)
+    equal(write("lessee", "PATCH", leases + "/held", {"spec": {"holderIdentity": "c"}}), 200, "a renewal")
+    equal(write("lessee", "DELETE", sets + "/huge", {}), 200)
+
+
 def bad_settings_name_their_flag():
     for flag, value in (("--memory-limit", "10Mi"), ("--request-timeout", "soon"), ("--goaway-chance", "0.5")):
         contains(run(COXSWAIN, "server", "--insecure", "--data-dir", scratch(), flag, value, check=False)[1], flag)
@@ -206,6 +241,7 @@ main(
         a_yaml_list_is_one_document,
         a_changed_default_is_reset_unless_it_is_marked,
         clients_that_never_read_are_shed_at_the_memory_limit,
+        stored_objects_cannot_outgrow_the_budget,
         bad_settings_name_their_flag,
     ]
 )
