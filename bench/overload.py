@@ -6,10 +6,10 @@ Scenarios:
   watches     every node watches all pods, while 20 of them change each second
   stalled     one client for each node requests all pods, and never reads
   anonymous   no token, forged tokens, bare TLS handshakes and idle connections, without backoff
-  cold-start  the server is killed and starts again, and all nodes list and watch again at once
   hot-loop    a controller patches a Service and lists pods with 50 workers, without backoff
   events      every node creates Events as fast as it can
   writes      one client for each node writes ConfigMaps of 1 MB
+  cold-start  the server is killed and starts again, and all nodes list and watch again at once
 
 The other floods obey Retry-After. During each, an administrator who is not in system:masters deletes five DaemonSets a
 second, each on a new connection from another address, and rolls out a Deployment.

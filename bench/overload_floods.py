@@ -58,7 +58,7 @@ EVENT = {
     "count": 1,
 }
 
-# Those that leave much data behind come last.
+# Those that leave much data behind come late. The cold start is last, because it synchronizes the heartbeats.
 SCENARIOS = {
     "lists": Scenario(
         "Every node lists all pods in a loop",
@@ -94,7 +94,6 @@ SCENARIOS = {
             Clients(2, ("--mode=idle",)),
         ),
     ),
-    "cold-start": Scenario("All nodes reconnect during a cold start", None, (), restarts=True),
     # Each change of the Service goes to the kubelet and the kube-proxy of every node.
     "hot-loop": Scenario(
         "A controller in a hot loop",
@@ -124,6 +123,7 @@ SCENARIOS = {
             ),
         ),
     ),
+    "cold-start": Scenario("All nodes reconnect during a cold start", None, (), restarts=True),
 }
 
 

@@ -51,6 +51,8 @@ void Reflector::stop() {
 }
 
 void Reflector::restart() {
+    // A kubelet never reads an immutable object again.
+    if (stops_when_watching_ && state_ == State::kStopped) return;
     cancel_request();
     connection_.fleet().deadlines.drop(retry_);
     set_state(State::kPending);
