@@ -14,7 +14,7 @@ namespace {
 using std::chrono::steady_clock;
 using namespace std::chrono_literals;
 
-// Beside the limited priority levels, whose weights add up to 1.
+// Beside the limited priority levels, whose shares add up to 1.
 constexpr double kHandshakeWeight = 0.3;
 constexpr double kInputWeight = 0.3;
 // A kubelet's heartbeats share a connection with its other requests, and get priority only once

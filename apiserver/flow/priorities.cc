@@ -56,6 +56,16 @@ Seats::Limits limits_of(const v1::PriorityLevelConfigurationSpec& spec, double n
             .per_level = static_cast<std::size_t>(queuing.queues()) * length};
 }
 
+// `share` is the level's fraction of all shares.
+double cpu_weight(const Level& level, double share) {
+    constexpr double kLeastShare = 0.001;
+    // After an outage all Leases are renewed at the same moment, and none may wait for long.
+    constexpr double kLeaseFactor = 10;
+    if (level.seats->limits.exempt) return 1;
+    const bool has_leases = level.name == "node-high" || level.name == "leader-election";
+    return std::max(has_leases ? kLeaseFactor * share : share, kLeastShare);
+}
+
 }  // namespace
 
 void RetryAfter::tick() {
@@ -146,10 +156,7 @@ void Priorities::set_levels(const std::vector<api::Ptr<v1::PriorityLevelConfigur
         const double nominal = std::ceil(static_cast<double>(total_seats_) * shares / all_shares);
         level->seats->limits = limits_of(object->spec(), nominal, total_seats_);
         level->cpu = cpu_.root().child(name);
-        // The exempt level gets as much as all others together. A level without shares still moves.
-        constexpr double kLeastShare = 0.001;
-        level->cpu->set_weight(
-            level->seats->limits.exempt ? 1 : std::max(shares / all_shares, kLeastShare));
+        level->cpu->set_weight(cpu_weight(*level, shares / all_shares));
         base::metrics()
             .gauge("apiserver_flowcontrol_nominal_limit_seats",
                    "Nominal seats of a priority level, on each API worker.",

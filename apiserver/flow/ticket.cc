@@ -98,9 +98,14 @@ void Ticket::join_flow(const std::string& resource) {
     schema_ = control_.priorities().classify(context_->user, info);
     const std::string& method = schema_->method();
     flow_ = method.empty() ? schema_->name() : schema_->name() + " " + user;
-    flow_node_ = schema_->level().cpu->child(flow_)->child(method.empty()       ? user
-                                                           : method == "ByUser" ? std::string()
-                                                                                : info.namespace_);
+    // By default, kubeadm's administrators share a small level with kube-proxy.
+    const bool is_administrator =
+        schema_->name() == "global-default" && context_->user.in_group("kubeadm:cluster-admins");
+    const Level& cpu_level =
+        is_administrator ? *control_.priorities().levels().at("exempt") : schema_->level();
+    flow_node_ = cpu_level.cpu->child(flow_)->child(method.empty()       ? user
+                                                    : method == "ByUser" ? std::string()
+                                                                         : info.namespace_);
     const bool is_nobody = *payer_.user == kNobody;
     if (!is_nobody && *payer_.user != user) payer_.user = std::make_shared<const std::string>(user);
     // The method of a non-resource request is any word that the client likes.
@@ -163,8 +168,11 @@ base::Task<void> Ticket::pace_fan_out(std::size_t watches) {
     // Queuing and sending an event, where several share a packet.
     constexpr std::chrono::duration<double> kEventCost = 5us;
     const bool is_limited = !is_own_ && !schema_->level().seats->limits.exempt;
+    // On a busy loop the watches have only their level's share, and would fall behind.
+    constexpr std::size_t kBusyFactor = 10;
+    const std::size_t events = payer_.turns->queue().empty() ? watches : kBusyFactor * watches;
     const auto delay =
-        is_limited ? control_.fan_out().reserve(flow_, watches, steady_clock::now(), wait_limit_)
+        is_limited ? control_.fan_out().reserve(flow_, events, steady_clock::now(), wait_limit_)
                    : base::Millis(0);
     if (!delay) co_return reject("time-out");
     // Only to show who causes the load. The watches pay for the turns.
