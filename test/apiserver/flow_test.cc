@@ -53,7 +53,9 @@ TEST_F(FairQueueTest, LevelsShareByWeightAndFlowsEquallyWhateverTheirWorkCosts) 
 }
 
 TEST_F(FairQueueTest, ANewcomerWaitsForOneTurnAndHasNeitherDebtNorCredit) {
+    // Only its last turn may have delayed others.
     leaf("a", "was busy alone")->charge(1h);
+    leaf("a", "was busy alone")->charge(1ms);
     for (int i = 0; i < 1000; ++i)
         keep_busy("a", "flood", 1ms);
     run(5000);
