@@ -366,7 +366,13 @@ base::Status admit_growth(std::size_t bytes_before, std::size_t bytes_after) {
     constexpr std::size_t kObjectBytes = 512;
     if (bytes_after <= bytes_before) return {};
     auto* ticket = dynamic_cast<Ticket*>(base::current_account().get());
-    if (ticket == nullptr) return {};
+    // A finished ticket is unlinked, and has no context.
+    if (ticket == nullptr || !ticket->is_linked()) return {};
+    // Renewals vary in size by a few bytes, and must succeed after the overdraft is used up.
+    constexpr std::size_t kRenewalBytes = 2 << 10;
+    if (bytes_before > 0 && bytes_after <= kRenewalBytes &&
+        is_essential(ticket->context().info, bytes_after))
+        return {};
     return ticket->admit_growth(bytes_after - bytes_before +
                                 (bytes_before == 0 ? kObjectBytes : 0));
 }
