@@ -92,6 +92,11 @@ base::Task<void> Binder::bind(Binding binding, Wait wait) {
     }
     const bool is_prepared = bool(done);
     if (done) done = co_await give_node(binding.pod, binding.node);
+    // A rejection may mean that an earlier attempt bound the pod, so its reservations stay.
+    if (is_prepared)
+        std::erase_if(binding.devices, [&](const DeviceGrant& grant) {
+            return is_reserved_for(*grant.claim, *binding.pod->pod);
+        });
     // A pod that may have got its node after all must keep its devices; if it has not, it finds
     // them at its next try.
     if (!done && (!is_prepared || was_refused(done.error()))) co_await take_back(binding);
