@@ -126,6 +126,8 @@ void Inventory::count(const devices::AllocationResult& allocation, int sign) {
         if (result.has_shareid()) usage.shares += sign;
         for (const auto& [name, message] : result.consumedcapacity()) {
             const auto amount = api::Quantity::from(message);
+            // The API accepts a negative amount, which must not add capacity.
+            if (amount.sign() < 0) continue;
             usage.consumed[name] += sign > 0 ? amount : -amount;
         }
         usage.results += sign;
