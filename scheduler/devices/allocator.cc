@@ -151,8 +151,10 @@ base::Status Combining::match(const WantedClaim& claim, const Wish& wish) {
 bool Combining::has_room(const Wish& wish, const Offer& offer) {
     auto sum = inventory_.consumed(offer.id);
     if (!sum) return wish.as_admin;
+    // The work is quadratic in a pod's shares of the device, even if it has no capacities.
+    constexpr std::int64_t kShareCost = 100;
     const auto add = [&](const Wish* user) {
-        *budget_ -= kStepCost * offer.device->capacity_size();
+        *budget_ -= kShareCost + kStepCost * offer.device->capacity_size();
         for (const auto& [name, amount] : consumption_[{user, &offer}])
             (*sum)[name] += amount;
     };
