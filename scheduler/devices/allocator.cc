@@ -18,6 +18,8 @@ using devices::DeviceAttribute;
 constexpr std::size_t kMostResults = 32;
 // Of one node. Claims for which so many combinations are not enough count as not satisfiable there.
 constexpr int kMostSteps = 20'000;
+// Bounds the depth of the search. Shared devices would allow 8,192.
+constexpr int kMaxDevicesPerPod = 1024;
 // Charged to the budget for each step, plus one for each device chosen so far.
 constexpr std::int64_t kStepCost = 10;
 constexpr const char* kTimedOut = "timed out trying to allocate devices";
@@ -96,6 +98,7 @@ class Combining {
     const base::Error* error_ = nullptr;  // the one that was reached
     std::string_view beyond_us_;
     int steps_ = 0;
+    int depth_ = 0;
 };
 
 base::Result<bool> Combining::matches(const WantedClaim& claim, const Wish& wish,
@@ -227,7 +230,14 @@ bool Combining::fill(std::size_t claim, std::size_t request, const Wish& wish, s
         }
         if (!keeps_constraints(claim, wish, *options[i])) continue;
         chosen_[claim].push_back({&wish, options[i]});
+        if (++depth_ > kMaxDevicesPerPod) {
+            static const auto too_many = base::not_found(
+                fmt::format("a pod may have at most {} devices", kMaxDevicesPerPod));
+            error_ = &too_many;
+            return false;
+        }
         if (fill(claim, request, wish, i + 1, missing - 1)) return true;
+        --depth_;
         chosen_[claim].pop_back();
     }
     return false;

@@ -113,6 +113,28 @@ def claims_share_a_device_up_to_its_capacity():
     bound("c")
 
 
+def a_negative_share_adds_no_capacity():
+    publish("link", {"name": "link-0", "allowMultipleAllocations": True, "capacity": {"rate": {"value": "1"}}})
+    pod_with_claim("holder", deviceClassName="link")
+    bound("holder")
+    held = get("resourceclaim", "holder")
+    create(DRA, "ResourceClaim", "negative", held["spec"])
+    share = {**result_of(held), "shareID": held["metadata"]["uid"], "consumedCapacity": {"rate": "-5"}}
+    patch = json.dumps({"status": {"allocation": {"devices": {"results": [share]}}}})
+    cluster.kubectl("patch", "resourceclaim", "negative", "--subresource=status", "--type=merge", "-p", patch)
+    pod_with_claim("excess", deviceClassName="link")
+    reports("excess", "cannot allocate all claims")
+
+
+def thousands_of_shares_do_not_hang_the_scheduler():
+    publish("bus", {"name": "bus-0", "allowMultipleAllocations": True})
+    requests = [{"name": f"r{i}", "exactly": {"deviceClassName": "bus"}} for i in range(32)]
+    create(DRA, "ResourceClaimTemplate", "bus", {"spec": {"devices": {"requests": requests}}})
+    pod("greedy", resourceClaims=[{"name": f"c{i}", "resourceClaimTemplateName": "bus"} for i in range(64)])
+    reports("greedy", "at most 1024 devices")
+    cluster.kubectl("delete", "pod", "greedy")
+
+
 def set_condition(name, condition):
     result = eventually("an allocation", lambda: result_of(get("resourceclaim", name)))
     device = {key: result[key] for key in ("driver", "pool", "device")}
@@ -161,6 +183,8 @@ main(
         the_device_passes_to_the_next_pod,
         simultaneous_pods_get_different_devices,
         claims_share_a_device_up_to_its_capacity,
+        a_negative_share_adds_no_capacity,
+        thousands_of_shares_do_not_hang_the_scheduler,
         a_failed_device_is_released,
         the_wait_for_a_device_times_out,
         waiting_pods_are_bound_after_a_crash,
