@@ -76,7 +76,7 @@ std::vector<kvstore::Member> initial_members(const Config& c) {
 
 net::ServerTls peer_port_tls(const Config& c) {
     net::ServerTls out = c.peer_files().server(net::ClientAuth::kRequire);
-    out.revoked = net::PemSource::from_file(c.store.peer_crl);
+    if (!c.store.peer_crl.empty()) out.revoked = net::PemSource::from_file(c.store.peer_crl);
     out.allowed_names = c.store.peer_allowed_cn;
     out.denied_names = {hosts::kKubeletClientUser};
     return out;
@@ -86,7 +86,7 @@ net::ServerTls client_port_tls(const Config& c) {
     net::ServerTls out = c.tls.server(
         c.store.client_cert_auth ? net::ClientAuth::kRequire : net::ClientAuth::kRequest,
         c.store.trusted_ca);
-    out.revoked = net::PemSource::from_file(c.store.client_crl);
+    if (!c.store.client_crl.empty()) out.revoked = net::PemSource::from_file(c.store.client_crl);
     out.denied_names = {hosts::kKubeletClientUser};
     return out;
 }
