@@ -183,6 +183,11 @@ void add_kube_apiserver_flags(CLI::App& app, Config& c, KubeApiserverFlags& f) {
 
 base::Status complete(Config* c, const KubeApiserverFlags& f) {
     if (c->store_endpoints.empty()) return base::invalid_argument("--etcd-servers is required");
+    // envtest appends a test's modes to its own default, so a mode may occur twice.
+    std::vector<std::string> modes;
+    for (const std::string& mode : c->api.authorization.modes)
+        if (std::ranges::count(modes, mode) == 0) modes.push_back(mode);
+    c->api.authorization.modes = std::move(modes);
     const std::string host = f.bind_address == "localhost" ? "127.0.0.1" : f.bind_address;
     c->api.workers = 1;
     c->api.listen_api = net::Endpoint{host, static_cast<std::uint16_t>(f.secure_port)}.to_string();

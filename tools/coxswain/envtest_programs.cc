@@ -76,7 +76,15 @@ std::vector<std::string> words(int argc, char** argv) {
     for (int i = argc - 1; i > 0; --i) {  // as CLI11 wants them
         const std::string_view word = argv[i];
         const bool one_dash = word.size() > 2 && word[0] == '-' && word[1] != '-';
-        if (!word.empty()) out.push_back((one_dash ? "-" : "") + std::string(word));
+        std::string argument = (one_dash ? "-" : "") + std::string(word);
+        // Earlier releases accepted these empty values, and a separate value for these booleans.
+        if (argument == "--service-node-port-range=" || argument == "--event-ttl=") continue;
+        if ((argument == "--allow-privileged" || argument == "--enable-bootstrap-token-auth") &&
+            !out.empty() && !out.back().starts_with('-')) {
+            argument.append("=").append(out.back());
+            out.pop_back();
+        }
+        if (!argument.empty()) out.push_back(std::move(argument));
     }
     return out;
 }
