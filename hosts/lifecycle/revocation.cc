@@ -78,7 +78,9 @@ class KeyringChange {
                 return base::unavailable(state.error().message +
                                          " and would be locked out; start or remove it");
             else
-                say("{}; it applies the change when it rejoins", state.error().message);
+                say("{}; it applies the change when it rejoins. If it runs a release without "
+                    "coxctl revoke, upgrade it first, or it accepts the revoked certificates",
+                    state.error().message);
         }
         return out;
     }
