@@ -25,7 +25,9 @@ Values upstream_defaults(Component component) {
 
 // Empty if the argument is not a flag.
 std::string flag_name(const std::string& argument) {
-    if (argument.starts_with("-v")) return "v";
+    // The value of another flag may also begin with -v.
+    if (argument.starts_with("-v") && argument.find_first_not_of("=0123456789", 2) == argument.npos)
+        return "v";
     if (!argument.starts_with("--")) return "";
     std::string name = argument.substr(2, argument.find('=') - 2);
     std::ranges::replace(name, '_', '-');
