@@ -116,7 +116,8 @@ def one_flag_brings_controllers_and_nodes():
 
 
 def optional_admission_is_there_for_who_asks():
-    own = Pair("--enable-admission-plugins=OwnerReferencesPermissionEnforcement,DenyServiceExternalIPs,ExtendedResourceToleration", "--disable-admission-plugins=EventRateLimit")
+    own = Pair("--enable-admission-plugins=OwnerReferencesPermissionEnforcement,DenyServiceExternalIPs,ExtendedResourceToleration", "--disable-admission-plugins=EventRateLimit",
+               "--authorization-mode=Node,RBAC", "--enable-bootstrap-token-auth", "true", "--service-node-port-range=")
 
     def create(kind, *flags, owners=(), **fields):
         thing = {"apiVersion": "v1", "kind": kind, "metadata": {"name": "a", "ownerReferences": owners}, **fields}

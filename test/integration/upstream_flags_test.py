@@ -187,7 +187,8 @@ def kubeadm_command_lines_start_the_separate_components():
 
 
 def kubeadm_with_few_controllers():
-    with server("kubeadm", installers.KUBEADM, "--controllers=-ttl,serviceaccount,ttl-controller") as log:
+    flags = ("--controllers=-ttl,serviceaccount,ttl-controller", "--cluster-token", "-very-unlike-klog")
+    with server("kubeadm", installers.KUBEADM, *flags) as log:
         # Also the one that creates the controllers' accounts, and three whose parts are all disabled.
         eventually("the controllers start", lambda: "all 5 controllers started" in log.read_text())
 
