@@ -98,9 +98,10 @@ void Ticket::join_flow(const std::string& resource) {
     schema_ = control_.priorities().classify(context_->user, info);
     const std::string& method = schema_->method();
     flow_ = method.empty() ? schema_->name() : schema_->name() + " " + user;
-    // By default, kubeadm's administrators share a small level with kube-proxy.
-    const bool is_administrator =
-        schema_->name() == "global-default" && context_->user.in_group("kubeadm:cluster-admins");
+    // By default, administrators share a small level with kube-proxy.
+    const bool is_administrator = schema_->name() == "global-default" &&
+                                  (context_->user.in_group("coxswain:cluster-admins") ||
+                                   context_->user.in_group("kubeadm:cluster-admins"));
     const Level& cpu_level =
         is_administrator ? *control_.priorities().levels().at("exempt") : schema_->level();
     flow_node_ = cpu_level.cpu->child(flow_)->child(method.empty()       ? user
