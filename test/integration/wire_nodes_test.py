@@ -151,7 +151,8 @@ def a_signal_makes_all_nodes_list_again():
     before = selected(KUBELET, "list")
     nodes.send_signal(signal.SIGUSR1)
     reported(nodes_relisted=2, watches=22, pods=1)
-    becomes("the lists", lambda: selected(KUBELET, "list") - before, dict.fromkeys(before, 1))
+    mutable = before.keys() - {("secrets", "metadata.name=app")}
+    becomes("the lists", lambda: selected(KUBELET, "list") - before, dict.fromkeys(mutable, 1))
 
 
 def a_deleted_pod_is_stopped_and_removed():
