@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/clock.h"
 #include "base/random.h"
 
 namespace api {
@@ -15,7 +16,7 @@ constexpr std::string_view kAlphabet = "bcdfghjklmnpqrstvwxz2456789";
 }
 
 std::chrono::system_clock::time_point wall_now() {
-    return std::chrono::system_clock::now();
+    return base::system_now();
 }
 
 std::int64_t version_of(const Message& object) {

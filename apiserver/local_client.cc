@@ -15,6 +15,7 @@
 #include "apiserver/operations/tokens.h"
 #include "apiserver/server.h"
 #include "base/calls.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "client/client_metrics.h"
 
@@ -196,10 +197,10 @@ class LocalClient final : public api::Client {
                                          std::move(call));
         };
         if (gave_up_) co_return base::cancelled("the caller cancelled the request");
-        const auto began = std::chrono::steady_clock::now();
+        const auto began = base::steady_now();
         auto result = co_await on_api_loop<T>(&server_.loop(), std::move(make), &calls_);
         if (gave_up_) co_return result;
-        const auto latency = std::chrono::steady_clock::now() - began;
+        const auto latency = base::steady_now() - began;
         const int status = !result            ? api::http_status(result.error())
                            : verb == "create" ? 201
                                               : 200;

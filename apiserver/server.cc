@@ -20,6 +20,7 @@
 #include "apiserver/operations/reviews.h"
 #include "apiserver/operations/watch.h"
 #include "apiserver/proxy/api_services.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "kinds/kind_rules.h"
 #include "schema/custom_resource.h"
@@ -275,7 +276,7 @@ base::Awaitable<void> ApiServer::serve_outside_api(std::shared_ptr<net::Exchange
 }
 
 base::Awaitable<void> ApiServer::serve(std::shared_ptr<net::Exchange> exchange, User user) {
-    const auto began = std::chrono::steady_clock::now();
+    const auto began = base::steady_now();
     auto context = std::make_shared<RequestContext>();
     context->exchange = exchange;
     context->user = std::move(user);
@@ -290,7 +291,7 @@ base::Awaitable<void> ApiServer::serve(std::shared_ptr<net::Exchange> exchange, 
     base::charge_to(nullptr);
     context->queue_time = context->ticket->time_in(flow::Phase::kQueue);
     flow_->request_log().observe(*context->ticket);
-    request_metrics_.observe(*context, std::chrono::steady_clock::now() - began);
+    request_metrics_.observe(*context, base::steady_now() - began);
 }
 
 base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {

@@ -6,6 +6,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "client/batch.h"
 
@@ -42,7 +43,7 @@ void EventRecorder::warning(const Message& about, std::string_view reason, std::
 bool EventRecorder::admits(const std::string& uid) {
     constexpr double kBurst = 25;
     constexpr std::chrono::duration<double> kRefill{300};
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = base::steady_now();
     if (budgets_.size() > options_.max_remembered) budgets_.clear();
     Budget& budget = budgets_.try_emplace(uid, Budget{kBurst, now}).first->second;
     budget.left = std::min(kBurst, budget.left + (now - budget.at) / kRefill);
@@ -55,7 +56,7 @@ bool EventRecorder::admits(const std::string& uid) {
 bool EventRecorder::combines(const std::string& subject, const std::string& message) {
     constexpr std::size_t kMaxDifferent = 9;
     constexpr std::chrono::minutes kForgetAfter{10};
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = base::steady_now();
     if (similar_.size() > options_.max_remembered) similar_.clear();
     Similar& similar = similar_[subject];
     auto& hashes = similar.message_hashes;

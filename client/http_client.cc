@@ -11,6 +11,7 @@
 #include "api/proto/custom.pb.h"
 #include "api/status.h"
 #include "base/activity.h"
+#include "base/clock.h"
 #include "client/client_metrics.h"
 #include "client/query.h"
 
@@ -225,9 +226,9 @@ class DirectTransport final : public HttpTransport {
         const base::ActivityPause pause;
         CO_TRY_VOID(co_await add_credentials(&request));
         for (;;) {
-            const auto began = std::chrono::steady_clock::now();
+            const auto began = base::steady_now();
             auto response = co_await client_.send(request, deadline);
-            const auto latency = std::chrono::steady_clock::now() - began;
+            const auto latency = base::steady_now() - began;
             metrics_.observe(request.method, response ? response->status : 0, latency);
             if (!response) co_return response;
             note_status(response->status);
@@ -240,10 +241,10 @@ class DirectTransport final : public HttpTransport {
     base::Task<std::shared_ptr<net::ResponseStream>> open(net::Request request,
                                                           base::Millis deadline) override {
         CO_TRY_VOID(co_await add_credentials(&request));
-        const auto began = std::chrono::steady_clock::now();
+        const auto began = base::steady_now();
         auto stream = co_await client_.open(std::move(request), deadline);
         metrics_.observe("GET", stream ? (*stream)->status() : 0,
-                         std::chrono::steady_clock::now() - began);
+                         base::steady_now() - began);
         if (stream) note_status((*stream)->status());
         co_return stream;
     }

@@ -4,6 +4,7 @@
 
 #include "api/status.h"
 #include "base/activity.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "client/object_cache.h"
 
@@ -140,7 +141,7 @@ base::Task<void> Informer::watch_on() {
     std::string ns = options_.namespace_name;
     CO_TRY(stream_, co_await client_->watch(resource_, std::move(ns), std::move(options)));
     auto stream = stream_;
-    const auto began = std::chrono::steady_clock::now();
+    const auto began = base::steady_now();
     bool empty = true;
     while (!tasks_.stopping()) {
         auto next = co_await stream->next();
@@ -168,7 +169,7 @@ base::Task<void> Informer::watch_on() {
     }
     stream_.reset();
     // A server that ends each watch at once must not make this loop hot.
-    if (std::chrono::steady_clock::now() - began < std::chrono::seconds(1))
+    if (base::steady_now() - began < std::chrono::seconds(1))
         co_return base::Error(empty ? base::Code::kAborted : base::Code::kUnavailable,
                               "the watch closed immediately");
     co_return base::Status();

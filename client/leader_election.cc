@@ -2,6 +2,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/random.h"
@@ -82,12 +83,12 @@ base::Awaitable<void> LeaderElector::run() {
     while (!tasks_.stopping()) {
         while (handing_over_)
             (void)co_await base::sleep_for(base::Millis(5));
-        const auto asked = std::chrono::steady_clock::now();
+        const auto asked = base::steady_now();
         const auto won = co_await try_acquire_or_renew();
         if (tasks_.stopping()) co_return;
         if (won && *won) {
             // The others count from when the lease was written, which may be long ago.
-            const auto left = asked + options_.renew_deadline - std::chrono::steady_clock::now();
+            const auto left = asked + options_.renew_deadline - base::steady_now();
             const bool in_time = left > left.zero();
             if (in_time && !leading_ && !handing_over_) became_leader();
             if (leading_)
@@ -109,9 +110,9 @@ base::Awaitable<void> LeaderElector::pause(base::Millis most) {
         (void)co_await base::sleep_for(most);
         co_return;
     }
-    const auto until = std::chrono::steady_clock::now() + most;
+    const auto until = base::steady_now() + most;
     int missed = 0;
-    while (!tasks_.stopping() && std::chrono::steady_clock::now() < until) {
+    while (!tasks_.stopping() && base::steady_now() < until) {
         if (auto slept = co_await base::sleep_for(std::min(kLook, most)); !slept) co_return;
         const std::string who = holder();
         const auto gone = co_await options_.is_gone(who);
@@ -164,7 +165,7 @@ base::Awaitable<void> LeaderElector::hand_over() {
 void LeaderElector::observe(Ptr<coordination::Lease> lease) {
     if (observed_ == nullptr ||
         observed_->metadata().resourceversion() != lease->metadata().resourceversion())
-        observed_at_ = std::chrono::steady_clock::now();
+        observed_at_ = base::steady_now();
     observed_ = std::move(lease);
 }
 
@@ -176,7 +177,7 @@ bool LeaderElector::held_by_other() const {
     const base::Millis duration = spec.leasedurationseconds() > 0
                                       ? base::Millis(spec.leasedurationseconds() * 1000)
                                       : options_.lease;
-    return observed_at_ + duration > std::chrono::steady_clock::now();
+    return observed_at_ + duration > base::steady_now();
 }
 
 std::shared_ptr<coordination::Lease> LeaderElector::claim() const {

@@ -1,6 +1,7 @@
 #include "api/proto/authentication_v1.pb.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
+#include "base/clock.h"
 #include "client/http_client.h"
 
 namespace api {
@@ -17,7 +18,7 @@ class ServiceAccountTokenSource final : public TokenSource {
           name_(std::move(name)) {}
 
     base::Task<std::string> token() override {
-        const auto now = std::chrono::steady_clock::now();
+        const auto now = base::steady_now();
         if (!token_.empty() && now < renew_at_) co_return token_;
         auto request = std::make_shared<authentication::TokenRequest>();
         request->mutable_spec()->set_expirationseconds(kTokenLifetime.count());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/clock.h"
 #include "client/workqueue_metrics.h"
 
 namespace api {
@@ -20,7 +21,7 @@ void WorkQueue::add(const std::string& key) {
     if (shut_down_) return;
     const auto [entry, is_new] = dirty_.try_emplace(key);
     if (!is_new) return;
-    entry->second = std::chrono::steady_clock::now();
+    entry->second = base::steady_now();
     if (metrics_) metrics_->added();
     if (processing_.count(key) != 0) return;
     order_.push_back(key);
@@ -30,7 +31,7 @@ void WorkQueue::add(const std::string& key) {
 void WorkQueue::add_after(const std::string& key, base::Millis delay) {
     if (shut_down_) return;
     if (delay <= base::Millis::zero()) return add(key);
-    const auto at = std::chrono::steady_clock::now() + delay;
+    const auto at = base::steady_now() + delay;
     const auto known = due_.find(key);
     if (known != due_.end()) {
         if (known->second <= at) return;
@@ -86,7 +87,7 @@ base::Awaitable<std::optional<std::string>> WorkQueue::get() {
     order_.pop_front();
     auto entry = dirty_.extract(key);
     CHECK(!entry.empty(), "a queued key is dirty");
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = base::steady_now();
     if (metrics_) metrics_->started(now - entry.mapped());
     entry.mapped() = now;
     processing_.insert(std::move(entry));
@@ -95,7 +96,7 @@ base::Awaitable<std::optional<std::string>> WorkQueue::get() {
 
 void WorkQueue::done(const std::string& key) {
     if (const auto entry = processing_.extract(key); entry && metrics_)
-        metrics_->finished(std::chrono::steady_clock::now() - entry.mapped());
+        metrics_->finished(base::steady_now() - entry.mapped());
     if (shut_down_ || dirty_.count(key) == 0) return;
     order_.push_back(key);
     wake_one();
@@ -116,12 +117,12 @@ void WorkQueue::shut_down() {
 void WorkQueue::arm() {
     if (by_time_.empty()) return timer_.cancel();
     const auto wait =
-        std::chrono::ceil<base::Millis>(by_time_.begin()->first - std::chrono::steady_clock::now());
+        std::chrono::ceil<base::Millis>(by_time_.begin()->first - base::steady_now());
     timer_.after(std::max(wait, base::Millis(0)), [this] { on_timer(); });
 }
 
 void WorkQueue::on_timer() {
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = base::steady_now();
     while (!by_time_.empty() && by_time_.begin()->first <= now) {
         const std::string key = std::move(by_time_.begin()->second);
         by_time_.erase(by_time_.begin());

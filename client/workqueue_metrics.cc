@@ -4,6 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/clock.h"
+
 namespace api {
 
 WorkQueueMetrics::WorkQueueMetrics(base::Loop& loop, const std::string& name,
@@ -44,7 +46,7 @@ void WorkQueueMetrics::started(std::chrono::nanoseconds waited) {
 }
 
 void WorkQueueMetrics::sample_unfinished() {
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = base::steady_now();
     std::chrono::nanoseconds total{0};
     std::chrono::nanoseconds longest{0};
     for (const auto& [key, since] : *processing_) {

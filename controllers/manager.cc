@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "client/controller.h"
 #include "client/elected.h"
@@ -103,10 +104,10 @@ class Term {
     // Starts each controller when its own caches have synced, so that a resource that cannot be
     // listed stops only the controllers that depend on it.
     base::Awaitable<void> run() {
-        const auto grace_end = std::chrono::steady_clock::now() + sync_grace_;
+        const auto grace_end = base::steady_now() + sync_grace_;
         auto next_warning = grace_end;
         while (!tasks_.stopping()) {
-            const auto now = std::chrono::steady_clock::now();
+            const auto now = base::steady_now();
             const bool in_grace = now < grace_end;
             start_ready(in_grace);
             if (pending_.empty()) {

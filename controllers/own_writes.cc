@@ -1,5 +1,6 @@
 #include "controllers/own_writes.h"
 
+#include "base/clock.h"
 #include "controllers/written.h"
 
 namespace controllers {
@@ -24,13 +25,13 @@ void OwnWrites::note(const std::string& owner, const api::Message& written) {
     // The informer may have been faster than the answer.
     const auto cached = informer_.get(key);
     if (cached != nullptr && api::version_of(*cached) >= version) return;
-    unseen_[owner][key] = {version, std::chrono::steady_clock::now()};
+    unseen_[owner][key] = {version, base::steady_now()};
 }
 
 bool OwnWrites::are_unseen(const std::string& owner) {
     const auto writes = unseen_.find(owner);
     if (writes == unseen_.end()) return false;
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = base::steady_now();
     std::erase_if(writes->second, [&](const auto& w) { return now - w.second.at > kPatience; });
     if (!writes->second.empty()) return true;
     unseen_.erase(writes);

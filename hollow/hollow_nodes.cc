@@ -10,6 +10,7 @@
 #include "api/pod.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "client/informer.h"
 #include "client/workqueue.h"
@@ -115,14 +116,14 @@ struct HollowNodes::Impl {
 
     base::Task<void> care_for_node(int index) {
         HollowNode& node = nodes[static_cast<std::size_t>(index)];
-        const auto now = std::chrono::steady_clock::now();
+        const auto now = base::steady_now();
         const bool fresh = node.uid.empty();
         // After a gap others may have written it off.
         if (fresh || now - node.renewed > 2 * options.lease_period ||
             now - node.reported > kStatusPeriod)
             CO_TRY_VOID(co_await report(&node, index));
         CO_TRY_VOID(co_await renew(&node));
-        node.renewed = std::chrono::steady_clock::now();
+        node.renewed = base::steady_now();
         auto wait = options.lease_period;
         if (fresh) {
             ++registered;
@@ -168,7 +169,7 @@ struct HollowNodes::Impl {
             if (!found) co_return found.error();
         }
         node->uid = (*found)->metadata().uid();
-        node->reported = std::chrono::steady_clock::now();
+        node->reported = base::steady_now();
         co_return base::Status();
     }
 

@@ -4,6 +4,7 @@
 
 #include "api/conditions.h"
 #include "api/proto/apiextensions_v1.pb.h"
+#include "base/clock.h"
 #include "kinds/cells.h"
 #include "kinds/groups.h"
 #include "kinds/ratchet.h"
@@ -23,7 +24,7 @@ void prepare_end(Definition* definition) {
                        "InstanceDeletionPending",
                        "CustomResourceDefinition marked for deletion; CustomResource deletion will "
                        "begin soon",
-                       std::chrono::system_clock::now());
+                       base::system_now());
 }
 
 // Schemas alone may be nested without end; what protobuf does not read back must not be stored.

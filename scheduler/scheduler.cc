@@ -7,6 +7,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "base/activity.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "client/elected.h"
 #include "client/events.h"
@@ -23,7 +24,7 @@ namespace {
 using api::core::Pod;
 
 Queue::Time steady_now() {
-    return std::chrono::steady_clock::now();
+    return base::steady_now();
 }
 
 api::EventRecorderOptions recorder_options(const std::string& name) {

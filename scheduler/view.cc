@@ -8,6 +8,7 @@
 #include "api/proto/policy_v1.pb.h"
 #include "api/proto/storage_v1.pb.h"
 #include "api/util.h"
+#include "base/clock.h"
 
 namespace scheduler {
 namespace {
@@ -16,7 +17,7 @@ using api::core::Node;
 using api::core::Pod;
 
 Queue::Time steady_now() {
-    return std::chrono::steady_clock::now();
+    return base::steady_now();
 }
 
 // A heartbeat changes nothing for pods.

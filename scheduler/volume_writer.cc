@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/volume_binding.h"
+#include "base/clock.h"
 
 namespace scheduler {
 
@@ -44,7 +45,7 @@ base::Task<void> VolumeWriter::write(std::vector<Write> writes) {
 base::Task<void> VolumeWriter::wait(VolumePlan plan, std::string node,
                                     std::function<base::Status()> check) {
     constexpr base::Millis kLongestPause{1000};
-    const auto began = std::chrono::steady_clock::now();
+    const auto began = base::steady_now();
     for (base::Millis pause{10};; pause = std::min(pause * 2, kLongestPause)) {
         CO_TRY_VOID(co_await base::sleep_for(pause));
         CO_TRY_VOID(check());
@@ -53,7 +54,7 @@ base::Task<void> VolumeWriter::wait(VolumePlan plan, std::string node,
             co_return base::unavailable(fmt::format("node \"{}\" was deleted", node));
         CO_TRY(const bool is_done, is_carried_out(plan, *info, cluster_->objects()));
         if (is_done) co_return base::Status();
-        const auto waited = std::chrono::steady_clock::now() - began;
+        const auto waited = base::steady_now() - began;
         if (std::chrono::floor<std::chrono::seconds>(waited) >= plan.timeout)
             co_return base::unavailable("context deadline exceeded");
     }

@@ -14,6 +14,7 @@
 #include "apiserver/admission/service_index.h"
 #include "apiserver/admission/webhooks.h"
 #include "apiserver/auth/authorizer.h"
+#include "base/clock.h"
 #include "base/log.h"
 
 namespace apiserver {
@@ -161,7 +162,7 @@ base::Task<void> Admission::ask_plugins(const api::ResourceInfo& resource,
     const Admitting admitting{registry_, resource, write, context, checks};
     for (const Plugin* plugin : plugins_for(admitting.subject())) {
         if (plugin->at_end != at_end || !plugin->looks_at(write)) continue;
-        const auto began = std::chrono::steady_clock::now();
+        const auto began = base::steady_now();
         base::Status admitted;
         do {
             if (checks.is_pending()) co_await checks.resolve();
@@ -184,14 +185,14 @@ class WebhookStopwatch {
   public:
     explicit WebhookStopwatch(const WriteContext& context) : total_(context.webhook_time) {}
     ~WebhookStopwatch() {
-        if (total_ != nullptr) *total_ += std::chrono::steady_clock::now() - began_;
+        if (total_ != nullptr) *total_ += base::steady_now() - began_;
     }
     WebhookStopwatch(const WebhookStopwatch&) = delete;
     WebhookStopwatch& operator=(const WebhookStopwatch&) = delete;
 
   private:
     std::chrono::nanoseconds* total_;
-    base::SteadyTime began_ = std::chrono::steady_clock::now();
+    base::SteadyTime began_ = base::steady_now();
 };
 
 }  // namespace
@@ -205,13 +206,13 @@ base::Task<bool> Admission::mutate(AdmittedWrite write, Rounds* rounds,
                                    const WriteContext& context) {
     bool again = false;
     if (enabled("MutatingAdmissionPolicy")) {
-        const auto began = std::chrono::steady_clock::now();
+        const auto began = base::steady_now();
         auto mutated = co_await mutating_policies_->mutate(write, &rounds->of_policies, context);
         latencies_->mutating_policies.observe(write, !mutated, began);
         CO_TRY(again, std::move(mutated));
     }
     if (enabled("MutatingAdmissionWebhook")) {
-        const auto began = std::chrono::steady_clock::now();
+        const auto began = base::steady_now();
         const WebhookStopwatch stopwatch(context);
         auto mutated = co_await webhooks_->mutate(write, &rounds->of_webhooks, context);
         latencies_->mutating_webhooks.observe(write, !mutated, began);
@@ -223,7 +224,7 @@ base::Task<bool> Admission::mutate(AdmittedWrite write, Rounds* rounds,
 
 base::Task<void> Admission::admit(const api::ResourceInfo& resource, AdmittedWrite write,
                                   const WriteContext& context) {
-    const auto began = std::chrono::steady_clock::now();
+    const auto began = base::steady_now();
     auto admitted = co_await run_mutating(resource, write, context);
     latencies_->mutating.observe(write, !admitted, began);
     co_return admitted;
@@ -256,7 +257,7 @@ base::Task<Reserved> Admission::reserve(const AdmittedWrite& write, const WriteC
 
 base::Task<void> Admission::confirm(const api::ResourceInfo& resource, AdmittedWrite write,
                                     const WriteContext& context) {
-    const auto began = std::chrono::steady_clock::now();
+    const auto began = base::steady_now();
     auto confirmed = co_await run_validating(resource, write, context);
     latencies_->validating.observe(write, !confirmed, began);
     co_return confirmed;
@@ -280,13 +281,13 @@ base::Task<void> Admission::run_validating(const api::ResourceInfo& resource,
 
 base::Task<void> Admission::ask_others(AdmittedWrite write, const WriteContext& context) {
     if (enabled("ValidatingAdmissionPolicy")) {
-        const auto began = std::chrono::steady_clock::now();
+        const auto began = base::steady_now();
         auto judged = co_await policies_->judge(write, context);
         latencies_->validating_policies.observe(write, !judged, began);
         if (!judged) co_return judged;
     }
     if (!enabled("ValidatingAdmissionWebhook")) co_return base::Status();
-    const auto began = std::chrono::steady_clock::now();
+    const auto began = base::steady_now();
     const WebhookStopwatch stopwatch(context);
     auto validated = co_await webhooks_->validate(write, context);
     latencies_->validating_webhooks.observe(write, !validated, began);

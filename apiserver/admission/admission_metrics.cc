@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/metrics.h"
 
 namespace apiserver {
@@ -50,7 +51,7 @@ std::chrono::nanoseconds AdmissionLatency::observe(const AdmittedWrite& write, b
     CHECK(operation < kOperations.size(), "unknown operation {}", write.operation);
     auto& histogram = histograms_[2 * operation + (rejected ? 1 : 0)];
     if (histogram == nullptr) histogram = &create(write.operation, rejected);
-    const std::chrono::nanoseconds latency = std::chrono::steady_clock::now() - began;
+    const std::chrono::nanoseconds latency = base::steady_now() - began;
     histogram->observe(latency);
     return latency;
 }

@@ -5,6 +5,7 @@
 #include "api/proto/core_v1_event.pb.h"
 #include "api/status.h"
 #include "apiserver/admission/plugin.h"
+#include "base/clock.h"
 #include "base/sha256.h"
 
 namespace apiserver {
@@ -38,7 +39,7 @@ base::Status EventRateLimiter::admit(const Admitting& write) {
         if (bucket == nullptr)
             bucket =
                 buckets.put(digest, TokenBucket(limit.qps(), limit.burst()), std::chrono::years(1));
-        if (!bucket->take(std::chrono::steady_clock::now()))
+        if (!bucket->take(base::steady_now()))
             out = api::too_many_requests(
                 fmt::format("Too many requests: limit reached on type {} for key {}", limit.type(),
                             key),

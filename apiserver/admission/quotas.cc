@@ -12,6 +12,7 @@
 #include "apiserver/admission/plugin.h"
 #include "apiserver/config/files.pb.h"
 #include "apiserver/registry/identity.h"
+#include "base/clock.h"
 #include "kinds/core/quota_usage.h"
 
 namespace apiserver {
@@ -41,7 +42,7 @@ std::vector<Quota> quotas_in(CacheSet& caches, const std::string& namespace_name
 
 // What the write adds to the quota.
 QuotaAmounts added(const Admitting& write, const core::ResourceQuota& quota) {
-    const auto now = std::chrono::system_clock::now();
+    const auto now = base::system_now();
     QuotaAmounts out = kinds::quota_usage(quota, write.resource, *write.write.object, now);
     if (write.write.old)
         for (const auto& [name, amount] :

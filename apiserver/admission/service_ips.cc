@@ -11,6 +11,7 @@
 #include "api/status.h"
 #include "apiserver/admission/allocation.h"
 #include "apiserver/admission/service_range.h"
+#include "base/clock.h"
 #include "base/random.h"
 #include "kinds/shared.h"
 
@@ -82,7 +83,7 @@ std::string ip_object(const core::Service& service, const std::string& ip) {
     auto* m = object.mutable_metadata();
     m->set_name(ip);
     m->set_uid(base::random_uuid());
-    *m->mutable_creationtimestamp() = api::to_time(std::chrono::system_clock::now());
+    *m->mutable_creationtimestamp() = api::to_time(base::system_now());
     (*m->mutable_labels())[kIpManagedBy] = kIpAllocator;
     (*m->mutable_labels())["ipaddress.kubernetes.io/ip-family"] =
         ip.find(':') == ip.npos ? "IPv4" : "IPv6";

@@ -6,6 +6,7 @@
 #include "api/proto/networking_v1.pb.h"
 #include "apiserver/admission/allocation.h"
 #include "apiserver/admission/service_index.h"
+#include "base/clock.h"
 #include "base/log.h"
 
 namespace apiserver {
@@ -107,7 +108,7 @@ base::Awaitable<void> repair_services(Registry& registry, const base::TaskGroup&
     while (!tasks.stopping()) {
         base::Millis pause{100};
         if (registry.caches().ready()) {
-            const auto done = co_await repair.repair(std::chrono::steady_clock::now());
+            const auto done = co_await repair.repair(base::steady_now());
             if (!done)
                 LOG_DEBUG("apiserver", "cannot repair cluster IPs and node ports: {}",
                           done.error().message);

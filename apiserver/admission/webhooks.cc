@@ -14,6 +14,7 @@
 #include "apiserver/admission/seen_as.h"
 #include "apiserver/audit/trail.h"
 #include "apiserver/flow/phase.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/random.h"
 #include "client/batch.h"
@@ -167,7 +168,7 @@ base::Task<std::optional<Verdict>> Webhooks::ask(std::shared_ptr<const Webhook> 
     if (!shown) {
         error = shown.error();
     } else {
-        const auto began = std::chrono::steady_clock::now();
+        const auto began = base::steady_now();
         net::Headers headers = trace_headers(context);
         auto verdict =
             co_await call(webhook, review_request(write, **shown, context), std::move(headers));

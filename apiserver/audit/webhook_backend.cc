@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "base/blocking.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/metrics.h"
 
@@ -82,20 +83,19 @@ void WebhookBackend::enqueue(std::string event) {
             return lose(1, "an event exceeds --audit-webhook-truncate-max-event-size");
     }
     buffered_bytes_ += event.size();
-    queue_.push_back({std::move(event), std::chrono::steady_clock::now() + options_.max_wait});
+    queue_.push_back({std::move(event), base::steady_now() + options_.max_wait});
     if (!std::exchange(is_sending_, true)) tasks_.spawn("audit batches", send_queued());
 }
 
 bool WebhookBackend::is_batch_due() const {
     return queue_.size() >= std::min(options_.batch_events, options_.buffer_events / 2) ||
-           buffered_bytes_ > kMaxBufferedBytes / 4 ||
-           queue_.front().due <= std::chrono::steady_clock::now();
+           buffered_bytes_ > kMaxBufferedBytes / 4 || queue_.front().due <= base::steady_now();
 }
 
 base::Awaitable<void> WebhookBackend::send_queued() {
     while (!queue_.empty()) {
-        if (is_draining_ || (is_batch_due() && (!options_.throttle ||
-                                                throttle_.take(std::chrono::steady_clock::now()))))
+        if (is_draining_ ||
+            (is_batch_due() && (!options_.throttle || throttle_.take(base::steady_now()))))
             co_await send_batch();
         else
             (void)co_await base::sleep_for(kQueuePoll);

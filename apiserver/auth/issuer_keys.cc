@@ -9,6 +9,7 @@
 
 #include "api/codec/json.h"
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "net/tls_session.h"
 
@@ -94,11 +95,11 @@ void IssuerKeys::close() {
 }
 
 base::Task<void> IssuerKeys::fetch_in_turn() {
-    due_ = std::chrono::steady_clock::now() + kRefetchAfterSuccess;
-    const auto wait = fetched_ + kMinFetchInterval - std::chrono::steady_clock::now();
+    due_ = base::steady_now() + kRefetchAfterSuccess;
+    const auto wait = fetched_ + kMinFetchInterval - base::steady_now();
     if (wait.count() > 0) (void)co_await base::sleep_for(std::chrono::ceil<base::Millis>(wait));
     const auto done = co_await fetch_keys();
-    fetched_ = std::chrono::steady_clock::now();
+    fetched_ = base::steady_now();
     due_ = fetched_ + (done ? kRefetchAfterSuccess : kRefetchAfterFailure);
     const std::string error = done ? "" : done.error().message;
     if (std::exchange(last_error_, error) != error && !done)

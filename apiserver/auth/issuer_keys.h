@@ -10,6 +10,7 @@
 
 #include "apiserver/config/files.pb.h"
 #include "apiserver/external/single_flight.h"
+#include "base/clock.h"
 #include "base/jws.h"
 #include "net/client.h"
 
@@ -30,7 +31,7 @@ class IssuerKeys {
     // TooManyRequests if too many callers are waiting. This object outlives the task.
     base::Task<void> refresh() { return fetches_.run("", fetch_in_turn()); }
     // Whether it is time for a periodic refresh(), which drops the keys that were withdrawn.
-    bool is_due() const { return std::chrono::steady_clock::now() >= due_; }
+    bool is_due() const { return base::steady_now() >= due_; }
     // Fails the fetch in progress.
     void close();
 

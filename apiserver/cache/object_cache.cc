@@ -6,6 +6,7 @@
 
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/flow/phase.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "kvstore/mvcc/record.h"
 #include "schema/conversion/conversion.h"
@@ -105,7 +106,7 @@ void ObjectCache::clear() {
 }
 
 void ObjectCache::stretch_history() {
-    stretched_until_ = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+    stretched_until_ = base::steady_now() + std::chrono::minutes(1);
 }
 
 void ObjectCache::subscribe(Subscriber* subscriber, std::string_view topic) {
@@ -183,7 +184,7 @@ void ObjectCache::apply(const CacheEventPtr& event) {
     const std::string_view key = shown.key();
     content_.undecodable.erase(shown.key());
     replace(event->previous, event->object);
-    if (stretched_until_ && std::chrono::steady_clock::now() > *stretched_until_)
+    if (stretched_until_ && base::steady_now() > *stretched_until_)
         stretched_until_.reset();
     content_.recent.add(event, objects().size(), stretched_until_.has_value());
     if (subscribers_.empty()) return;
@@ -286,7 +287,7 @@ void CacheSet::advance(std::int64_t revision) {
 base::Awaitable<void> CacheSet::feed() {
     auto pause = kRetryMin;
     while (!tasks_.stopping()) {
-        const auto began = std::chrono::steady_clock::now();
+        const auto began = base::steady_now();
         auto ended = co_await load_and_watch();
         if (tasks_.stopping()) co_return;
         if (!ended && ended.error().code == base::Code::kUnimplemented) {
@@ -297,7 +298,7 @@ base::Awaitable<void> CacheSet::feed() {
         if (!ended)
             LOG_WARN("apiserver", "the datastore watch ended; reloading the caches: {}",
                      ended.error().message);
-        if (std::chrono::steady_clock::now() - began > kRetryMax) pause = kRetryMin;
+        if (base::steady_now() - began > kRetryMax) pause = kRetryMin;
         if (auto slept = co_await base::sleep_for(pause); !slept) co_return;
         pause = std::min(pause * 2, kRetryMax);
     }

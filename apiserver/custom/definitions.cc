@@ -8,6 +8,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/registry/registry.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "kinds/apiextensions.h"
 #include "kinds/kind.h"
@@ -90,7 +91,7 @@ bool accept_names(CustomResourceDefinition* definition, const std::vector<Defini
     *accepted->mutable_categories() = wanted.categories();
 
     auto* conditions = status->mutable_conditions();
-    const auto now = std::chrono::system_clock::now();
+    const auto now = base::system_now();
     const bool free = trouble.empty();
     bool changed = before.SerializeAsString() != accepted->SerializeAsString();
     changed = api::set_condition(conditions, "NamesAccepted", free ? "True" : "False", reason,

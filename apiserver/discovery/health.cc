@@ -9,6 +9,7 @@
 #include "apiserver/discovery/store_probe.h"
 #include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/server.h"
+#include "base/clock.h"
 #include "client/diagnostics/pages.h"
 #include "kvstore/drained.h"
 
@@ -53,7 +54,7 @@ void respond_page(RequestContext& context, api::DiagnosticPage page) {
 base::Awaitable<std::string> store_trouble(ApiServer& server, std::string cluster) {
     constexpr base::Millis kElection{1'500};
     constexpr base::Millis kPause{50};
-    const auto until = std::chrono::steady_clock::now() + kElection;
+    const auto until = base::steady_now() + kElection;
     for (;;) {
         const auto status = co_await server.registry().store().status();
         if (status && !cluster.empty() &&
@@ -62,7 +63,7 @@ base::Awaitable<std::string> store_trouble(ApiServer& server, std::string cluste
                                   status->header().cluster_id());
         if (status && kvstore::is_drained(*status)) co_return kvstore::kDrained;
         if (status && status->leader() != 0) break;
-        if (std::chrono::steady_clock::now() > until)
+        if (base::steady_now() > until)
             co_return status ? "the datastore has no leader" : status.error().message;
         if (auto slept = co_await base::sleep_for(kPause); !slept) co_return slept.error().message;
     }

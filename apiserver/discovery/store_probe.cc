@@ -2,12 +2,13 @@
 
 #include <fmt/format.h>
 
+#include "base/clock.h"
 #include "kvstore/drained.h"
 
 namespace apiserver {
 
 std::string StoreProbe::trouble(const std::string& cluster) {
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = base::steady_now();
     auto since = kNever;
     const bool waits = !waits_since_.compare_exchange_strong(since, now) && now - since > kElection;
     const std::string known = cluster_;

@@ -9,6 +9,7 @@
 #include "apiserver/encryption/aes.h"
 #include "apiserver/encryption/messages.pb.h"
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/random.h"
@@ -18,7 +19,6 @@ namespace apiserver::encryption {
 namespace {
 
 using messages::EncryptedObject;
-using std::chrono::steady_clock;
 
 // Values of EncryptedObject.dek_source_type.
 constexpr int kAesGcmKey = 0;
@@ -117,14 +117,14 @@ base::Error KmsPlugin::failure(std::string_view why) const {
 template <class Response>
 base::Task<Response> KmsPlugin::call(const char* method, std::string request) {
     const std::string path = std::string("/v2.KeyManagementService/") + method;
-    const auto began = steady_clock::now();
+    const auto began = base::steady_now();
     const auto bytes = co_await channel_.call(path, std::move(request), config_.timeout);
     observe_kms_call(config_.name, path, bytes ? "OK" : base::code_name(bytes.error().code),
-                     steady_clock::now() - began);
+                     base::steady_now() - began);
     reachable_ = bytes || (bytes.error().code != base::Code::kUnavailable &&
                            bytes.error().code != base::Code::kDeadlineExceeded);
     if (!bytes) {
-        next_probe_ = std::min(next_probe_, steady_clock::now() + kUnhealthyProbeInterval);
+        next_probe_ = std::min(next_probe_, base::steady_now() + kUnhealthyProbeInterval);
         co_return failure(fmt::format("{} failed: {}", method, bytes.error().message));
     }
     Response response;
@@ -134,7 +134,7 @@ base::Task<Response> KmsPlugin::call(const char* method, std::string request) {
 }
 
 bool KmsPlugin::is_probe_due() const {
-    return steady_clock::now() >= next_probe_;
+    return base::steady_now() >= next_probe_;
 }
 
 base::Awaitable<void> KmsPlugin::probe() {
@@ -142,7 +142,7 @@ base::Awaitable<void> KmsPlugin::probe() {
     if (!health && (health_ || health_.error().message != health.error().message))
         LOG_WARN("encryption", "{}", health.error().message);
     health_ = std::move(health);
-    next_probe_ = steady_clock::now() + (health_ ? kHealthyProbeInterval : kUnhealthyProbeInterval);
+    next_probe_ = base::steady_now() + (health_ ? kHealthyProbeInterval : kUnhealthyProbeInterval);
 }
 
 base::Task<void> KmsPlugin::check_status() {
@@ -155,7 +155,7 @@ base::Task<void> KmsPlugin::check_status() {
     if (!is_valid_key_id(status.key_id()))
         co_return failure("the key ID must have 1 to 1024 bytes");
     if (status.key_id() != key_id_) CO_TRY_VOID(co_await replace_seed(status.key_id()));
-    seed_expires_ = steady_clock::now() + kSeedLifetime;
+    seed_expires_ = base::steady_now() + kSeedLifetime;
     if (status.healthz() != "ok") co_return failure("it reports the status " + status.healthz());
     co_return base::Status();
 }
@@ -184,7 +184,7 @@ base::Task<void> KmsPlugin::replace_seed(std::string key_id) {
 base::Task<std::string> KmsPlugin::encrypt(std::string context, std::string plaintext) {
     // The first write may come before the first probe has returned.
     if (seed_.empty() && is_probe_due()) co_await probe();
-    if (steady_clock::now() >= seed_expires_)
+    if (base::steady_now() >= seed_expires_)
         co_return health_ ? failure("its last status is too old") : health_.error();
     count_key_use("to_storage", config_.name, key_id_);
     std::string value;

@@ -6,6 +6,7 @@
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/encryption/aes.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/metrics.h"
 #include "base/secretbox.h"
 #include "schema/conversion/conversion.h"
@@ -33,7 +34,7 @@ const std::map<std::string, GroupResource, std::less<>>& built_in_prefixes() {
 // with named keys also under the key's name.
 void record_transformation(std::string_view key, const char* direction, std::string_view prefix,
                            bool succeeded, base::SteadyTime began) {
-    const std::chrono::duration<double> time = std::chrono::steady_clock::now() - began;
+    const std::chrono::duration<double> time = base::steady_now() - began;
     const GroupResource of = resource_of_key(key).value_or(GroupResource());
     const auto resource = fmt::format("{}{}{}", of.resource, of.group.empty() ? "" : ".", of.group);
     std::vector<std::string_view> labels{prefix};
@@ -150,7 +151,7 @@ base::Task<std::string> Providers::encrypt(std::string key, std::string plaintex
     const Chain* chain = find(key);
     if (chain == nullptr) co_return plaintext;
     const ProviderConfig& provider = chain->front();
-    const auto began = std::chrono::steady_clock::now();
+    const auto began = base::steady_now();
     base::Result<std::string> data = std::string();
     if (provider.type == ProviderType::kKms)
         data = co_await plugins_.at(provider.kms.name)->encrypt(key, std::move(plaintext));
@@ -165,7 +166,7 @@ base::Task<Decrypted> Providers::decrypt(std::string key, std::string value) con
     static const Chain kIdentityOnly(1);
     const Chain* chain = find(key);
     if (chain == nullptr) chain = &kIdentityOnly;
-    const auto began = std::chrono::steady_clock::now();
+    const auto began = base::steady_now();
     std::optional<base::Error> error;
     for (const ProviderConfig& provider : *chain) {
         const bool is_identity = provider.type == ProviderType::kIdentity;

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -35,7 +36,7 @@ void count_reload(const char* status) {
         .gauge("apiserver_encryption_config_controller_automatic_reload_last_timestamp_seconds",
                "Time of the last attempt to reload the encryption configuration.",
                {{"status", status}})
-        .set(std::chrono::system_clock::to_time_t(std::chrono::system_clock::now()));
+        .set(std::chrono::system_clock::to_time_t(base::system_now()));
 }
 
 }  // namespace

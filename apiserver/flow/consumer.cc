@@ -3,9 +3,9 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 
-namespace apiserver::flow {
+#include "base/clock.h"
 
-using std::chrono::steady_clock;
+namespace apiserver::flow {
 
 void Turns::begin_round(base::SteadyTime now) {
     round_began_ = now;
@@ -15,22 +15,22 @@ void Turns::begin_round(base::SteadyTime now) {
 
 bool Turns::may_run() {
     if (!queue_.empty()) return false;
-    const auto now = steady_clock::now();
+    const auto now = base::steady_now();
     if (!round_began_) begin_round(now);
     return now - round_began_.value_or(now) < base::kTurnLength;
 }
 
 void Turns::push(FairQueue::Node& node, std::uint64_t order, FairQueue::Work work) {
     node.push(order, std::move(work));
-    if (!round_began_) begin_round(steady_clock::now());
+    if (!round_began_) begin_round(base::steady_now());
 }
 
 void Turns::run_round() {
-    if (on_round) on_round(steady_clock::now());
+    if (on_round) on_round(base::steady_now());
     if (queue_.empty()) return round_began_.reset();
-    const auto began = steady_clock::now();
+    const auto began = base::steady_now();
     round_began_ = began;
-    while (!queue_.empty() && steady_clock::now() - began < base::kTurnLength)
+    while (!queue_.empty() && base::steady_now() - began < base::kTurnLength)
         queue_.pop()();
     begin_round(began);
 }

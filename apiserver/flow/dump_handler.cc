@@ -7,6 +7,7 @@
 #include "apiserver/flow/debug_handlers.h"
 #include "apiserver/flow/on_each_loop.h"
 #include "apiserver/flow/ticket.h"
+#include "base/clock.h"
 
 namespace apiserver::flow {
 namespace {
@@ -96,7 +97,7 @@ DumpRows queue_rows(FlowControl& control) {
 }
 
 std::string wall_time(base::SteadyTime at) {
-    const auto time = api::wall_now() - (std::chrono::steady_clock::now() - at);
+    const auto time = api::wall_now() - (base::steady_now() - at);
     const auto second = std::chrono::floor<std::chrono::seconds>(time);
     return fmt::format("{:%FT%T}.{:09}Z", fmt::gmtime(std::chrono::system_clock::to_time_t(second)),
                        std::chrono::nanoseconds(time - second).count());

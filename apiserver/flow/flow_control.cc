@@ -5,13 +5,13 @@
 #include "apiserver/flow/client_connection.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/context.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
 
 namespace apiserver::flow {
 namespace {
 
-using std::chrono::steady_clock;
 using namespace std::chrono_literals;
 
 // Beside the limited priority levels, whose shares add up to 1.
@@ -59,7 +59,7 @@ FlowControl::FlowControl(base::Loop& loop, CacheSet& caches, const Options& opti
       request_timer_(loop),
       tick_timer_(loop) {
     own_payer_.node = own_payer_.node->child("");
-    periods_.fill({steady_clock::now(), base::thread_cpu_time()});
+    periods_.fill({base::steady_now(), base::thread_cpu_time()});
     turns_->on_round = [this](base::SteadyTime now) { memory_.check(now); };
     tick_timer_.every(1s, [this] { tick(); });
 }
@@ -95,7 +95,7 @@ base::AccountPtr FlowControl::add_connection(std::weak_ptr<net::Connection> conn
 
 // Closes the oldest connections of a user who has more than a quarter of them.
 void FlowControl::make_room_for_connections() {
-    const auto now = steady_clock::now();
+    const auto now = base::steady_now();
     if (now < next_eviction_) return;
     std::unordered_map<std::string_view, std::vector<Consumer*>> by_user;
     std::size_t total = 0;
@@ -130,7 +130,7 @@ std::shared_ptr<Ticket> FlowControl::add_request(RequestContext& context) {
 
 void FlowControl::check_requests() {
     // A response can start the next request of an HTTP/1.1 connection, but none finishes here.
-    const auto now = steady_clock::now();
+    const auto now = base::steady_now();
     for (Consumer& ticket : requests_)
         static_cast<Ticket&>(ticket).check(now);
     is_checking_requests_ = !requests_.empty();
@@ -150,7 +150,7 @@ base::Awaitable<void> FlowControl::drain() {
 }
 
 void FlowControl::tick() {
-    const auto now = steady_clock::now();
+    const auto now = base::steady_now();
     if (own_budget_) budget_.tick();
     memory_.check(now);
     memory_.tick();
@@ -214,7 +214,7 @@ LoadReport FlowControl::report() const {
         add(connection);
         ++out.connections;
     }
-    const auto now = steady_clock::now();
+    const auto now = base::steady_now();
     out.loads = ledger_.report(in_seconds(now - periods_[1].first), holdings);
     out.busy = in_seconds(base::thread_cpu_time() - periods_[0].second) /
                std::max(in_seconds(now - periods_[0].first), 0.1);

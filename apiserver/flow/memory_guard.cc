@@ -1,5 +1,6 @@
 #include "apiserver/flow/memory_guard.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/metrics.h"
 
@@ -36,7 +37,7 @@ void MemoryGuard::check(base::SteadyTime now) {
     const auto pause = shed() || pressure_ == Pressure::kCritical ? 50ms : 200ms;
     budget_.release();
     // Visiting every watch of a large cluster takes a while.
-    const auto end = steady_clock::now();
+    const auto end = base::steady_now();
     next_shedding_ = end + std::max<steady_clock::duration>(pause, 10 * (end - now));
 }
 
@@ -67,7 +68,7 @@ bool MemoryGuard::shed() {
     counter.add(plan.victims.size());
     for (const std::string& user : plan.heavy_users)
         heavy_users_[user] = kHeavyForSeconds;
-    if (const auto now = steady_clock::now(); now >= next_log_) {
+    if (const auto now = base::steady_now(); now >= next_log_) {
         next_log_ = now + 10s;
         LOG_WARN("apiserver",
                  "shedding load: {} of {} MiB (--memory-limit) are in use. Ending {} requests, "

@@ -7,6 +7,7 @@
 #include "apiserver/flow/priorities.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/context.h"
+#include "base/clock.h"
 #include "base/log.h"
 
 namespace apiserver::flow {
@@ -50,7 +51,7 @@ void RequestLog::observe(const Ticket& ticket) {
     const int status = context.exchange->status();
     // Failing is how a health check reports, and load balancers ask several times a second.
     const bool failed = status >= 500 && !is_health_check(context.info);
-    const auto total = std::chrono::steady_clock::now() - ticket.arrived();
+    const auto total = base::steady_now() - ticket.arrived();
     const bool slow = slow_threshold_ > base::Millis(0) && total >= slow_threshold_ &&
                       status != 429 && !is_long_running(context.info);
     if (!failed && !slow) return;

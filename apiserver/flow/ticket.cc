@@ -10,11 +10,11 @@
 #include "apiserver/flow/client_connection.h"
 #include "apiserver/flow/flow_control.h"
 #include "apiserver/http/context.h"
+#include "base/clock.h"
 
 namespace apiserver::flow {
 namespace {
 
-using std::chrono::steady_clock;
 using namespace std::chrono_literals;
 
 // Coroutine frames, headers and the context.
@@ -53,7 +53,7 @@ Ticket::Ticket(FlowControl& control, RequestContext& context,
       connection_(std::move(connection)),
       is_own_(connection_ == nullptr),
       order_(payer_.turns->next_order()),
-      arrived_(steady_clock::now()) {}
+      arrived_(base::steady_now()) {}
 
 base::Status Ticket::set_deadline() {
     base::Millis timeout = control_.options().request_timeout;
@@ -173,7 +173,7 @@ base::Task<void> Ticket::pace_fan_out(std::size_t watches) {
     constexpr std::size_t kBusyFactor = 10;
     const std::size_t events = payer_.turns->queue().empty() ? watches : kBusyFactor * watches;
     const auto delay =
-        is_limited ? control_.fan_out().reserve(flow_, events, steady_clock::now(), wait_limit_)
+        is_limited ? control_.fan_out().reserve(flow_, events, base::steady_now(), wait_limit_)
                    : base::Millis(0);
     if (!delay) co_return reject("time-out");
     // Only to show who causes the load. The watches pay for the turns.
@@ -211,12 +211,12 @@ base::Task<void> Ticket::take_seats(std::int64_t width) {
     } else {
         const PhaseScope phase(Phase::kQueue);
         metrics.queued.add(1);
-        waits_since_ = steady_clock::now();
+        waits_since_ = base::steady_now();
         auto start = [this](base::UniqueFunction<void(std::string_view)> resume) {
             resume_ = std::move(resume);
         };
         const auto reason = co_await base::suspend<std::string_view>(std::move(start));
-        waited = steady_clock::now() - waits_since_;
+        waited = base::steady_now() - waits_since_;
         if (!reason.empty()) {
             metrics.wait_of_rejected().observe(waited.count());
             co_return reject(reason);
@@ -313,10 +313,10 @@ void Ticket::charge(std::chrono::nanoseconds cpu_time) {
 void Ticket::enqueue(base::UniqueFunction<void()> work) {
     if (flow_node_) payer_.node = flow_node_->child(size_class(cpu_time_));
     ++turns_awaited_;
-    enqueue_at(order_, [this, since = steady_clock::now(), run = std::move(work)]() mutable {
+    enqueue_at(order_, [this, since = base::steady_now(), run = std::move(work)]() mutable {
         // Of requests that wait side by side, as in a deletecollection, one wait counts.
         if (--turns_awaited_ == 0)
-            phases_[static_cast<std::size_t>(Phase::kQueue)] += steady_clock::now() - since;
+            phases_[static_cast<std::size_t>(Phase::kQueue)] += base::steady_now() - since;
         run();
     });
 }
@@ -381,14 +381,14 @@ base::Status admit_growth(std::size_t bytes_before, std::size_t bytes_after) {
 PhaseScope::PhaseScope(Phase phase)
     : ticket_(std::dynamic_pointer_cast<Ticket>(base::current_account())), phase_(phase) {
     if (!ticket_) return;
-    began_ = steady_clock::now();
+    began_ = base::steady_now();
     others_ = ticket_->time_in_phases();
     if (phase == Phase::kBody || phase == Phase::kClient) ticket_->waits_for_client_since_ = began_;
 }
 
 PhaseScope::~PhaseScope() {
     if (!ticket_) return;
-    const auto own = steady_clock::now() - began_ - (ticket_->time_in_phases() - others_);
+    const auto own = base::steady_now() - began_ - (ticket_->time_in_phases() - others_);
     if (own > own.zero()) ticket_->phases_.at(static_cast<std::size_t>(phase_)) += own;
     if (phase_ == Phase::kBody || phase_ == Phase::kClient)
         ticket_->waits_for_client_since_.reset();

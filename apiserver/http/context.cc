@@ -14,6 +14,7 @@
 #include "apiserver/http/partial_metadata.h"
 #include "apiserver/http/pretty.h"
 #include "apiserver/registry/field_managers.h"
+#include "base/clock.h"
 #include "schema/custom_resource.h"
 
 namespace apiserver {
@@ -77,7 +78,7 @@ kinds::TableOptions table_options(const RequestContext& context) {
     kinds::TableOptions out;
     out.version = context.accepted.as_version;
     out.include_object = context.info.param("includeObject");
-    out.now = std::chrono::system_clock::now();
+    out.now = base::system_now();
     return out;
 }
 

@@ -2,10 +2,12 @@
 
 #include <utility>
 
+#include "base/clock.h"
+
 namespace apiserver {
 
 base::Awaitable<void> HeartbeatBatcher::wait_for_group() {
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = base::steady_now();
     if (now - std::exchange(last_arrival_, now) > kWindow) co_return;
     if (waiting_.empty())
         timer_.after(kWindow, [this] {

@@ -6,6 +6,7 @@
 
 #include "apiserver/http/context.h"
 #include "apiserver/http/request_series.h"
+#include "base/clock.h"
 
 namespace apiserver {
 namespace {
@@ -108,7 +109,8 @@ void observe_client_certificate(const net::PeerIdentity* peer) {
         {0, 1800, 3600, 7200, 21600, 43200, 86400, 172800, 345600, 604800, 2592000, 7776000,
          15552000, 31104000});
     if (peer != nullptr && peer->verified)
-        remaining.observe(static_cast<double>(peer->not_after - std::time(nullptr)));
+        remaining.observe(static_cast<double>(
+            peer->not_after - std::chrono::system_clock::to_time_t(base::system_now())));
 }
 
 }  // namespace
@@ -120,7 +122,7 @@ LongRunningRequest::LongRunningRequest(base::Gauge* open, base::Histogram* durat
 
 LongRunningRequest::~LongRunningRequest() {
     open_->add(-1);
-    duration_->observe(std::chrono::steady_clock::now() - began_);
+    duration_->observe(base::steady_now() - began_);
 }
 
 struct RequestMetrics::Cache {

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "api/scheme.h"
+#include "base/clock.h"
 
 namespace base {
 class Gauge;
@@ -34,7 +35,7 @@ class LongRunningRequest {
   private:
     base::Gauge* open_;
     base::Histogram* duration_;
-    std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
+    std::chrono::steady_clock::time_point began_ = base::steady_now();
 };
 
 class RequestMetrics {

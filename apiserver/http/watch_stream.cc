@@ -9,6 +9,7 @@
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/partial_metadata.h"
 #include "apiserver/server.h"
+#include "base/clock.h"
 #include "kinds/table.h"
 #include "net/flush.h"
 
@@ -169,7 +170,7 @@ class WatchResponse final : public flow::Consumer {
                                                         : api::to_json(*object, meta)));
         const std::string list_meta = fmt::format(
             R"({{"resourceVersion":"{}"}})", item.object ? item.object->revision() : item.revision);
-        table_->now = std::chrono::system_clock::now();
+        table_->now = base::system_now();
         const std::string table = kinds::table_json(resource, {object}, list_meta, *table_);
         // The client remembers the columns.
         table_->without_columns = true;

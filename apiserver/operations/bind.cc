@@ -7,6 +7,7 @@
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/registry/identity.h"
+#include "base/clock.h"
 #include "kinds/kind.h"
 
 namespace apiserver {
@@ -50,7 +51,7 @@ base::Result<std::unique_ptr<api::Message>> bound(const api::Message& current,
     merge(binding.metadata().labels(), pod->mutable_metadata()->mutable_labels());
     pod->mutable_status()->clear_nominatednodename();
     api::set_condition(pod->mutable_status()->mutable_conditions(), "PodScheduled", "True", "", "",
-                       std::chrono::system_clock::now());
+                       base::system_now());
     pod->mutable_metadata()->clear_resourceversion();
     return out;
 }

@@ -4,6 +4,7 @@
 #include "api/proto/coordination_v1.pb.h"
 #include "api/proto/core_v1_event.pb.h"
 #include "api/status.h"
+#include "base/clock.h"
 
 namespace apiserver {
 namespace {
@@ -17,7 +18,7 @@ std::string lease_trouble(CacheSet& caches, std::string_view name) {
     if (spec.holderidentity().empty()) return "there is no leader";
     const auto until =
         api::from_time(spec.renewtime()) + std::chrono::seconds(spec.leasedurationseconds());
-    if (until < std::chrono::system_clock::now())
+    if (until < base::system_now())
         return "the leader " + spec.holderidentity() + " is not renewing its Lease";
     return {};
 }

@@ -12,6 +12,7 @@
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/registry/identity.h"
+#include "base/clock.h"
 
 namespace apiserver {
 
@@ -79,7 +80,7 @@ Registry::Transform take_from_budget(std::string pod) {
                 kViolation, 0, "The disruption budget " + name + " " + why_refused(budget));
         auto out = api::clone(current);
         auto* next = static_cast<PodDisruptionBudget*>(out.get());
-        const auto now = std::chrono::system_clock::now();
+        const auto now = base::system_now();
         if (status.disruptionsallowed() == 1) {
             auto* conditions = next->mutable_status()->mutable_conditions();
             api::set_condition(conditions, "DisruptionAllowed", "False", "InsufficientPods", "",
@@ -104,7 +105,7 @@ Registry::Transform mark_evicted(const api::DeleteOptions& options) {
         auto* pod = static_cast<core::Pod*>(out.get());
         api::set_condition(pod->mutable_status()->mutable_conditions(), "DisruptionTarget", "True",
                            "EvictionByEvictionAPI", "Eviction API: evicting",
-                           std::chrono::system_clock::now());
+                           base::system_now());
         pod->mutable_metadata()->clear_resourceversion();
         return out;
     };

@@ -1,6 +1,7 @@
 #include "apiserver/operations/watch.h"
 
 #include "api/status.h"
+#include "base/clock.h"
 
 namespace apiserver {
 
@@ -8,7 +9,7 @@ CacheWatch::CacheWatch(WatchSet& set, ObjectCache& cache, Options options)
     : set_(set),
       cache_(cache),
       options_(std::move(options)),
-      began_(std::chrono::steady_clock::now()) {}
+      began_(base::steady_now()) {}
 
 base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(WatchSet& set, ObjectCache& cache,
                                                            std::int64_t revision, Options options) {

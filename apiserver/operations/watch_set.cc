@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "apiserver/operations/watch.h"
+#include "base/clock.h"
 
 namespace apiserver {
 namespace {
@@ -36,13 +37,13 @@ void WatchSet::remove(CacheWatch* watch) {
 void WatchSet::arm() {
     if (due_.empty() || due_.begin()->first.first >= armed_for_) return;
     armed_for_ = due_.begin()->first.first;
-    due_timer_.after(std::chrono::ceil<base::Millis>(armed_for_ - std::chrono::steady_clock::now()),
+    due_timer_.after(std::chrono::ceil<base::Millis>(armed_for_ - base::steady_now()),
                      [this] { run_due(); });
 }
 
 void WatchSet::run_due() {
     constexpr int kAtOnce = 1000;
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = base::steady_now();
     for (int i = 0; i < kAtOnce && !due_.empty() && due_.begin()->first.first <= now; ++i) {
         const auto [place, watch] = *due_.begin();
         if (place.first == watch->began_ + watch->options_.timeout) {

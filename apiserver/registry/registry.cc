@@ -18,6 +18,7 @@
 #include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/identity.h"
 #include "apiserver/registry/in_term.h"
+#include "base/clock.h"
 #include "base/later.h"
 #include "base/random.h"
 #include "kinds/defaults.h"
@@ -43,7 +44,7 @@ bool is_event(const api::ResourceInfo& resource) {
 }
 
 api::meta::Time now() {
-    return api::to_time(std::chrono::system_clock::now());
+    return api::to_time(base::system_now());
 }
 
 api::ObjectPtr object_of(const CachedPtr& found) {
@@ -165,7 +166,7 @@ base::Task<CachedPtr> Registry::read_store(const api::ResourceInfo& resource, st
 
 base::Task<std::int64_t> Registry::event_lease() {
     if (event_ttl_ <= base::Millis(0)) co_return std::int64_t{0};
-    const auto at = std::chrono::steady_clock::now();
+    const auto at = base::steady_now();
     if (lease_id_ != 0 && at < lease_renew_at_) co_return lease_id_;
     pb::LeaseGrantRequest request;
     const base::Millis share = std::min(kEventLeaseShare, event_ttl_ / 12);

@@ -8,6 +8,7 @@
 #include "api/proto/authentication_v1.pb.h"
 #include "api/proto/authorization_v1.pb.h"
 #include "api/status.h"
+#include "base/clock.h"
 #include "base/sha256.h"
 
 namespace api {
@@ -52,7 +53,7 @@ base::Task<authentication::UserInfo> identify(std::shared_ptr<Client> client,
 }  // namespace
 
 base::Task<DelegatedAuth::Decision> DelegatedAuth::review(Request request) {
-    Decision decision{base::Status(), std::chrono::steady_clock::now() + kDecisionLifetime};
+    Decision decision{base::Status(), base::steady_now() + kDecisionLifetime};
     CO_TRY(const auto user, co_await identify(client_, request));
     if (user.username().empty()) {
         decision.status = unauthorized();
@@ -86,7 +87,7 @@ base::Task<void> DelegatedAuth::check(Request request) {
     const std::string key = base::sha256(fmt::format(
         "{} {}\n{}\n{}", has_certificate(request),
         request.peer ? request.peer->fingerprint_sha256 : "", request.authorization, request.path));
-    const auto now = std::chrono::steady_clock::now();
+    const auto now = base::steady_now();
     std::erase_if(decisions_, [&](const auto& entry) { return entry.second.expires < now; });
     if (const auto known = decisions_.find(key); known != decisions_.end())
         co_return known->second.status;

@@ -10,6 +10,7 @@
 
 #include "api/codec/yaml.h"
 #include "api/scheme.h"
+#include "base/clock.h"
 #include "base/log_format.h"
 
 namespace api {
@@ -154,7 +155,8 @@ void set_process_flags(std::map<std::string, std::string> flags) {
 
 DiagnosticPage statusz_page(std::string_view component, std::string_view accept) {
     const auto start = static_cast<std::time_t>(base::process_start_time());
-    const std::int64_t uptime = std::max<std::int64_t>(0, std::time(nullptr) - start);
+    const std::int64_t uptime =
+        std::max<std::int64_t>(0, std::chrono::system_clock::to_time_t(base::system_now()) - start);
     const std::string started = fmt::format("{:%FT%TZ}", fmt::gmtime(start));
     auto info = build_info(kKubernetesVersion);
     const std::string binary = info["gitVersion"].substr(1);

@@ -6,6 +6,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "base/clock.h"
 #include "client/object_cache.h"
 #include "controllers/custom_resources.h"
 #include "controllers/housekeeping/dynamic_informers.h"
@@ -97,7 +98,7 @@ class Quotas final : public api::Controller {
     void recount(const api::Informer& informer, const api::Message& before,
                  const api::Message* now) {
         const auto& resource = informer.resource();
-        const auto at = std::chrono::system_clock::now();
+        const auto at = base::system_now();
         const auto& ns = api::meta_of(before).namespace_();
         for (const auto& quota : quotas_.in_namespace(ns)) {
             const auto& q = api::as<ResourceQuota>(*quota);
@@ -145,7 +146,7 @@ class Quotas final : public api::Controller {
 
     static void count(const ResourceQuota& quota, const api::ResourceInfo& resource,
                       const api::Message& object, kinds::QuotaAmounts* used) {
-        const auto now = std::chrono::system_clock::now();
+        const auto now = base::system_now();
         for (const auto& [name, amount] : kinds::quota_usage(quota, resource, object, now))
             (*used)[name] += amount;
     }

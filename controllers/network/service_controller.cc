@@ -2,6 +2,7 @@
 
 #include "api/codec/scalars.h"
 #include "api/selector.h"
+#include "base/clock.h"
 
 namespace controllers {
 namespace {
@@ -61,7 +62,7 @@ void ServiceController::on_pod(const api::Ptr<Pod>& before, const api::Ptr<Pod>&
     for (const auto& key : members_.on_change(before, now)) {
         if (const auto at = readiness_changed_at(now); at > readiness_changed_at(before))
             note_trigger(key, at);
-        const auto steady_now = std::chrono::steady_clock::now();
+        const auto steady_now = base::steady_now();
         const auto quiet = quiet_until_.find(key);
         const bool gain = is_gain(before, now);
         if (gain && !is_ready(*now))
@@ -77,8 +78,7 @@ base::Task<void> ServiceController::reconcile(std::string key) {
     if (auto pending = pending_triggers_.extract(key)) active_triggers_.insert(std::move(pending));
     if (std::ranges::any_of(selected(key),
                             [](const auto& pod) { return is_active(*pod) && is_ready(*pod); }))
-        quiet_until_[key] =
-            std::chrono::steady_clock::now() + time_between_progress(members_.cost_of(key));
+        quiet_until_[key] = base::steady_now() + time_between_progress(members_.cost_of(key));
     else
         quiet_until_.erase(key);
     auto synced = co_await sync(key);

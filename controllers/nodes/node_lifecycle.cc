@@ -6,6 +6,7 @@
 #include "api/proto/coordination_v1.pb.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "base/clock.h"
 #include "base/metrics.h"
 #include "controllers/patches.h"
 
@@ -142,7 +143,7 @@ class NodeLifecycle final : public api::Controller {
         const auto known = health_.find(api::meta_of(lease).name());
         if (known == health_.end()) return;
         known->second.lease_version = api::meta_of(lease).resourceversion();
-        known->second.seen = std::chrono::steady_clock::now();
+        known->second.seen = base::steady_now();
         known->second.alive = true;
     }
 
@@ -201,7 +202,7 @@ class NodeLifecycle final : public api::Controller {
     // that one wakeup of the loop serves many nodes.
     base::Millis time_to_next_check(const Node& node, const Health& health) const {
         const auto period = std::clamp(grace_ / 8, base::Millis(50), base::Millis(5000));
-        const auto now = std::chrono::steady_clock::now();
+        const auto now = base::steady_now();
         const auto deadline = health.seen + grace_;
         const auto due = ready_status(node) == "True" && deadline > now ? deadline : now + period;
         const auto grid = period / 20;
@@ -222,7 +223,7 @@ class NodeLifecycle final : public api::Controller {
         const auto health = health_.find(node.metadata().name());
         if (health == health_.end()) return has_own_eviction_taint(node);  // just deleted
         const bool had_turn = std::exchange(health->second.has_turn, false);
-        const auto now = std::chrono::steady_clock::now();
+        const auto now = base::steady_now();
         const auto status = ready_status(node);
         if (cluster_.nodes > 0 && cluster_.lost == cluster_.nodes) {
             // Those that come back need time to say so.
@@ -250,7 +251,7 @@ class NodeLifecycle final : public api::Controller {
 
     // Whether it has said nothing for the grace period; notes what it has said.
     bool is_silent(const Node& node) {
-        const auto now = std::chrono::steady_clock::now();
+        const auto now = base::steady_now();
         auto [it, fresh] = health_.try_emplace(node.metadata().name());
         Health& health = it->second;
         const auto lease = leases_.get(api::key_of(kNodeLeases, node.metadata().name()));

@@ -3,6 +3,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
+#include "base/clock.h"
 #include "base/later.h"
 #include "controllers/nodes/node_lifecycle.h"
 #include "controllers/patches.h"
@@ -81,7 +82,7 @@ class TaintEviction final : public api::Controller {
                 events_.normal(*pod, "TaintManagerEviction", "Cancelling deletion of Pod " + key);
             co_return base::Status();
         }
-        const auto now = std::chrono::steady_clock::now();
+        const auto now = base::steady_now();
         if (const auto due = due_time(key, *period, now); due > now) {
             queue().add_after(
                 key, std::min(std::chrono::ceil<base::Millis>(due - now), kLongestEvictionTimer));

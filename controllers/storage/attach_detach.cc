@@ -17,6 +17,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "api/volume_binding.h"
+#include "base/clock.h"
 #include "controllers/storage/attachment_view.h"
 #include "controllers/storage/volumes.h"
 #include "controllers/written.h"
@@ -115,7 +116,7 @@ class AttachDetach final : public api::Controller {
 
     // A deleted node may still run. No VolumeAttachment holds its iSCSI and Fibre Channel volumes.
     void remember_mounted(const Node& deleted) {
-        const auto now = Clock::now();
+        const auto now = base::steady_now();
         std::erase_if(abandoned_, [&](const auto& entry) { return entry.second.until <= now; });
         for (const auto& unique_name : deleted.status().volumesinuse())
             if (is_san_name(unique_name) && reported_by(deleted).contains(unique_name))
@@ -188,7 +189,7 @@ class AttachDetach final : public api::Controller {
                        const api::Ptr<Attachment>& attachment, Plan* plan) {
         State& state = states_[name][unique_name];
         if (attachment != nullptr && api::is_deleting(*attachment)) return;
-        const auto now = Clock::now();
+        const auto now = base::steady_now();
         if (view_.may_be_needed(plan->demand, unique_name, attachment.get())) {
             state.unneeded_since.reset();
         } else {
@@ -221,9 +222,9 @@ class AttachDetach final : public api::Controller {
         if (const auto it = reserved_.find(unique_name); it != reserved_.end())
             holders.insert(it->second);
         if (const auto it = abandoned_.find(unique_name);
-            it != abandoned_.end() && it->second.until > Clock::now()) {
+            it != abandoned_.end() && it->second.until > base::steady_now()) {
             holders.insert(it->second.node);
-            wake_after(node, it->second.until - Clock::now());
+            wake_after(node, it->second.until - base::steady_now());
         }
         holders.erase(node);
         if (holders.empty()) {
@@ -254,7 +255,7 @@ class AttachDetach final : public api::Controller {
 
     void watch_attacher(const Attachment& attachment, const VolumeDemand::Wanted& wanted,
                         State* state) {
-        const auto now = Clock::now();
+        const auto now = base::steady_now();
         if (!state->attaching_since) state->attaching_since = now;
         const std::string& error = attachment.status().attacherror().message();
         if (!error.empty() && std::exchange(state->last_warning, error) != error)

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/util.h"
+#include "base/clock.h"
 #include "controllers/workloads/daemon_plan.h"
 #include "controllers/workloads/owned_pods.h"
 #include "controllers/workloads/revisions.h"
@@ -170,7 +171,7 @@ Pods DaemonSets::to_replace(const std::string& key, const DaemonSet& set, const 
         }
         const std::string id = fmt::format("{}/{}/{}/{}", key, set.metadata().uid(),
                                            set.status().observedgeneration(), node);
-        if (const auto wait = backoffs_.wait(id, std::chrono::steady_clock::now())) {
+        if (const auto wait = backoffs_.wait(id, base::steady_now())) {
             queue().add_after(key, *wait);
             continue;
         }

@@ -5,6 +5,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
+#include "base/clock.h"
 #include "client/batch.h"
 #include "controllers/patches.h"
 #include "controllers/workloads/job_metrics.h"
@@ -107,7 +108,7 @@ base::Task<void> Jobs::reconcile(std::string key) {
                         "Skipped Job sync because completion mode is unknown");
         co_return base::Status();
     }
-    const auto began = std::chrono::steady_clock::now();
+    const auto began = base::steady_now();
     const bool may_act = owned_.settled(key);
     CO_TRY(auto selector, api::LabelSelector::from(job->spec().selector()));
     CO_TRY(Pods pods, co_await owned_.claim(job, std::move(selector)));
@@ -134,7 +135,7 @@ base::Task<void> Jobs::reconcile(std::string key) {
                                                  : Action::kTracking;
     const auto reported = co_await report(key, std::move(view), std::move(tally), failures,
                                           std::move(acted), std::move(step.end), managed);
-    metrics_.synced(*job, action, reported && done, std::chrono::steady_clock::now() - began);
+    metrics_.synced(*job, action, reported && done, base::steady_now() - began);
     co_return reported ? done : reported;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/status.h"
+#include "base/clock.h"
 #include "client/batch.h"
 #include "controllers/patches.h"
 
@@ -13,7 +14,7 @@ using api::core::Pod;
 constexpr int kProvenBatch = 250;
 
 Expectations::Time steady_now() {
-    return std::chrono::steady_clock::now();
+    return base::steady_now();
 }
 
 std::string plain_text(const std::string& pod, bool made, const base::Error* error) {

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "api/util.h"
+#include "base/clock.h"
 #include "base/later.h"
 #include "controllers/workloads/pods_to_delete.h"
 
@@ -171,7 +172,7 @@ base::Task<void> ReplicaController::report(std::string key, api::ObjectPtr owner
     status.observed_generation = api::meta_of(*owner).generation();
     const auto change = compare_status(status_of(*owner, status), status, wish.replicas);
     if (change == StatusChange::kNone) co_return base::Status();
-    const auto steady_now = std::chrono::steady_clock::now();
+    const auto steady_now = base::steady_now();
     if (const auto until = quiet_until_[key];
         change == StatusChange::kProgress && steady_now < until) {
         queue().add_after(key, std::chrono::ceil<base::Millis>(until - steady_now));

@@ -11,6 +11,7 @@
 #include "api/patch/patch.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "hollow/hollow_objects.h"
 
@@ -152,7 +153,7 @@ base::Task<void> StagePlayer::reconcile(std::string key) {
     const Stage* stage = scene->second.stage;
     if (stage == nullptr) co_return base::Status();
     const auto left =
-        std::chrono::ceil<base::Millis>(scene->second.due - std::chrono::steady_clock::now());
+        std::chrono::ceil<base::Millis>(scene->second.due - base::steady_now());
     if (left > base::Millis(0)) {
         queue().add_after(key, left);
         co_return base::Status();
@@ -177,7 +178,7 @@ void StagePlayer::enter(const std::string& key, const api::ObjectPtr& object) {
     scene.stage = pick(all, shown, random_);
     if (scene.stage != nullptr)
         scene.due =
-            std::chrono::steady_clock::now() + scene.stage->delay(shown, api::wall_now(), random_);
+            base::steady_now() + scene.stage->delay(shown, api::wall_now(), random_);
     scenes_[key] = std::move(scene);
 }
 

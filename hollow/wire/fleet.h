@@ -5,6 +5,7 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <deque>
 
+#include "base/clock.h"
 #include "base/coro.h"
 #include "base/random.h"
 #include "hollow/wire/identities.h"
@@ -17,7 +18,7 @@ struct Fleet {
     Fleet(base::Loop& l, Identities i)
         : loop(l), identities(std::move(i)), tasks(l), deadlines(l), random(base::entropy64()) {}
 
-    base::SteadyTime now() const { return std::chrono::steady_clock::now(); }
+    base::SteadyTime now() const { return base::steady_now(); }
     // Between `least` and twice that.
     base::Millis jittered(base::Millis least) {
         return least + base::Millis(random.below(static_cast<std::uint64_t>(least.count())));
