@@ -142,6 +142,7 @@ if with_programs
   subdir('scheduler')
   subdir('hosts')
   subdir('hollow')
+  subdir('simulate')
   subdir('top')
   subdir('tools')
 endif

@@ -1,6 +1,8 @@
 // The client of the same process: calls are posted to the API loop, where they run as any request
 // does after authentication; objects are shared, nothing is encoded but patches.
 
+#include "apiserver/local_client.h"
+
 #include "api/status.h"
 #include "apiserver/aggregated_client.h"
 #include "apiserver/custom/converter.h"
@@ -357,6 +359,14 @@ class LocalClient final : public api::Client {
 };
 
 }  // namespace
+
+User component_user(std::string_view component, std::string_view account) {
+    const std::string authenticated(kAuthenticatedGroup);
+    if (account.empty()) return {"system:" + std::string(component), "", {authenticated}};
+    return {"system:serviceaccount:kube-system:" + std::string(account),
+            "",
+            {"system:serviceaccounts", "system:serviceaccounts:kube-system", authenticated}};
+}
 
 std::shared_ptr<api::Client> ApiServer::make_client(User user, std::string field_manager) {
     // "system:kube-scheduler" would be the agent kube-scheduler, came it by HTTP.

@@ -22,6 +22,7 @@
 #include "apiserver/proxy/api_services.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/virtual_time.h"
 #include "kinds/kind_rules.h"
 #include "schema/custom_resource.h"
 
@@ -87,6 +88,20 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
     registry_.admission().mount_tokens = tokens_.can_sign();
     registry_.admission().service_ranges = options_.service_ranges;
     registry_.set_event_ttl(options_.event_ttl);
+    const auto start_sequencer = [this](std::vector<CacheSet*> followers) {
+        caches_.start(std::move(followers));
+        definitions_.start();
+        api_services_->start();
+        endpoints_ = std::make_unique<MasterEndpoints>(registry_, options_.advertise_address,
+                                                       options_.advertise_port);
+        tasks_.spawn("bootstrap", bootstrap());
+        tasks_.spawn("service repair", repair_services(registry_, tasks_));
+    };
+    // A simulation has only in-process clients.
+    if (base::in_virtual_time()) {
+        start_sequencer({});
+        return std::uint16_t{0};
+    }
     net::ServerHandlers handlers;
     handlers.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
         const std::string& others = options_.other_paths;
@@ -120,16 +135,10 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
     // No connection has been handed to them yet.
     for (ApiServer* worker : workers_)
         worker->options_.advertise_port = options_.advertise_port;
-    caches_.start(std::move(followers));
-    definitions_.start();
-    api_services_->start();
-    endpoints_ = std::make_unique<MasterEndpoints>(registry_, options_.advertise_address,
-                                                   options_.advertise_port);
-    tasks_.spawn("bootstrap", bootstrap());
+    start_sequencer(std::move(followers));
     tasks_.spawn("endpoints", keep_endpoints());
     tasks_.spawn("storage size", report_storage_size(registry_, tasks_));
     tasks_.spawn("FlowSchema conditions", keep_flow_conditions());
-    tasks_.spawn("service repair", repair_services(registry_, tasks_));
     return port;
 }
 
@@ -196,7 +205,8 @@ base::Awaitable<void> ApiServer::stop_workers(base::Millis drain) {
 
 base::Awaitable<void> ApiServer::bootstrap() {
     constexpr base::Millis kRetry{250};
-    constexpr base::Millis kCheckEvery{30'000};
+    // Comparing all default roles twice a minute would dominate the cost of a simulation.
+    const base::Millis check_every{base::in_virtual_time() ? 3'600'000 : 30'000};
     bool told = false;
     while (!tasks_.stopping()) {
         base::Status done = base::unavailable("the caches are not loaded");
@@ -208,7 +218,8 @@ base::Awaitable<void> ApiServer::bootstrap() {
             definitions_.all();
             done = co_await bootstrap_cluster(*this);
         }
-        if (done) done = co_await api_services_->refresh_identity();
+        // The front proxy's key does not come from the seed, and a simulation never uses it.
+        if (done && !base::in_virtual_time()) done = co_await api_services_->refresh_identity();
         if (done && !bootstrapped_.exchange(true)) {
             store_probe_->trouble("");  // it asks
             --sequencer_.unbootstrapped_;
@@ -219,7 +230,7 @@ base::Awaitable<void> ApiServer::bootstrap() {
                          ? "the datastore has no leader, so writes are not possible"
                          : "the bootstrap objects have not been created yet",
                      done.error().message);
-        const auto pause = bootstrapped_ ? kCheckEvery : is_trying ? kRetry : base::Millis(10);
+        const auto pause = bootstrapped_ ? check_every : is_trying ? kRetry : base::Millis(10);
         if (auto slept = co_await base::sleep_for(pause); !slept) co_return;
     }
 }

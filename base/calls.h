@@ -2,8 +2,8 @@
 // Calls: what the coroutines of one loop wait for on another, and can give up waiting for.
 
 #include <atomic>
+#include <list>
 #include <memory>
-#include <set>
 
 #include "base/coro.h"
 
@@ -22,9 +22,9 @@ class Calls {
             start(UniqueFunction<void(Result<T>)>(
                 [call](Result<T> result) { call->answer(std::move(result)); }));
         };
-        calls_.insert(call.get());
+        const auto entry = calls_.insert(calls_.end(), call.get());
         auto result = co_await suspend<Result<T>>(std::move(begin));
-        calls_.erase(call.get());
+        calls_.erase(entry);
         co_return result;
     }
     // On the loop that waits.
@@ -50,7 +50,7 @@ class Calls {
         std::atomic<bool> answered{false};
     };
 
-    std::set<Call*> calls_;
+    std::list<Call*> calls_;  // oldest first
 };
 
 }  // namespace base

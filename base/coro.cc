@@ -3,8 +3,11 @@
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/redirect_error.hpp>
+#include <vector>
 
+#include "base/later.h"
 #include "base/log.h"
+#include "base/virtual_time.h"
 
 namespace base {
 
@@ -24,7 +27,26 @@ Awaitable<int> yield() {
     return suspend<int>([](UniqueFunction<void(int)> resolve) { resolve(0); });
 }
 
-Task<void> sleep_for(Millis duration) {
+namespace {
+
+Task<void> sleep_in_virtual_time(VirtualTime* time, Millis duration) {
+    Status outcome;
+    auto start = [time, duration, &outcome](auto handler) {
+        auto slot = asio::get_associated_cancellation_slot(handler);
+        const auto id = time->schedule(later(time->steady_now(), duration), std::move(handler));
+        if (!slot.is_connected()) return;
+        slot.assign([time, id, &outcome](asio::cancellation_type) {
+            auto resume = time->cancel(id);
+            if (!resume) return;
+            outcome = cancelled("sleep was cancelled");
+            time->loop().post(std::move(resume));
+        });
+    };
+    co_await asio::async_initiate<const asio::use_awaitable_t<>, void()>(start, asio::use_awaitable);
+    co_return outcome;
+}
+
+Task<void> sleep_in_real_time(Millis duration) {
     AccountPtr account = current_account();
     asio::steady_timer timer(co_await asio::this_coro::executor, duration);
     boost::system::error_code ec;
@@ -34,8 +56,15 @@ Task<void> sleep_for(Millis duration) {
     co_return Status();
 }
 
+}  // namespace
+
+Task<void> sleep_for(Millis duration) {
+    if (auto* time = VirtualTime::current()) return sleep_in_virtual_time(time, duration);
+    return sleep_in_real_time(duration);
+}
+
 struct TaskGroup::Impl {
-    explicit Impl(Loop& l) : loop(l), ended(l.context()) { ended.expires_at(SteadyTime::max()); }
+    explicit Impl(Loop& l) : loop(l) {}
 
     struct Entry {
         std::string name;
@@ -44,7 +73,7 @@ struct TaskGroup::Impl {
     Loop& loop;
     std::list<Entry> tasks;
     bool stopping = false;
-    asio::steady_timer ended;  // cancelled, which wakes stop(), when the last task is gone
+    std::vector<UniqueFunction<void(int)>> stoppers;  // resumed when the last task has ended
 };
 
 TaskGroup::TaskGroup(Loop& loop) : impl_(std::make_shared<Impl>(loop)) {}
@@ -69,7 +98,9 @@ void TaskGroup::spawn(std::string name, Awaitable<void> task) {
             }
         }
         impl->tasks.erase(entry);
-        if (impl->tasks.empty()) impl->ended.cancel();
+        if (!impl->tasks.empty()) return;
+        for (auto& resume : std::exchange(impl->stoppers, {}))
+            resume(0);
     };
     // The task may begin right here.
     const Charging nobody(nullptr);
@@ -83,10 +114,11 @@ Awaitable<void> TaskGroup::stop() {
     // Emitting can end a task at once and take it off the list, so step on before.
     for (auto it = impl->tasks.begin(); it != impl->tasks.end();)
         (it++)->signal.emit(asio::cancellation_type::all);
-    while (!impl->tasks.empty()) {
-        boost::system::error_code ec;
-        co_await impl->ended.async_wait(asio::redirect_error(asio::use_awaitable, ec));
-    }
+    if (impl->tasks.empty()) co_return;
+    auto wait = [group = impl.get()](UniqueFunction<void(int)> resume) {
+        group->stoppers.push_back(std::move(resume));
+    };
+    co_await suspend<int>(wait);
 }
 
 bool TaskGroup::stopping() const {

@@ -14,13 +14,16 @@
 #include <cstring>
 #include <future>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/account.h"
+#include "base/clock.h"
 #include "base/later.h"
 #include "base/log.h"
+#include "base/virtual_time.h"
 
 namespace base {
 
@@ -40,8 +43,9 @@ int new_eventfd() {
 // another thread would wake the loop while it holds the lock that the loop then has to wait for:
 // two sleeps for each value that is handed over.
 struct Loop::Impl {
-    explicit Impl(std::string n)
-        : name(std::move(n)), work(context.get_executor()), posted(context, new_eventfd()) {
+    explicit Impl(std::string n) : name(std::move(n)), work(context.get_executor()) {
+        if (in_virtual_time()) return;
+        posted.emplace(context, new_eventfd());
         listen();
     }
     // What is dropped, here or with the context, may post more.
@@ -62,18 +66,18 @@ struct Loop::Impl {
             queue.push_back(std::move(f));
             if (std::exchange(told, true)) return;
         }
-        if (on_loop()) return asio::post(context, [this] { drain(); });
+        if (!posted || on_loop()) return asio::post(context, [this] { drain(); });
         const std::uint64_t one = 1;
-        CHECK(::write(posted.native_handle(), &one, sizeof one) == sizeof one);
+        CHECK(::write(posted->native_handle(), &one, sizeof one) == sizeof one);
     }
 
     void listen() {
-        posted.async_read_some(asio::buffer(&count, sizeof count),
-                               [this](const boost::system::error_code& ec, std::size_t) {
-                                   if (ec) return;
-                                   drain();
-                                   listen();
-                               });
+        posted->async_read_some(asio::buffer(&count, sizeof count),
+                                [this](const boost::system::error_code& ec, std::size_t) {
+                                    if (ec) return;
+                                    drain();
+                                    listen();
+                                });
     }
 
     std::vector<UniqueFunction<void()>> take() {
@@ -98,7 +102,8 @@ struct Loop::Impl {
     bool ended = false;  // nothing is queued any more
     asio::io_context context{1};
     asio::executor_work_guard<asio::io_context::executor_type> work;
-    asio::posix::stream_descriptor posted;
+    // None in virtual time, where run() returns as soon as no handler is ready.
+    std::optional<asio::posix::stream_descriptor> posted;
     std::uint64_t count = 0;  // of `posted`, and of no interest
     std::thread thread;
 };
@@ -115,7 +120,7 @@ asio::io_context& Loop::context() {
 }
 
 void Loop::start() {
-    CHECK(!impl_->thread.joinable());
+    CHECK(!impl_->thread.joinable() && !in_virtual_time());
     impl_->thread = std::thread([this] {
         pthread_setname_np(pthread_self(), impl_->name.substr(0, 15).c_str());
         run();
@@ -129,7 +134,8 @@ Loop* running_loop() {
 void Loop::run() {
     Loop* const outer = std::exchange(running, this);
     try {
-        while (impl_->context.run_one() > 0)
+        if (!impl_->posted) impl_->context.poll();
+        while (impl_->posted && impl_->context.run_one() > 0)
             charge_to(nullptr);
     } catch (const std::exception& e) {
         CHECK(false, "an exception left a handler of loop {}: {}", impl_->name, e.what());
@@ -165,10 +171,19 @@ bool Loop::on_loop() const {
 }
 
 struct Timer::Impl : std::enable_shared_from_this<Timer::Impl> {
-    explicit Impl(Loop& loop) : timer(loop.context()) {}
+    explicit Impl(Loop& loop) {
+        if (virtual_time == nullptr) timer.emplace(loop.context());
+    }
 
-    void wait() {
-        timer.async_wait(
+    void wait_until(SteadyTime time) {
+        due = time;
+        if (virtual_time != nullptr) {
+            virtual_time->cancel(scheduled);
+            scheduled = virtual_time->schedule(due, [self = shared_from_this()] { self->fire(); });
+            return;
+        }
+        timer->expires_at(due);
+        timer->async_wait(
             [self = shared_from_this(), g = generation](const boost::system::error_code& ec) {
                 if (ec || g != self->generation) return;
                 self->fire();
@@ -181,11 +196,10 @@ struct Timer::Impl : std::enable_shared_from_this<Timer::Impl> {
             f();
             return;
         }
-        const auto now = std::chrono::steady_clock::now();
-        auto next = later(timer.expiry(), period);
+        const auto now = steady_now();
+        auto next = later(due, period);
         if (next < now) next = later(now, period);
-        timer.expires_at(next);
-        wait();
+        wait_until(next);
         // The callback may replace or cancel itself: it runs from a local and goes back only if it
         // was not touched.
         auto f = std::move(callback);
@@ -198,17 +212,22 @@ struct Timer::Impl : std::enable_shared_from_this<Timer::Impl> {
         ++generation;
         period = repeat;
         callback = std::move(f);
-        timer.expires_at(later(std::chrono::steady_clock::now(), delay));
-        wait();
+        wait_until(later(steady_now(), delay));
     }
 
     void cancel() {
         ++generation;
         callback = nullptr;
-        timer.cancel();
+        if (virtual_time != nullptr)
+            virtual_time->cancel(scheduled);
+        else
+            timer->cancel();
     }
 
-    asio::steady_timer timer;
+    VirtualTime* const virtual_time = VirtualTime::current();
+    VirtualTime::TimerId scheduled;
+    std::optional<asio::steady_timer> timer;  // in real time
+    SteadyTime due;
     UniqueFunction<void()> callback;
     Millis period{0};
     std::uint64_t generation = 0;
@@ -234,15 +253,17 @@ struct WorkerPool::Impl {
     asio::thread_pool pool;
 };
 
-WorkerPool::WorkerPool(const std::string& name, unsigned threads)
-    : impl_(std::make_unique<Impl>(threads)) {
+WorkerPool::WorkerPool(const std::string& name, unsigned threads) {
+    if (in_virtual_time()) return;
+    impl_ = std::make_unique<Impl>(threads);
     for (unsigned i = 0; i < threads; ++i)
         submit([name] { pthread_setname_np(pthread_self(), name.substr(0, 15).c_str()); });
 }
 WorkerPool::~WorkerPool() {
-    impl_->pool.join();
+    if (impl_) impl_->pool.join();
 }
 void WorkerPool::submit(UniqueFunction<void()> work) {
+    if (!impl_) return VirtualTime::current()->loop().post(std::move(work));
     asio::post(impl_->pool, std::move(work));
 }
 

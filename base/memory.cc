@@ -10,6 +10,8 @@
 #include <fstream>
 #include <sstream>
 
+#include "base/virtual_time.h"
+
 // jemalloc's, if the program is linked with it.
 extern "C" [[gnu::weak]] int mallctl(const char*, void*, std::size_t*, void*, std::size_t);
 
@@ -32,6 +34,8 @@ std::size_t lowest_limit(const std::filesystem::path& mount, std::filesystem::pa
 }  // namespace
 
 std::size_t anonymous_memory_bytes() {
+    // A simulation must not depend on the machine.
+    if (in_virtual_time()) return 0;
     // It stays open, so that it can be read when clients have used up all descriptors.
     static const int kStatm = ::open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
     std::array<char, 128> text{};

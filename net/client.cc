@@ -5,6 +5,7 @@
 #include <deque>
 
 #include "base/later.h"
+#include "base/virtual_time.h"
 #include "net/client_impl.h"
 #include "net/deadlines.h"
 
@@ -369,6 +370,11 @@ base::Task<std::shared_ptr<ResponseStream>> HttpClient::open(Request request,
 
 base::Task<std::shared_ptr<ResponseStream>> HttpClient::open(Request request, base::Millis deadline,
                                                              std::shared_ptr<GiveUp> give_up) {
+    // A simulation opens no socket: to it, every server hangs.
+    if (base::in_virtual_time()) {
+        CO_TRY_VOID(co_await base::sleep_for(deadline));
+        co_return base::deadline_exceeded("timed out waiting for a response");
+    }
     auto impl = impl_;
     CO_TRY_VOID(impl->prepare());
     impl->add_fields(&request);
@@ -401,6 +407,7 @@ base::Task<std::shared_ptr<ResponseStream>> HttpClient::open(Request request, ba
 }
 
 base::Task<std::shared_ptr<DuplexStream>> HttpClient::connect(Request request) {
+    CHECK(!base::in_virtual_time());
     auto impl = impl_;
     CO_TRY_VOID(impl->prepare());
     impl->add_fields(&request);

@@ -16,9 +16,9 @@ DynamicInformers::DynamicInformers(base::Loop& loop, std::shared_ptr<api::Client
 
 void DynamicInformers::set(const std::vector<const api::ResourceInfo*>& resources) {
     if (tasks_.stopping()) return;
-    const std::set<const api::ResourceInfo*> wanted(resources.begin(), resources.end());
+    std::set<const api::ResourceInfo*> missing(resources.begin(), resources.end());
     for (auto it = running_.begin(); it != running_.end();) {
-        if (wanted.contains(it->first)) {
+        if (missing.erase(it->first) > 0) {
             ++it;
             continue;
         }
@@ -28,10 +28,10 @@ void DynamicInformers::set(const std::vector<const api::ResourceInfo*>& resource
         it = running_.erase(it);
     }
     for (const auto* resource : resources) {
-        auto& informer = running_[resource];
-        if (informer != nullptr) continue;
-        informer =
+        if (missing.erase(resource) == 0) continue;
+        const auto informer =
             std::make_shared<api::Informer>(loop_, client_, *resource, cache_options(*resource));
+        running_.emplace_back(resource, informer);
         on_added_(*informer);
         informer->start();
     }

@@ -4,7 +4,6 @@
 // used on its loop; await stop() before destruction. Of custom objects they keep only the metadata.
 
 #include <functional>
-#include <map>
 #include <memory>
 #include <vector>
 
@@ -32,7 +31,8 @@ class DynamicInformers {
     std::shared_ptr<api::Client> client_;
     Callback on_added_;
     Callback on_removed_;
-    std::map<const api::ResourceInfo*, std::shared_ptr<api::Informer>> running_;
+    // In the order of their start, which unlike that of addresses is the same in every run.
+    std::vector<std::pair<const api::ResourceInfo*, std::shared_ptr<api::Informer>>> running_;
     std::vector<std::shared_ptr<api::Informer>> retiring_;
     base::TaskGroup tasks_;
 };

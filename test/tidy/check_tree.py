@@ -21,6 +21,7 @@ ALLOWED = {
     "controllers": {"controllers", "kinds", "client", "schema", "api", "base"},
     "scheduler": {"scheduler", "client", "schema", "api", "net", "base"},
     "hollow": {"hollow", "scheduler", "client", "schema", "api", "net", "base"},
+    "simulate": {"simulate", "hollow", "apiserver", "controllers", "scheduler", "client", "schema", "api", "kvstore", "base"},
     "top": {"top", "client", "net", "base"},
 }
 ALLOWED["tools"] = {"tools", *ALLOWED}
@@ -37,9 +38,13 @@ PURE_ALLOWED = {"raft/core": {"raft/core", "base"}, "kvstore/auth": {"kvstore", 
 # All of kvstore/ that is on a client's side.
 CLIENT_SIDE = {"kvstore/client.h", "kvstore/drained.h", "kvstore/errors.h", "kvstore/remote_client.h", "kvstore/mvcc/event.h", "kvstore/mvcc/record.h", "kvstore/proto/rpc.pb.h"}
 BANNED_IN_PURE = re.compile(r"system_clock|steady_clock|random_device|\brand\(|sleep_for|std::thread|std::mutex|boost/asio")
+# What a simulation runs takes time and randomness only from base/, which replaces them (base/virtual_time.h).
+SIMULATED = {"api", "schema", "kinds", "client", "apiserver", "controllers", "scheduler", "hollow", "simulate"}
+BANNED_IN_SIMULATED = re.compile(r"[cC]lock::now\b|\b(?:steady|system|deadline)_timer\b(?!\.hpp)|clock_gettime|gettimeofday|\btime\((?:nullptr|NULL|0)\)|absl::Now"
+                                 r"|random_device|random_generator|BitGen|getrandom|RAND_\w*bytes|\bs?rand\(|std::(?:j?thread|this_thread|async)\b")
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 
-faults = {"arrows": [], "pure parts": [], "pragma once": [], "size": []}
+faults = {"arrows": [], "pure parts": [], "virtual time": [], "pragma once": [], "size": []}
 
 
 def room_of(path):
@@ -70,6 +75,8 @@ for file in sorted(ROOT.glob("*/**/*")):
             faults["arrows"].append(f"{name} includes {include}: hosts/lifecycle/ uses the datastore through kvstore/admin/ and kvstore/backup/ only")
     if room != "tools" and "<CLI/" in text:
         faults["arrows"].append(f"{name} includes CLI11: command lines belong in tools/")
+    if room in SIMULATED and (banned := BANNED_IN_SIMULATED.search(text)):
+        faults["virtual time"].append(f"{name} uses {banned.group(0)}: use base/clock.h, base/loop.h or base/random.h")
     for part in PURE:
         if not name.startswith(part + "/"):
             continue

@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 
+#include "apiserver/local_client.h"
 #include "base/bytes.h"
 #include "base/random.h"
 #include "hosts/presence.h"
@@ -25,11 +26,7 @@ std::string role_token(const RoleAccess& access, std::string_view account) {
 }
 
 apiserver::User role_user(const ElectedRole& role, std::string_view account) {
-    const std::string authenticated(apiserver::kAuthenticatedGroup);
-    if (account.empty()) return {std::string("system:") + role.component, "", {authenticated}};
-    return {"system:serviceaccount:kube-system:" + std::string(account),
-            "",
-            {"system:serviceaccounts", "system:serviceaccounts:kube-system", authenticated}};
+    return apiserver::component_user(role.component, account);
 }
 
 RoleListener::RoleListener(apiserver::ApiServer& server, std::shared_ptr<kvstore::Client> store,
