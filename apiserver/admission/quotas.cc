@@ -40,13 +40,31 @@ std::vector<Quota> quotas_in(CacheSet& caches, const std::string& namespace_name
     return out;
 }
 
+kinds::ObjectLookup lookup_in(CacheSet& caches) {
+    return [&caches](const api::ResourceInfo& resource, const std::string& ns,
+                     const std::string& name) {
+        std::vector<api::ObjectPtr> out;
+        const auto add = [&out](const CachedPtr& cached) {
+            if (cached) out.push_back(cached->object());
+            return true;
+        };
+        const std::string key = resource.storage_key(ns, name);
+        if (name.empty())
+            caches.of(resource).for_each(key, add);
+        else
+            add(caches.of(resource).find(key));
+        return out;
+    };
+}
+
 // What the write adds to the quota.
 QuotaAmounts added(const Admitting& write, const core::ResourceQuota& quota) {
     const auto now = base::system_now();
-    QuotaAmounts out = kinds::quota_usage(quota, write.resource, *write.write.object, now);
+    const auto find = lookup_in(write.caches());
+    QuotaAmounts out = kinds::quota_usage(quota, write.resource, *write.write.object, now, find);
     if (write.write.old)
         for (const auto& [name, amount] :
-             kinds::quota_usage(quota, write.resource, *write.write.old, now))
+             kinds::quota_usage(quota, write.resource, *write.write.old, now, find))
             out[name] -= amount;
     std::erase_if(out, [](const auto& entry) { return entry.second.sign() <= 0; });
     return out;
@@ -117,10 +135,12 @@ bool has_quota_for_scope(const std::vector<Quota>& quotas, const std::string& na
 base::Status check_limited(const Admitting& write, const files::LimitedResource& limited) {
     if (limited.apigroup() != write.resource.group || limited.resource() != write.resource.plural)
         return {};
-    const QuotaAmounts usage = kinds::all_usage(write.resource, write.subject(), api::wall_now());
+    const auto find = lookup_in(write.caches());
+    const QuotaAmounts usage =
+        kinds::all_usage(write.resource, write.subject(), api::wall_now(), find);
     QuotaAmounts before;
     if (write.write.old)
-        before = kinds::all_usage(write.resource, *write.write.old, api::wall_now());
+        before = kinds::all_usage(write.resource, *write.write.old, api::wall_now(), find);
     if (std::ranges::all_of(usage, [&](const auto& u) { return u.second <= before[u.first]; }))
         return {};
     auto quotas = quotas_in(write.caches(), write.write.namespace_name);

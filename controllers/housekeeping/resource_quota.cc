@@ -31,6 +31,8 @@ class Quotas final : public api::Controller {
         : Controller("resourcequota-controller", loop, kWorkers),
           client_(std::move(client)),
           quotas_(informers.of<ResourceQuota>()),
+          device_classes_(
+              informers.optional(*api::find_resource("resource.k8s.io", "v1", "deviceclasses"))),
           custom_informers_(
               loop, client_, [this](api::Informer& informer) { watch_usage(informer); }, nullptr) {
         quotas_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
@@ -44,6 +46,10 @@ class Quotas final : public api::Controller {
         });
         for (const auto* resource : built_in_kinds())
             if (resource->namespaced) follow(informers.optional(*resource));
+        // A DeviceClass decides which extended resource its claims count as.
+        device_classes_.on_change([this](const auto&, const auto&) {
+            quotas_.for_each([this](const auto& quota) { queue().add(api::key_of(*quota)); });
+        });
         auto& definitions = informers.of<api::apiextensions::CustomResourceDefinition>();
         controllers::follow(definitions, &custom_);
         definitions.on_change(
@@ -103,9 +109,9 @@ class Quotas final : public api::Controller {
         for (const auto& quota : quotas_.in_namespace(ns)) {
             const auto& q = api::as<ResourceQuota>(*quota);
             // The status may still include a pod whose grace period has expired since.
-            const auto had = kinds::quota_usage(q, resource, before, {});
-            const auto has =
-                now == nullptr ? kinds::QuotaAmounts() : kinds::quota_usage(q, resource, *now, at);
+            const auto had = kinds::quota_usage(q, resource, before, {}, lookup());
+            const auto has = now == nullptr ? kinds::QuotaAmounts()
+                                            : kinds::quota_usage(q, resource, *now, at, lookup());
             if (had != has)
                 queue().add_after(api::key_of(*quota), time_to_collect(informer.size(), 20));
         }
@@ -144,10 +150,24 @@ class Quotas final : public api::Controller {
                            [&](const auto& entry) { return kinds::counts(entry.first, resource); });
     }
 
-    static void count(const ResourceQuota& quota, const api::ResourceInfo& resource,
-                      const api::Message& object, kinds::QuotaAmounts* used) {
+    kinds::ObjectLookup lookup() {
+        return [this](const api::ResourceInfo& resource, const std::string& ns,
+                      const std::string& name) {
+            const auto it = std::ranges::find(counted_, &resource,
+                                              [](const auto* one) { return &one->resource(); });
+            const api::Informer& informer = it == counted_.end() ? device_classes_ : **it;
+            CHECK(&informer.resource() == &resource);
+            if (name.empty()) return informer.in_namespace(ns);
+            const auto found = informer.get(ns.empty() ? name : ns + "/" + name);
+            return std::vector<api::ObjectPtr>(found ? 1 : 0, found);
+        };
+    }
+
+    void count(const ResourceQuota& quota, const api::ResourceInfo& resource,
+               const api::Message& object, kinds::QuotaAmounts* used) {
         const auto now = base::system_now();
-        for (const auto& [name, amount] : kinds::quota_usage(quota, resource, object, now))
+        for (const auto& [name, amount] :
+             kinds::quota_usage(quota, resource, object, now, lookup()))
             (*used)[name] += amount;
     }
 
@@ -196,6 +216,7 @@ class Quotas final : public api::Controller {
 
     std::shared_ptr<api::Client> client_;
     api::Informer& quotas_;
+    api::Informer& device_classes_;
     std::vector<const api::Informer*> counted_;
     api::CustomResources custom_;
     DynamicInformers custom_informers_;

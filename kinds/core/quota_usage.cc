@@ -148,6 +148,51 @@ void add_devices(const dra::DeviceClaim& claim, QuotaAmounts* out) {
     }
 }
 
+// The pod whose extended resources the claim backs, or null. A pod has at most one such claim: the
+// one in its status, or else the oldest.
+api::Ptr<core::Pod> pod_backed_by(const dra::ResourceClaim& claim, const ObjectLookup& find) {
+    const auto is_extended = [](const api::Message& one) {
+        return api::annotation(one, "resource.kubernetes.io/extended-resource-claim") == "true";
+    };
+    const auto* owner = api::controller_of(claim);
+    if (!is_extended(claim) || owner == nullptr || owner->name().empty()) return nullptr;
+    const auto& own = claim.metadata();
+    const auto pods = find(api::resource_of<core::Pod>(), own.namespace_(), owner->name());
+    if (pods.empty() || api::meta_of(*pods[0]).uid() != owner->uid()) return nullptr;
+    auto pod = api::as<core::Pod>(pods[0]);
+    const std::string& recorded = pod->status().extendedresourceclaimstatus().resourceclaimname();
+    if (recorded == own.name()) return pod;
+    const auto rank = [&](const api::meta::ObjectMeta& m) {
+        return std::tuple(m.name() != recorded, m.creationtimestamp().seconds(), m.name());
+    };
+    for (const auto& other : find(api::resource_of<dra::ResourceClaim>(), own.namespace_(), ""))
+        if (is_extended(*other) && api::is_controlled_by(*other, owner->uid()) &&
+            rank(api::meta_of(*other)) < rank(own))
+            return nullptr;
+    return pod;
+}
+
+// Adds the devices in `out` as extended resources, minus what the claim's pod is charged for.
+void add_extended_resources(const dra::ResourceClaim& claim, const ObjectLookup& find,
+                            std::chrono::system_clock::time_point now, QuotaAmounts* out) {
+    QuotaAmounts extended, of_pod;
+    for (const auto& [name, count] : *out) {
+        if (!name.ends_with(kDevices) || name == kDevices) continue;
+        const std::string class_name = name.substr(0, name.size() - kDevices.size());
+        extended["requests.deviceclass.resource.kubernetes.io/" + class_name] = count;
+        for (const auto& found : find(api::resource_of<dra::DeviceClass>(), "", class_name))
+            if (const auto& spec = api::as<dra::DeviceClass>(*found).spec();
+                spec.has_extendedresourcename())
+                extended["requests." + spec.extendedresourcename()] += count;
+    }
+    if (const auto pod = pod_backed_by(claim, find); pod && !is_over(*pod, now))
+        add_pod(*pod, &of_pod);
+    for (auto& [name, count] : extended) {
+        count -= of_pod[name];
+        if (count.sign() > 0) (*out)[name] = count;
+    }
+}
+
 std::string count_name(const api::ResourceInfo& resource) {
     return fmt::format("count/{}", resource.qualified());
 }
@@ -170,7 +215,7 @@ bool is_in_scope(const core::ResourceQuotaSpec& quota, const api::Message& objec
 }
 
 QuotaAmounts all_usage(const api::ResourceInfo& resource, const api::Message& object,
-                       std::chrono::system_clock::time_point now) {
+                       std::chrono::system_clock::time_point now, const ObjectLookup& find) {
     QuotaAmounts out{{count_name(resource), api::Quantity::of(1)}};
     const auto* type = object.GetDescriptor();
     if (type == core::Pod::descriptor()) {
@@ -183,24 +228,31 @@ QuotaAmounts all_usage(const api::ResourceInfo& resource, const api::Message& ob
         add_service(api::as<core::Service>(object).spec(), &out);
     if (type == core::PersistentVolumeClaim::descriptor())
         add_claim(api::as<core::PersistentVolumeClaim>(object), &out);
-    if (type == dra::ResourceClaim::descriptor())
-        add_devices(api::as<dra::ResourceClaim>(object).spec().devices(), &out);
+    if (type == dra::ResourceClaim::descriptor()) {
+        const auto& claim = api::as<dra::ResourceClaim>(object);
+        add_devices(claim.spec().devices(), &out);
+        if (find) add_extended_resources(claim, find, now, &out);
+    }
     return out;
 }
 
 QuotaAmounts quota_usage(const core::ResourceQuota& quota, const api::ResourceInfo& resource,
-                         const api::Message& object, std::chrono::system_clock::time_point now) {
+                         const api::Message& object, std::chrono::system_clock::time_point now,
+                         const ObjectLookup& find) {
     QuotaAmounts out;
     if (!is_in_scope(quota.spec(), object)) return out;
-    for (auto& [name, amount] : all_usage(resource, object, now))
+    for (auto& [name, amount] : all_usage(resource, object, now, find))
         if (quota.spec().hard().contains(name)) out.emplace(name, amount);
     return out;
 }
 
 bool counts(std::string_view name, const api::ResourceInfo& resource) {
     if (name == count_name(resource)) return true;
-    if (name.ends_with(kDevices)) return resource.qualified() == "resourceclaims.resource.k8s.io";
-    if (!resource.group.empty() || name.starts_with("count/")) return false;
+    if (resource.qualified() == "resourceclaims.resource.k8s.io")
+        return name.ends_with(kDevices) ||
+               (name.starts_with("requests.") && name.find('/') != name.npos);
+    if (name.ends_with(kDevices) || !resource.group.empty() || name.starts_with("count/"))
+        return false;
     if (std::ranges::find(kShort, name) != std::end(kShort)) return name == resource.plural;
     if (name.starts_with("services.")) return resource.plural == "services";
     if (name == "requests.storage" || name.find(kOfClass) != name.npos)

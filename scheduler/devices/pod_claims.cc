@@ -29,7 +29,7 @@ const api::meta::Condition* true_condition(const ResourceClaim& claim,
                                            const std::string& type) {
     for (const auto& device : claim.status().devices())
         if (device.driver() == result.driver() && device.pool() == result.pool() &&
-            device.device() == result.device())
+            device.device() == result.device() && device.shareid() == result.shareid())
             for (const auto& condition : device.conditions())
                 if (condition.type() == type && condition.status() == "True") return &condition;
     return nullptr;

@@ -135,11 +135,40 @@ def thousands_of_shares_do_not_hang_the_scheduler():
     cluster.kubectl("delete", "pod", "greedy")
 
 
-def set_condition(name, condition):
-    result = eventually("an allocation", lambda: result_of(get("resourceclaim", name)))
-    device = {key: result[key] for key in ("driver", "pool", "device")}
+def quotas_count_each_device_once_under_all_its_names():
+    names = ["requests.example.com/npu", "requests.deviceclass.resource.kubernetes.io/npu"]
+    names.append("npu.deviceclass.resource.k8s.io/devices")
+
+    def uses(*counts):
+        eventually(counts, lambda: tuple(int(get("quota", "npu")["status"]["used"][name]) for name in names) == counts)
+
+    publish("npu", *({"name": f"npu-{i}"} for i in range(4)))
+    create("v1", "ResourceQuota", "npu", {"hard": dict(zip(names, "399", strict=True))})
+    uses(0, 0, 0)
+    pod_with_claim("claimed", deviceClassName="npu")
+    pod("implicit", "deviceclass.resource.kubernetes.io/npu")
+    bound("implicit")
+    pod("explicit", "example.com/npu")
+    bound("explicit")
+    uses(3, 3, 3)
+    (twin,) = claims_of("explicit")
+    twin["metadata"].update(name="a-twin", resourceVersion="")
+    output = cluster.kubectl("create", "-f", "-", stdin=json.dumps(twin), check=False)[1]
+    contains(output, "exceeded quota: npu, requested: requests.example.com/npu=1")
+    cluster.kubectl("delete", "pod", "implicit")
+    uses(2, 2, 2)
+    cluster.kubectl("delete", "deviceclass", "npu")
+    uses(1, 2, 2)
+
+
+def set_condition(name, *conditions):
+    """One for each of the claim's first results."""
+    results = eventually("results", lambda: get("resourceclaim", name)["status"]["allocation"]["devices"]["results"])
+    devices = [{key: one[key] for key in {"driver", "pool", "device", "shareID"} & set(one)} for one in results]
     details = {"reason": "Test", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z"}
-    patch = {"status": {"devices": [{**device, "conditions": [{"type": condition, "status": "True", **details}]}]}}
+    for device, condition in zip(devices, conditions, strict=False):
+        device["conditions"] = [{"type": condition, "status": "True", **details}]
+    patch = {"status": {"devices": devices}}
     cluster.kubectl("patch", "resourceclaim", name, "--subresource=status", "--type=merge", "-p", json.dumps(patch))
 
 
@@ -151,6 +180,21 @@ def a_failed_device_is_released():
     set_condition("late", "Broken")
     reports("late", "device binding failed: claim=late, reason=Test")
     eventually("a new allocation", lambda: set(get("resourceclaim", "late")["status"]) == {"allocation", "reservedFor"})
+
+
+def every_share_of_a_device_has_its_own_conditions():
+    late = {"bindingConditions": ["Attached"], "bindingFailureConditions": ["Broken"]}
+    publish("vf", {"name": "vf-0", "allowMultipleAllocations": True, **late})
+    requests = [{"name": name, "exactly": {"deviceClassName": "vf"}} for name in "ab"]
+    create(DRA, "ResourceClaim", "shares", {"devices": {"requests": requests}})
+    pod("shares", resourceClaims=[{"name": "r", "resourceClaimName": "shares"}])
+    set_condition("shares", "Attached")
+    pod_with_claim("witness", deviceClassName="vf")
+    set_condition("witness", "Attached")
+    bound("witness")
+    reports("shares", "BindingConditionsPending")
+    set_condition("shares", "Attached", "Attached")
+    bound("shares")
 
 
 def the_wait_for_a_device_times_out():
@@ -185,7 +229,9 @@ main(
         claims_share_a_device_up_to_its_capacity,
         a_negative_share_adds_no_capacity,
         thousands_of_shares_do_not_hang_the_scheduler,
+        quotas_count_each_device_once_under_all_its_names,
         a_failed_device_is_released,
+        every_share_of_a_device_has_its_own_conditions,
         the_wait_for_a_device_times_out,
         waiting_pods_are_bound_after_a_crash,
     ]
