@@ -54,6 +54,8 @@ base::Task<bool> reserve(Registry& registry, std::string key, std::string value,
     if (is_used) co_return false;
     CO_TRY(const auto claim, co_await claim_in_bitmap(registry.store(), key, allocation->dry_run));
     if (claim == BitmapClaim::kTaken) co_return false;
+    // The bit has to be released even if the write below fails.
+    if (claim == BitmapClaim::kClaimed && !allocation->dry_run) allocation->taken.insert(key);
     etcdserverpb::TxnRequest txn;
     // When kube-apiserver deletes a Service, it leaves the keys of the node ports behind.
     if (claim == BitmapClaim::kNotShared) require_revision(key, 0, &txn);

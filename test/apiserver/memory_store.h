@@ -13,6 +13,7 @@ class MemoryStore : public kvstore::Client {
   public:
     const std::map<std::string, mvccpb::KeyValue>& keys() const { return keys_; }
     bool full = false;  // takes no puts
+    std::string failing_key;  // a transaction that begins with a put of it fails
     std::int64_t revision() const { return revision_; }
     // For the test itself: each is a revision.
     void set(const std::string& key, const std::string& value) {
@@ -46,6 +47,8 @@ class MemoryStore : public kvstore::Client {
             std::any_of(operations.begin(), operations.end(),
                         [](const auto& operation) { return operation.has_request_put(); });
         if (full && puts) co_return kvstore::errors::no_space();
+        if (puts && !failing_key.empty() && operations[0].request_put().key() == failing_key)
+            co_return base::unavailable("injected failure");
         const bool writes =
             std::any_of(operations.begin(), operations.end(),
                         [](const auto& operation) { return !operation.has_request_range(); });

@@ -2,6 +2,8 @@
 
 #include "apiserver/admission/service_repair.h"
 
+#include "api/codec/envelope.h"
+#include "api/proto/core_v1_other.pb.h"
 #include "test/apiserver/registry_fixture.h"
 
 namespace apiserver {
@@ -43,6 +45,18 @@ TEST_F(ServiceRepairTest, WhatAServiceUsesIsTakenEvenWithoutItsKey) {
     // The cache still has the deleted Service.
     store_.erase(kService);
     EXPECT_HAS(create("Service", same_ip), R"("clusterIP":"10.96.7.7")");
+}
+
+TEST_F(ServiceRepairTest, AFailedReservationFreesThePortInKubeApiserversBitmap) {
+    api::core::RangeAllocation bitmap;
+    bitmap.set_range("30000-32767");
+    store_.set("/registry/ranges/servicenodeports",
+               api::encode_envelope({"v1", "RangeAllocation"}, bitmap));
+    store_.set("/registry/masterleases/192.0.2.1", "kube-apiserver");
+    store_.failing_key = kNodePort;
+    EXPECT_HAS(create("Service", service_json("a", kSpec)), "injected failure");
+    store_.failing_key.clear();
+    EXPECT_HAS(create("Service", service_json("a", kSpec)), R"("nodePort":30080)");
 }
 
 TEST_F(ServiceRepairTest, RestoresMissingAndWrongKeysOnce) {
