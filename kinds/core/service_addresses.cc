@@ -112,8 +112,10 @@ void keep_addresses(Spec* spec, const Spec& before) {
     if (!has_address(*spec) && has_address(before) && same_ips) {
         spec->clear_clusterip();
         spec->clear_clusterips();
-        spec->clear_ipfamilies();
-        spec->clear_ipfamilypolicy();
+    }
+    if (!has_address(*spec) && has_address(before)) {
+        if (std::ranges::equal(spec->ipfamilies(), before.ipfamilies())) spec->clear_ipfamilies();
+        if (spec->ipfamilypolicy() == before.ipfamilypolicy()) spec->clear_ipfamilypolicy();
     }
     if (has_address(*spec) && !has_address(before) && spec->externalname() == before.externalname())
         spec->clear_externalname();

@@ -124,6 +124,8 @@ def a_cluster_becomes_dual_stack_and_single_stack_again():
     equal(change("old", selector={"a": "d"}), both)
     equal(change("old", ipFamilyPolicy="SingleStack"), both[:1])
     equal(both[1] in allocated(api), False)
+    external = {"spec": {"type": "ExternalName", "externalName": "a.example", "clusterIP": ""}}
+    equal(api.expect(200, "PATCH", SERVICES + "/old", external)["spec"].get("ipFamilies"), None)
     api.rejects("at most one CIDR of each IP family", f"--service-cluster-ip-range={V4},10.0.0.0/24")
 
 
