@@ -61,7 +61,7 @@ ApiServer::ApiServer(base::Loop& loop, std::shared_ptr<kvstore::Client> store,
       authorization_file_(
           std::make_unique<ReloadedFile>(loop, "--authorization-config", !is_worker())),
       definitions_(loop, registry_),
-      proxy_clients_(loop),
+      proxy_clients_(loop, options_.egress.cluster),
       api_services_(std::make_unique<ApiServices>(loop, registry_, proxy_clients_, !is_worker(),
                                                   options_.authentication.front_proxy)),
       tasks_(loop),
@@ -83,7 +83,7 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
     if (options_.admission) registry_.admission().config = options_.admission;
     TRY_VOID(registry_.admission().choose(options_.enabled_admission, options_.disabled_admission));
     if (!is_worker()) {
-        TRY(audit_log_, audit::Log::open(options_.audit));
+        TRY(audit_log_, audit::Log::open(options_.audit, options_.egress.control_plane));
     }
     registry_.admission().mount_tokens = tokens_.can_sign();
     registry_.admission().service_ranges = options_.service_ranges;
@@ -282,7 +282,12 @@ base::Awaitable<void> ApiServer::serve_outside_api(std::shared_ptr<net::Exchange
     audit::Log* const log = sequencer_.audit_log_.get();
     if (const auto info = parse_request(exchange->method(), exchange->target()); info && log)
         trail = audit::Trail::begin(*log, *exchange, *info, anonymous);
-    co_await options_.serve_other_path(exchange);
+    base::Status admitted;
+    if (trail) admitted = co_await trail->admit(exchange);
+    if (admitted)
+        co_await options_.serve_other_path(exchange);
+    else if (!exchange->closed())
+        exchange->respond(net::Response::of(500, admitted.error().message));
     if (trail) trail->end();
 }
 
@@ -298,7 +303,7 @@ base::Awaitable<void> ApiServer::serve(std::shared_ptr<net::Exchange> exchange, 
         context->ticket.get(), [](flow::Ticket* ticket) { ticket->finish(); });
     auto done = co_await dispatch(context);
     if (!done) respond_error(*context, done.error());
-    if (context->trail) context->trail->end();
+    if (context->trail) co_await context->trail->finish(exchange);
     base::charge_to(nullptr);
     context->queue_time = context->ticket->time_in(flow::Phase::kQueue);
     flow_->request_log().observe(*context->ticket);
@@ -361,6 +366,7 @@ base::Task<void> ApiServer::identify(std::shared_ptr<RequestContext> context) {
     if (audit::Log* const log = sequencer_.audit_log_.get())
         context->trail = audit::Trail::begin(*log, exchange, context->info, context->user);
     if (!user) co_return user.error();
+    if (context->trail) CO_TRY_VOID(co_await context->trail->admit(context->exchange));
     if (has_impersonation(exchange.request().headers))
         co_return co_await apply_impersonation(context);
     co_return base::Status();

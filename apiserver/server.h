@@ -22,6 +22,7 @@
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/custom/definitions.h"
 #include "apiserver/discovery/documents.h"
+#include "apiserver/external/egress.h"
 #include "apiserver/flow/options.h"
 #include "apiserver/http/context.h"
 #include "apiserver/http/heartbeat_batcher.h"
@@ -71,6 +72,7 @@ struct ApiServerOptions {
     std::string advertise_address;
     std::uint16_t advertise_port = 0;
     KubeletOptions kubelets;
+    Egress egress;
     audit::Options audit;
     flow::Options flow;
     std::string version = api::kKubernetesVersion;

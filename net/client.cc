@@ -102,6 +102,7 @@ struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
     bool place(const std::shared_ptr<ClientCall>& call);
     bool may_connect() const;
     void start_connect();
+    std::shared_ptr<ConnectAttempt> dial(std::shared_ptr<TlsContext> context, Connected done);
     void connected(base::Result<std::shared_ptr<Transport>> result);
     void fail_waiting(const base::Error& error);
     void submit_h2(const std::shared_ptr<ClientCall>& call);
@@ -115,6 +116,7 @@ struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
     base::Timer timer;
     std::shared_ptr<TlsContext> tls;
     std::shared_ptr<TlsContext> tls_of_one;  // of connections for one request, by HTTP/1.1
+    std::shared_ptr<TlsContext> proxy_tls;
     base::SteadyTime reloaded{};
     std::optional<bool> speaks_h2;
     std::shared_ptr<H2ClientConnection> h2;
@@ -137,6 +139,9 @@ base::Status HttpClient::Impl::prepare() {
         if (options.protocol != Protocol::kHttp1) alpn.push_back("h2");
         if (options.protocol != Protocol::kHttp2) alpn.push_back("http/1.1");
         TRY(tls, TlsContext::for_client(*options.tls, alpn));
+    }
+    if (options.proxy && options.proxy->tls && !proxy_tls) {
+        TRY(proxy_tls, TlsContext::for_client(*options.proxy->tls, {"http/1.1"}));
     }
     if (!ticking) {
         ticking = true;
@@ -200,20 +205,29 @@ bool HttpClient::Impl::may_connect() const {
     return connecting < waiting.size() && connecting + h1.size() < options.max_connections;
 }
 
+std::shared_ptr<ConnectAttempt> HttpClient::Impl::dial(std::shared_ptr<TlsContext> context,
+                                                       Connected done) {
+    if (!options.proxy)
+        return net::connect(loop, options.endpoint, std::move(context), options.connect_timeout,
+                            std::move(done));
+    if (proxy_tls) proxy_tls->reload_if_changed();
+    return connect_through(loop, *options.proxy, proxy_tls, options.endpoint, std::move(context),
+                           options.connect_timeout, std::move(done));
+}
+
 void HttpClient::Impl::start_connect() {
     ++connecting;
     std::weak_ptr<Impl> weak = weak_from_this();
     auto holder = std::make_shared<std::weak_ptr<ConnectAttempt>>();
-    auto attempt = net::connect(loop, options.endpoint, tls, options.connect_timeout,
-                                [weak, holder](base::Result<std::shared_ptr<Transport>> result) {
-                                    auto self = weak.lock();
-                                    if (!self) {
-                                        if (result) result.value()->abort();
-                                        return;
-                                    }
-                                    std::erase(self->attempts, holder->lock());
-                                    self->connected(std::move(result));
-                                });
+    auto attempt = dial(tls, [weak, holder](base::Result<std::shared_ptr<Transport>> result) {
+        auto self = weak.lock();
+        if (!self) {
+            if (result) result.value()->abort();
+            return;
+        }
+        std::erase(self->attempts, holder->lock());
+        self->connected(std::move(result));
+    });
     *holder = attempt;
     attempts.push_back(std::move(attempt));
 }
@@ -416,8 +430,7 @@ base::Task<std::shared_ptr<DuplexStream>> HttpClient::connect(Request request) {
         CO_TRY(impl->tls_of_one, TlsContext::for_client(*impl->options.tls, std::move(alpn)));
     }
     auto start = [impl](base::UniqueFunction<void(base::Result<std::shared_ptr<Transport>>)> done) {
-        net::connect(impl->loop, impl->options.endpoint, impl->tls_of_one,
-                     impl->options.connect_timeout, std::move(done));
+        impl->dial(impl->tls_of_one, std::move(done));
     };
     CO_TRY(auto transport,
            co_await base::suspend<base::Result<std::shared_ptr<Transport>>>(std::move(start)));

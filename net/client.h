@@ -26,6 +26,13 @@ enum class Protocol {
     kHttp2,  // ALPN h2 over TLS; prior knowledge in clear text
 };
 
+// A server that opens connections on request, with HTTP CONNECT.
+struct Proxy {
+    Endpoint endpoint;
+    std::optional<ClientTls> tls;  // none: plaintext
+    std::string unix_socket;       // if set, instead of the above
+};
+
 struct ClientOptions {
     Endpoint endpoint;
     std::optional<ClientTls> tls;  // none: clear text
@@ -41,6 +48,7 @@ struct ClientOptions {
     base::Millis idle_timeout{90'000};    // a pooled HTTP/1.1 connection
     base::Millis ping_interval{15'000};   // HTTP/2: PING when nothing was heard for so long; 0 off
     base::Millis ping_timeout{10'000};
+    std::shared_ptr<const Proxy> proxy;  // null: connect directly
 };
 
 // The response of an open request, its body read piece by piece. Dropping it cancels the request.

@@ -10,6 +10,7 @@
 
 #include "net/call_failure.h"
 #include "net/client.h"
+#include "net/tunnel.h"
 
 namespace net {
 
@@ -89,6 +90,15 @@ class Attempt final : public ConnectAttempt,
             });
     }
 
+    void begin_through(base::Loop& loop, const Proxy& proxy, std::shared_ptr<TlsContext> tls,
+                       base::Millis timeout) {
+        start_timer(timeout);
+        auto next = std::bind_front(&Attempt::reached_proxy, shared_from_this());
+        proxy_attempt_ = proxy.unix_socket.empty()
+                             ? connect(loop, proxy.endpoint, std::move(tls), timeout, next)
+                             : connect_unix(loop, proxy.unix_socket, timeout, next);
+    }
+
     void cancel() override {
         done_ = nullptr;
         release();
@@ -117,6 +127,18 @@ class Attempt final : public ConnectAttempt,
         });
     }
 
+    void reached_proxy(base::Result<std::shared_ptr<Transport>> proxy) {
+        proxy_attempt_.reset();
+        if (!proxy) return fail("egress proxy: " + proxy.error().message);
+        transport_ = *proxy;
+        open_tunnel(*proxy, socket_.get_executor(), endpoint_,
+                    [self = shared_from_this()](base::Result<tcp::socket> tunnel) {
+                        if (!tunnel) return self->fail("egress proxy: " + tunnel.error().message);
+                        self->socket_ = std::move(*tunnel);
+                        self->connected({});
+                    });
+    }
+
     void connected(const error_code& ec) {
         if (!done_) return;
         if (ec) return fail(ec.message());
@@ -140,6 +162,7 @@ class Attempt final : public ConnectAttempt,
     void release() {
         timer_.cancel();
         resolver_.cancel();
+        if (const auto attempt = std::exchange(proxy_attempt_, nullptr)) attempt->cancel();
         error_code ec;
         socket_.close(ec);
         if (auto transport = std::move(transport_)) transport->abort();
@@ -152,6 +175,7 @@ class Attempt final : public ConnectAttempt,
     tcp::resolver resolver_;
     tcp::socket socket_;
     asio::steady_timer timer_;
+    std::shared_ptr<ConnectAttempt> proxy_attempt_;
     std::shared_ptr<Transport> transport_;
 };
 
@@ -171,6 +195,16 @@ std::shared_ptr<ConnectAttempt> connect_unix(
     base::UniqueFunction<void(base::Result<std::shared_ptr<Transport>>)> done) {
     auto attempt = std::make_shared<Attempt>(loop, Endpoint{path, 0}, nullptr, std::move(done));
     attempt->begin_unix(timeout);
+    return attempt;
+}
+
+std::shared_ptr<ConnectAttempt> connect_through(base::Loop& loop, const Proxy& proxy,
+                                                std::shared_ptr<TlsContext> proxy_tls,
+                                                const Endpoint& endpoint,
+                                                std::shared_ptr<TlsContext> tls,
+                                                base::Millis timeout, Connected done) {
+    auto attempt = std::make_shared<Attempt>(loop, endpoint, std::move(tls), std::move(done));
+    attempt->begin_through(loop, proxy, std::move(proxy_tls), timeout);
     return attempt;
 }
 

@@ -14,6 +14,9 @@ base::Error not_processed(base::Error error);
 // The error for a connection that the server closed.
 base::Error closed_by_server();
 
+struct Proxy;
+using Connected = base::UniqueFunction<void(base::Result<std::shared_ptr<Transport>>)>;
+
 class ConnectAttempt {
   public:
     virtual ~ConnectAttempt() = default;
@@ -32,5 +35,11 @@ std::shared_ptr<ConnectAttempt> connect(
 std::shared_ptr<ConnectAttempt> connect_unix(
     base::Loop& loop, const std::string& path, base::Millis timeout,
     base::UniqueFunction<void(base::Result<std::shared_ptr<Transport>>)> done);
+// As connect(), through a tunnel of `proxy`, which also resolves the host. `proxy_tls` may be null.
+std::shared_ptr<ConnectAttempt> connect_through(base::Loop& loop, const Proxy& proxy,
+                                                std::shared_ptr<TlsContext> proxy_tls,
+                                                const Endpoint& endpoint,
+                                                std::shared_ptr<TlsContext> tls,
+                                                base::Millis timeout, Connected done);
 
 }  // namespace net

@@ -7,7 +7,7 @@ endif
 sources = files(
   'client.cc', 'client_duplex.cc', 'client_h1.cc', 'client_h2.cc', 'connector.cc', 'grpc.cc', 'grpc_channel.cc', 'gzip.cc', 'h1_codec.cc', 'h2_session.cc',
   'http.cc', 'long_headers.cc', 'message_inbox.cc', 'pki.cc', 'server.cc', 'server_h1.cc', 'server_h2.cc', 'spdy.cc', 'spdy_session.cc',
-  'tls_context.cc', 'tls_files.cc', 'tls_session.cc', 'transport.cc',
+  'tls_context.cc', 'tls_files.cc', 'tls_session.cc', 'transport.cc', 'tunnel.cc',
   'websocket.cc')
 net_lib = static_library('net', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/net_pch.h', cpp_args: net_args,

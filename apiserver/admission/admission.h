@@ -64,6 +64,8 @@ class Admission {
     base::Awaitable<void> release(Reserved reserved, api::ObjectPtr holder);
     ServiceIndex& services() { return *services_; }
 
+    Webhooks& webhooks() { return *webhooks_; }
+
   private:
     base::Task<void> run_mutating(const api::ResourceInfo& resource, const AdmittedWrite& write,
                                   const WriteContext& context);

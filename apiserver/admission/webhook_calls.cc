@@ -70,6 +70,7 @@ std::shared_ptr<net::HttpClient> WebhookCalls::client_of(const WebhookServer& se
     if (clients_.size() >= kMostClients) clients_.clear();
     net::ClientOptions options;
     options.endpoint = target.endpoint;
+    options.proxy = server.url.empty() ? egress_.cluster : egress_.control_plane;
     options.tls.emplace();
     options.tls->server_name = target.server_name;
     if (!server.ca_bundle.empty()) options.tls->ca = net::PemSource::from_text(server.ca_bundle);

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "apiserver/cache/object_cache.h"
+#include "apiserver/external/egress.h"
 #include "client/kubeconfig.h"
 #include "net/client.h"
 
@@ -41,6 +42,9 @@ class WebhookCalls {
     WebhookCalls(CacheSet& caches, std::string user_agent)
         : caches_(caches), user_agent_(std::move(user_agent)) {}
 
+    // Before the first call.
+    void set_egress(const Egress& egress) { egress_ = egress; }
+
     // What the server answers to this JSON. An error says in upstream's words what went wrong.
     base::Task<std::string> post(WebhookServer server, std::string body, base::Millis timeout,
                                  net::Headers headers);
@@ -58,6 +62,7 @@ class WebhookCalls {
 
     CacheSet& caches_;
     const std::string user_agent_;
+    Egress egress_;
     // By address, name and authority.
     std::map<std::string, std::shared_ptr<net::HttpClient>> clients_;
 };

@@ -36,6 +36,8 @@ class Webhooks {
     // The error of the first one that refuses.
     base::Task<void> validate(AdmittedWrite write, const WriteContext& context);
 
+    WebhookCalls& calls() { return calls_; }
+
   private:
     // Those of one kind of configuration, read anew when these change.
     struct List {

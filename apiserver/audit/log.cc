@@ -2,6 +2,7 @@
 
 #include <bit>
 
+#include "api/status.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -15,6 +16,9 @@ struct Counters {
     base::Counter& errors = base::metrics().counter(
         "apiserver_audit_error_total", "Number of audit events that could not be written.",
         {{"plugin", "log"}});
+    base::Counter& rejected = base::metrics().counter(
+        "apiserver_audit_requests_rejected_total",
+        "Number of requests that were rejected because their audit event could not be stored.");
 };
 const Counters& counters() {
     static const Counters kCounters;
@@ -23,7 +27,7 @@ const Counters& counters() {
 
 }  // namespace
 
-base::Result<std::unique_ptr<Log>> Log::open(const Options& options) {
+base::Result<std::unique_ptr<Log>> Log::open(const Options& options, const EgressProxy& proxy) {
     counters();  // an alert on their increase has to see them at 0
     const bool has_backend = !options.path.empty() || !options.webhook.kubeconfig.empty();
     if (!has_backend || options.policy_file.empty()) {
@@ -43,13 +47,18 @@ base::Result<std::unique_ptr<Log>> Log::open(const Options& options) {
             return made.error().with_context("--audit-log-path");
     std::unique_ptr<WebhookBackend> webhook;
     if (!options.webhook.kubeconfig.empty()) {
-        TRY(webhook, WebhookBackend::open(options.webhook));
+        TRY(webhook, WebhookBackend::open(options.webhook, proxy));
     }
     return std::make_unique<Log>(std::move(*policy), std::move(file), std::move(webhook));
 }
 
-void Log::add(std::string line) {
-    if (webhook_) webhook_->add(line.substr(0, line.size() - 1));
+base::Error Log::rejection() {
+    counters().rejected.add();
+    return api::internal("failed to store audit event");
+}
+
+void Log::add(std::string line, const std::shared_ptr<Delivery>& delivery) {
+    if (webhook_) webhook_->add(line.substr(0, line.size() - 1), delivery);
     if (!file_) return count({});
     constexpr std::size_t kMostWaitingBytes = std::size_t{64} << 20;
     if (waiting_bytes_ > kMostWaitingBytes)

@@ -17,13 +17,19 @@ namespace apiserver::audit {
 class Log {
   public:
     // Reads the policy and makes the file; errors name the flag. Null when none is asked for.
-    static base::Result<std::unique_ptr<Log>> open(const Options& options);
+    static base::Result<std::unique_ptr<Log>> open(const Options& options,
+                                                   const EgressProxy& proxy);
     Log(Policy policy, std::optional<LogFile> file, std::unique_ptr<WebhookBackend> webhook)
         : policy_(std::move(policy)), file_(std::move(file)), webhook_(std::move(webhook)) {}
 
     const Policy& policy() const { return policy_; }
     // `line` has its line break. What was added is written before the destructor returns.
-    void add(std::string line);
+    void add(std::string line, const std::shared_ptr<Delivery>& delivery);
+    // Whether requests wait for the webhook, and whether they fail with it.
+    bool is_blocking() const { return webhook_ && webhook_->mode() != "batch"; }
+    bool is_strict() const { return webhook_ && webhook_->mode() == "blocking-strict"; }
+    // Counts a request that fails for that reason, and returns its error.
+    static base::Error rejection();
 
   private:
     void count(const base::Status& written);

@@ -8,6 +8,7 @@ namespace apiserver::audit {
 
 struct WebhookOptions {
     std::string kubeconfig;  // "": there is no webhook
+    std::string mode = "batch";  // or "blocking" or "blocking-strict"
     std::chrono::milliseconds initial_backoff = std::chrono::seconds(10);
     std::size_t buffer_events = 10'000;
     std::size_t batch_events = 400;

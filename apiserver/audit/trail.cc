@@ -78,15 +78,13 @@ std::shared_ptr<Trail> Trail::begin(Log& log, net::Exchange& exchange, const Req
                      {"requestReceivedTimestamp", now()}};
     fill(&trail->event_, "userAgent", exchange.header("user-agent").substr(0, kLongestHeader));
     if (info.is_resource) trail->event_["objectRef"] = object_reference(info);
+    if (log.is_blocking()) trail->delivery_ = std::make_shared<Delivery>();
     trail->is_authenticated_ = !user.name.empty();
     if (trail->is_authenticated_) trail->write("RequestReceived");
-    const bool tells_start = is_long_running(info) || !trail->is_authenticated_;
-    exchange.on_start([trail, id, tells_start](int status, net::Headers* headers) {
+    trail->logs_start_ = is_long_running(info) || !trail->is_authenticated_;
+    exchange.on_start([trail, id](int status, net::Headers* headers) {
         headers->set("audit-id", id);
-        auto& told = trail->event_["responseStatus"];
-        if (told.is_null()) told = json::object{{"metadata", json::object()}};
-        told.get_object()["code"] = status;
-        if (tells_start) trail->write("ResponseStarted");
+        trail->start_response(status);
     });
     return trail;
 }
@@ -155,6 +153,47 @@ void Trail::end() {
     if (is_authenticated_) write("ResponseComplete");
 }
 
+void Trail::start_response(int status) {
+    auto& logged = event_["responseStatus"];
+    if (logged.is_null()) logged = json::object{{"metadata", json::object()}};
+    logged.get_object()["code"] = status;
+    if (std::exchange(logs_start_, false)) write("ResponseStarted");
+}
+
+// It polls, so that the webhook's thread holds nothing of an API loop, which may stop before it.
+base::Awaitable<bool> Trail::delivered(const net::Exchange& exchange) const {
+    if (!delivery_) co_return true;
+    for (base::Millis waited{0}; delivery_->pending > 0;) {
+        if (exchange.closed()) co_return false;
+        const auto pause = std::clamp(waited / 4, base::Millis(1), base::Millis(250));
+        if (auto slept = co_await base::sleep_for(pause); !slept) co_return false;
+        waited += pause;
+    }
+    co_return !delivery_->has_failed;
+}
+
+base::Task<void> Trail::admit(std::shared_ptr<net::Exchange> exchange) {
+    const bool is_stored = co_await delivered(*exchange);
+    if (!is_stored && log_.is_strict()) co_return Log::rejection();
+    if (!is_stored && exchange->closed())
+        co_return base::cancelled("the request ended while it waited for the audit webhook");
+    co_return base::Status();
+}
+
+void Trail::hold(net::Response response) {
+    CHECK(is_blocking());
+    if (held_) return;
+    start_response(response.status);
+    held_ = std::move(response);
+}
+
+base::Awaitable<void> Trail::finish(std::shared_ptr<net::Exchange> exchange) {
+    end();
+    if (!held_) co_return;
+    co_await delivered(*exchange);
+    if (!exchange->closed() && !exchange->started()) exchange->respond(std::move(*held_));
+}
+
 void Trail::write(std::string_view stage) {
     if (std::ranges::count(rule_.omitstages(), stage) > 0) return;
     event_["stage"] = stage;
@@ -163,7 +202,7 @@ void Trail::write(std::string_view stage) {
     line.pop_back();
     if (!request_.empty()) line.append(",\"requestObject\":").append(request_);
     if (!answer_.empty()) line.append(",\"responseObject\":").append(answer_);
-    log_.add(std::move(line) + "}\n");
+    log_.add(std::move(line) + "}\n", delivery_);
 }
 
 }  // namespace apiserver::audit

@@ -4,6 +4,7 @@
 
 #include <boost/json/object.hpp>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,6 +13,8 @@
 #include "apiserver/auth/user.h"
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/http/request_info.h"
+#include "base/coro.h"
+#include "net/http.h"
 
 namespace net {
 class Exchange;
@@ -20,6 +23,7 @@ class Exchange;
 namespace apiserver::audit {
 
 class Log;
+struct Delivery;
 namespace file {
 class PolicyRule;
 }
@@ -46,11 +50,23 @@ class Trail {
     // The answer is complete, or nobody waits for it any more.
     void end();
 
+    // Whether the webhook is in a blocking mode. The methods below wait only then, and no longer
+    // than the exchange is open.
+    bool is_blocking() const { return delivery_ != nullptr; }
+    // Waits for the RequestReceived event. In strict mode, fails unless the webhook accepted it.
+    base::Task<void> admit(std::shared_ptr<net::Exchange> exchange);
+    // Keeps the first response for finish(). Only in a blocking mode.
+    void hold(net::Response response);
+    // Calls end(), waits for all events, and then sends the response that it holds.
+    base::Awaitable<void> finish(std::shared_ptr<net::Exchange> exchange);
+
   private:
     Trail(Log& log, const file::PolicyRule& rule) : log_(log), rule_(rule) {}
     bool shows_answer() const;
     std::string shown(const api::Message& object, const api::TypeMeta& type) const;
     void write(std::string_view stage);
+    void start_response(int status);
+    base::Awaitable<bool> delivered(const net::Exchange& exchange) const;
 
     Log& log_;
     const file::PolicyRule& rule_;
@@ -59,6 +75,9 @@ class Trail {
     std::string request_;
     std::string answer_;
     bool is_authenticated_ = false;
+    bool logs_start_ = false;
+    std::shared_ptr<Delivery> delivery_;
+    std::optional<net::Response> held_;
 };
 
 }  // namespace apiserver::audit

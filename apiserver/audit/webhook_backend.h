@@ -1,6 +1,7 @@
 #pragma once
-// WebhookBackend: sends audit events to a webhook in batches, in order, from a thread of its own.
-// No request waits for it. Lost events are counted in apiserver_audit_error_total.
+// WebhookBackend: sends audit events to a webhook from a thread of its own: in ordered batches, or
+// in the blocking modes one by one and concurrently. Lost events are counted in
+// apiserver_audit_error_total.
 
 #include <atomic>
 #include <deque>
@@ -13,15 +14,24 @@
 
 namespace apiserver::audit {
 
+// The progress of one request's events in a blocking mode. Any thread.
+struct Delivery {
+    std::atomic<int> pending = 0;
+    std::atomic<bool> has_failed = false;  // set before `pending` decreases
+};
+
 class WebhookBackend {
   public:
     // Errors name the flag.
-    static base::Result<std::unique_ptr<WebhookBackend>> open(const WebhookOptions& options);
+    static base::Result<std::unique_ptr<WebhookBackend>> open(const WebhookOptions& options,
+                                                              const EgressProxy& proxy);
     // Blocks for a few seconds at most while it sends the remaining events.
     ~WebhookBackend();
 
-    // Queues the JSON of an Event, or drops it if the buffer is full. Any thread.
-    void add(std::string event);
+    // Queues the JSON of an Event, or drops it if the buffer is full. `delivery` is null in batch
+    // mode, and only then. Any thread.
+    void add(std::string event, std::shared_ptr<Delivery> delivery);
+    const std::string& mode() const { return options_.mode; }
 
   private:
     struct Queued {
@@ -29,7 +39,12 @@ class WebhookBackend {
         base::SteadyTime due;
     };
     explicit WebhookBackend(const WebhookOptions& options);
-    void enqueue(std::string event);
+    void enqueue(std::string event, std::shared_ptr<Delivery> delivery);
+    // Truncates the event if necessary. False if it is lost.
+    bool admit(std::string* event);
+    base::Awaitable<void> send_alone(std::string event, std::shared_ptr<Delivery> delivery);
+    // `items` holds `events` events, separated by commas. False if they are lost.
+    base::Awaitable<bool> post_events(std::string items, std::size_t events);
     bool is_batch_due() const;
     base::Awaitable<void> send_queued();
     base::Awaitable<void> send_batch();
@@ -45,6 +60,7 @@ class WebhookBackend {
     std::unique_ptr<WebhookClient> client_;
     std::deque<Queued> queue_;
     TokenBucket throttle_;
+    std::size_t sending_alone_ = 0;
     bool is_sending_ = false;
     bool is_draining_ = false;
 };

@@ -2,11 +2,14 @@
 
 #include <absl/cleanup/cleanup.h>
 
+#include "apiserver/admission/admission.h"
+#include "apiserver/admission/webhooks.h"
 #include "apiserver/audit/trail.h"
 #include "apiserver/auth/authorization_config.h"
 #include "apiserver/auth/external_tokens.h"
 #include "apiserver/auth/impersonation.h"
 #include "apiserver/auth/request_header.h"
+#include "apiserver/custom/converter.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/server.h"
 
@@ -20,9 +23,11 @@ base::Status ApiServer::configure_access() {
         if (tls->client_ca.empty() && front_proxy.ca_file.empty())
             tls->client_auth = net::ClientAuth::kNone;
     }
-    TRY_VOID(configure_authorizer(loop_, options_.authorization, registry_.authorizer(),
-                                  *authorization_file_));
-    TRY_VOID(external_tokens_->start());
+    registry_.admission().webhooks().calls().set_egress(options_.egress);
+    registry_.converter().calls().set_egress(options_.egress);
+    TRY_VOID(configure_authorizer(loop_, options_.authorization, options_.egress.control_plane,
+                                  registry_.authorizer(), *authorization_file_));
+    TRY_VOID(external_tokens_->start(options_.egress));
     const bool is_configured = external_tokens_->configures_anonymous();
     if (is_configured && !options_.anonymous)
         return base::invalid_argument(

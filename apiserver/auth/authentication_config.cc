@@ -49,7 +49,8 @@ void validate_issuer(const files::Issuer& issuer, const Place& at) {
         !pem.empty() && !net::parse_certificate(pem))
         (at / "certificateAuthority").invalid("<omitted>", "must contain PEM certificates");
     if (!issuer.egressselectortype().empty())
-        (at / "egressSelectorType").forbidden("egress selectors are not supported");
+        (at / "egressSelectorType")
+            .is_one_of(issuer.egressselectortype(), {"cluster", "controlplane"});
 }
 
 files::ClaimMappings mappings_from_flags(const OidcOptions& flags) {

@@ -27,11 +27,11 @@ bool add_step(const std::string& type, const Place& at, AuthorizerChain* chain) 
     return step == StepType::kWebhook;
 }
 
-std::shared_ptr<WebhookAuthorizer> open_authorizer(base::Loop& loop,
+std::shared_ptr<WebhookAuthorizer> open_authorizer(base::Loop& loop, const EgressProxy& proxy,
                                                    WebhookAuthorizer::Options options,
                                                    const std::string& kubeconfig, const Place& at) {
     if (!at.needs(kubeconfig)) return nullptr;
-    auto client = WebhookClient::open(loop, kubeconfig);
+    auto client = WebhookClient::open(loop, kubeconfig, proxy);
     if (client) return std::make_shared<WebhookAuthorizer>(std::move(options), std::move(*client));
     at.invalid(kubeconfig, client.error().message);
     return nullptr;
@@ -75,7 +75,8 @@ WebhookAuthorizer::Options read_webhook_options(const files::Authorizer& entry, 
     return out;
 }
 
-base::Result<AuthorizerChain> chain_from_file(base::Loop& loop, const std::string& text) {
+base::Result<AuthorizerChain> chain_from_file(base::Loop& loop, const EgressProxy& proxy,
+                                              const std::string& text) {
     files::AuthorizationConfiguration file;
     TRY_VOID(parse_config(text, config_versions("AuthorizationConfiguration"), &file));
     kinds::FieldErrors errors;
@@ -90,7 +91,7 @@ base::Result<AuthorizerChain> chain_from_file(base::Loop& loop, const std::strin
         const Place at = list[i] / "webhook";
         if (add_step(entry.type(), list[i] / "type", &chain))
             chain.back().webhook =
-                open_authorizer(loop, read_webhook_options(entry, at),
+                open_authorizer(loop, proxy, read_webhook_options(entry, at),
                                 entry.webhook().connectioninfo().kubeconfigfile(),
                                 at / "connectionInfo" / "kubeConfigFile");
         else if (entry.has_webhook())
@@ -100,7 +101,7 @@ base::Result<AuthorizerChain> chain_from_file(base::Loop& loop, const std::strin
     return chain;
 }
 
-base::Result<AuthorizerChain> chain_from_flags(base::Loop& loop,
+base::Result<AuthorizerChain> chain_from_flags(base::Loop& loop, const EgressProxy& proxy,
                                                const AuthorizationOptions& flags) {
     kinds::FieldErrors errors;
     const Place kubeconfig("--authorization-webhook-config-file", &errors);
@@ -108,7 +109,7 @@ base::Result<AuthorizerChain> chain_from_flags(base::Loop& loop,
     for (const auto& mode : flags.modes)
         if (add_step(mode, Place("--authorization-mode", &errors), &chain))
             chain.back().webhook = open_authorizer(
-                loop,
+                loop, proxy,
                 {"default", flags.webhook_version, flags.authorized_ttl, flags.unauthorized_ttl},
                 flags.webhook_kubeconfig, kubeconfig);
     if (!flags.webhook_kubeconfig.empty() && std::ranges::count(flags.modes, "Webhook") == 0)
@@ -120,18 +121,19 @@ base::Result<AuthorizerChain> chain_from_flags(base::Loop& loop,
 }  // namespace
 
 base::Status configure_authorizer(base::Loop& loop, const AuthorizationOptions& options,
-                                  Authorizer& authorizer, ReloadedFile& file) {
+                                  const EgressProxy& proxy, Authorizer& authorizer,
+                                  ReloadedFile& file) {
     if (options.config_file.empty()) {
-        TRY(auto chain, chain_from_flags(loop, options));
+        TRY(auto chain, chain_from_flags(loop, proxy, options));
         if (!chain.empty()) authorizer.set_chain(std::move(chain));
         return {};
     }
     if (options != AuthorizationOptions{.config_file = options.config_file})
         return base::invalid_argument(
             "--authorization-config excludes --authorization-mode and --authorization-webhook-*");
-    auto apply = [&loop, &authorizer,
+    auto apply = [&loop, &authorizer, proxy,
                   is_reload = false](const std::string& text) mutable -> base::Status {
-        TRY(auto chain, chain_from_file(loop, text));
+        TRY(auto chain, chain_from_file(loop, proxy, text));
         for (const auto type : {StepType::kNode, StepType::kRbac, StepType::kAlwaysAllow})
             if (is_reload && authorizer.has(type) !=
                                  (std::ranges::count(chain, type, &AuthorizerStep::type) > 0))
@@ -142,6 +144,11 @@ base::Status configure_authorizer(base::Loop& loop, const AuthorizationOptions& 
         return {};
     };
     return file.follow(options.config_file, apply);
+}
+
+base::Status check_authorization_config(base::Loop& loop, const std::string& text) {
+    TRY_VOID(chain_from_file(loop, nullptr, text));
+    return {};
 }
 
 }  // namespace apiserver

@@ -4,12 +4,16 @@
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/auth/options.h"
 #include "apiserver/config/config_file.h"
+#include "apiserver/external/egress.h"
 
 namespace apiserver {
 
 // Sets the chain of `authorizer`, now and whenever `file` changes. Errors name the flag and the
 // field. `loop` and `authorizer` outlive `file`.
 base::Status configure_authorizer(base::Loop& loop, const AuthorizationOptions& options,
-                                  Authorizer& authorizer, ReloadedFile& file);
+                                  const EgressProxy& proxy, Authorizer& authorizer,
+                                  ReloadedFile& file);
+// Validates an AuthorizationConfiguration and the kubeconfigs that it names.
+base::Status check_authorization_config(base::Loop& loop, const std::string& text);
 
 }  // namespace apiserver

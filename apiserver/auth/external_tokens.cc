@@ -94,9 +94,11 @@ ExternalTokens::ExternalTokens(base::Loop& loop, const AuthenticationOptions& op
       timer_(loop),
       tasks_(loop) {}
 
-base::Status ExternalTokens::start() {
+base::Status ExternalTokens::start(const Egress& egress) {
+    egress_ = egress;
     if (!options_.webhook_kubeconfig.empty()) {
-        auto webhook = WebhookClient::open(loop_, options_.webhook_kubeconfig);
+        auto webhook =
+            WebhookClient::open(loop_, options_.webhook_kubeconfig, egress.control_plane);
         if (!webhook)
             return webhook.error().with_context("--authentication-token-webhook-config-file");
         webhook_ = std::move(*webhook);
@@ -119,13 +121,19 @@ base::Status ExternalTokens::apply(AuthenticationConfig config) {
     const auto text = [](const auto& section) { return section ? api::to_json(*section) : ""; };
     if (generation_ > 0 && text(config.anonymous) != text(anonymous_))
         return base::invalid_argument("anonymous: a change requires a restart");
+    for (const ClaimRules& rules : config.issuers)
+        if (const auto& type = rules.issuer().egressselectortype();
+            !type.empty() && !egress_.names.contains(type))
+            return base::invalid_argument(
+                "issuer.egressSelectorType: --egress-selector-config-file does not define " + type);
     const auto previous = std::exchange(issuers_, {});
     for (ClaimRules& rules : config.issuers) {
         const files::Issuer issuer = rules.issuer();
         const auto old = previous.find(issuer.url());
         auto keys = old != previous.end() && old->second->keys->serves(issuer)
                         ? old->second->keys
-                        : std::make_shared<IssuerKeys>(loop_, issuer);
+                        : std::make_shared<IssuerKeys>(loop_, issuer,
+                                                       egress_.named(issuer.egressselectortype()));
         issuers_[issuer.url()] =
             std::make_shared<Issuer>(Issuer{std::move(rules), std::move(keys)});
     }

@@ -21,7 +21,7 @@ class ExternalTokens {
                    bool reports);
 
     // Reads the files. Errors name the flag. An issuer that is down is no error.
-    base::Status start();
+    base::Status start(const Egress& egress);
     // Fails the calls in progress.
     void close();
     // After close(), and before destruction.
@@ -51,6 +51,7 @@ class ExternalTokens {
     base::Loop& loop_;
     const AuthenticationOptions& options_;
     const TokenSettings& own_;
+    Egress egress_;
     std::map<std::string, std::shared_ptr<const Issuer>> issuers_;  // by URL
     std::vector<std::string> algorithms_;
     std::optional<files::Anonymous> anonymous_;

@@ -75,6 +75,7 @@ std::string string_member(const boost::json::value& object, std::string_view nam
 
 bool IssuerKeys::serves(const files::Issuer& issuer) const {
     return issuer.url() == issuer_.url() && issuer.discoveryurl() == issuer_.discoveryurl() &&
+           issuer.egressselectortype() == issuer_.egressselectortype() &&
            issuer.certificateauthority() == issuer_.certificateauthority();
 }
 
@@ -140,6 +141,7 @@ base::Task<boost::json::value> IssuerKeys::get_json(std::string url) {
             net::ClientOptions options;
             CO_TRY(options.endpoint, net::Endpoint::parse(origin));
             options.tls.emplace().ca.pem = issuer_.certificateauthority();
+            options.proxy = proxy_;
             options.protocol = net::Protocol::kHttp1;
             options.max_response_bytes = 1 << 20;
             client_ = std::make_unique<net::HttpClient>(loop_, std::move(options));

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "apiserver/config/files.pb.h"
+#include "apiserver/external/egress.h"
 #include "apiserver/external/single_flight.h"
 #include "base/clock.h"
 #include "base/jws.h"
@@ -21,7 +22,8 @@ std::string string_member(const boost::json::value& object, std::string_view nam
 
 class IssuerKeys {
   public:
-    IssuerKeys(base::Loop& loop, files::Issuer issuer) : loop_(loop), issuer_(std::move(issuer)) {}
+    IssuerKeys(base::Loop& loop, files::Issuer issuer, EgressProxy proxy)
+        : loop_(loop), issuer_(std::move(issuer)), proxy_(std::move(proxy)) {}
 
     // Whether `issuer` gets its keys from the same place.
     bool serves(const files::Issuer& issuer) const;
@@ -47,6 +49,7 @@ class IssuerKeys {
 
     base::Loop& loop_;
     const files::Issuer issuer_;
+    const EgressProxy proxy_;
     std::vector<Key> keys_;
     SingleFlight<void> fetches_;
     std::unique_ptr<net::HttpClient> client_;  // for `origin_`

@@ -16,6 +16,7 @@ namespace apiserver {
 class Converter {
   public:
     explicit Converter(CacheSet& caches) : calls_(caches, "kube-apiserver") {}
+    WebhookCalls& calls() { return calls_; }
 
     // The objects as `resource` has them, in their order.
     base::Task<std::vector<CachedPtr>> show(std::vector<CachedPtr> objects,

@@ -10,6 +10,7 @@
 #include "api/codec/yaml.h"
 #include "api/status.h"
 #include "apiserver/flow/phase.h"
+#include "apiserver/flow/ticket.h"
 #include "apiserver/http/answer.h"
 #include "apiserver/http/partial_metadata.h"
 #include "apiserver/http/pretty.h"
@@ -36,6 +37,12 @@ WriteContext RequestContext::write_context() {
 
 namespace {
 
+void send_audited(RequestContext& context, net::Response response) {
+    if (context.trail && context.trail->is_blocking() && !context.ticket->has_timed_out())
+        return context.trail->hold(std::move(response));
+    context.exchange->respond(std::move(response));
+}
+
 void respond(RequestContext& context, int status, std::string_view content_type,
              net::SharedBytes body) {
     if (context.exchange->started()) return;
@@ -43,7 +50,7 @@ void respond(RequestContext& context, int status, std::string_view content_type,
     response.status = status;
     response.headers = headers_of(context, content_type);
     response.body = std::move(body);
-    context.exchange->respond(std::move(response));
+    send_audited(context, std::move(response));
 }
 
 }  // namespace
@@ -151,7 +158,7 @@ void respond_error(RequestContext& context, const base::Error& error) {
         net::share(plain.format == Format::kProtobuf ? api::encode_envelope(type, status)
                    : plain.format == Format::kYaml   ? api::to_yaml(api::to_value(status, type))
                                                      : api::to_json(status, type) + "\n");
-    context.exchange->respond(std::move(response));
+    send_audited(context, std::move(response));
 }
 
 namespace {

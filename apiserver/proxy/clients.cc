@@ -26,6 +26,7 @@ std::shared_ptr<net::HttpClient> ProxyClients::find(const net::Endpoint& endpoin
     net::ClientOptions options;
     options.endpoint = endpoint;
     options.tls = tls;
+    options.proxy = proxy_;
     // A stream has a connection to itself: HTTP/2 would let only so many follow logs at a time.
     options.protocol = net::Protocol::kHttp1;
     options.max_connections = kMostConnections;

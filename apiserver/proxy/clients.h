@@ -7,13 +7,14 @@
 #include <optional>
 #include <string>
 
+#include "apiserver/external/egress.h"
 #include "net/client.h"
 
 namespace apiserver {
 
 class ProxyClients {
   public:
-    explicit ProxyClients(base::Loop& loop) : loop_(loop) {}
+    ProxyClients(base::Loop& loop, EgressProxy proxy) : loop_(loop), proxy_(std::move(proxy)) {}
 
     // Whoever calls holds it until the answer is through. Without `tls`: in clear text.
     std::shared_ptr<net::HttpClient> find(const net::Endpoint& endpoint,
@@ -26,6 +27,7 @@ class ProxyClients {
     static constexpr std::size_t kMostIdle = 1024;
 
     base::Loop& loop_;
+    const EgressProxy proxy_;
     std::map<std::string, std::shared_ptr<net::HttpClient>> clients_;
     bool closed_ = false;
 };

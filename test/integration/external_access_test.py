@@ -33,6 +33,8 @@ class Hooks(Json):
             return self.say({}, 500)
         received[path].append(body)
         spec = body.get("spec", {})
+        if path == "/audit" and "stall=" + body["items"][0]["stage"] in body["items"][0]["requestURI"]:
+            threading.Event().wait(60)
         if path == "/token":
             if spec["token"] == "slow":
                 released.wait(60)
@@ -229,9 +231,9 @@ def controllers_in_the_same_process_go_through_the_chain():
     cluster.close()
 
 
-def audit_flags(*settings):
+def audit_flags(*settings, omit=("RequestReceived",)):
     rules = [{"level": "Request", "resources": [{"resources": ["configmaps"]}], "namespaces": ["default"]}]
-    policy = write("policy.yaml", config("Policy", "audit.k8s.io/v1", omitStages=["RequestReceived"], rules=rules))
+    policy = write("policy.yaml", config("Policy", "audit.k8s.io/v1", omitStages=omit, rules=rules))
     received["/audit"].clear()
     return [
         f"--audit-policy-file={policy}",
@@ -266,6 +268,26 @@ def audit_events_are_batched_retried_and_flushed():
     for _ in range(10):
         api.expect(200, "GET", MAPS)
     eventually("lost events are counted", lambda: 'apiserver_audit_error_total{plugin="webhook"} 7' in api.metrics())
+
+
+def requests_wait_for_a_blocking_audit_webhook():
+    for mode, status in (("blocking", 201), ("blocking-strict", 500)):
+        api.configure(*audit_flags("mode=" + mode, "initial-backoff=1ms", omit=()))
+        received["/audit"].clear()  # what the previous server has flushed
+        failures["/audit"] = 2
+        api.expect(404, "GET", f"{MAPS}/{mode}")
+        equal([event["stage"] for event in audit_events()], ["RequestReceived", "ResponseComplete"])
+        equal(audit_events()[1]["responseStatus"]["code"], 404)
+        failures["/audit"] = 5
+        api.expect(status, "POST", MAPS, {"metadata": {"name": mode}})
+        api.expect(200 if status == 201 else 404, "GET", f"{MAPS}/{mode}")
+    contains(api.metrics(), "apiserver_audit_requests_rejected_total 1")
+    api.expect(504, "DELETE", MAPS + "/blocking?timeout=1s&stall=RequestReceived")
+    api.expect(504, "GET", MAPS + "/blocking?timeout=1s&stall=ResponseComplete")
+    api.expect(200, "DELETE", MAPS + "/blocking")
+    # The next restart has to end this request.
+    threading.Thread(target=api.new_connection().get, args=[MAPS + "?stall=RequestReceived&last"], daemon=True).start()
+    eventually("it waits", lambda: "&last" in str(audit_events()))
 
 
 def impersonation_can_be_constrained():
@@ -324,7 +346,7 @@ def errors_name_the_flag():
     api.rejects("matchConditions[0].expression", chain_flag(matchConditions=[{"expression": "request.usr == ''"}]))
     api.rejects("--authentication-token-webhook-config-file", TOKENS + ".missing")
     api.rejects("--audit-webhook-config-file", audit_flags()[0], "--audit-webhook-config-file=" + PROXY[0])
-    api.rejects("--audit-webhook-mode", "--audit-webhook-mode=blocking-strict")
+    api.rejects("--audit-webhook-mode", "--audit-webhook-mode=strict")
 
 
 main(
@@ -337,6 +359,7 @@ main(
         failure_policies_and_match_conditions_are_reloaded,
         controllers_in_the_same_process_go_through_the_chain,
         audit_events_are_batched_retried_and_flushed,
+        requests_wait_for_a_blocking_audit_webhook,
         impersonation_can_be_constrained,
         always_allow_turns_anonymous_access_off,
         errors_name_the_flag,

@@ -52,7 +52,7 @@ TALOS = (
     --encryption-provider-config=encryption.yaml --audit-policy-file=audit.yaml --audit-log-path=audit.log
     --audit-log-maxage=30 --audit-log-maxbackup=10 --audit-log-maxsize=100 --profiling=false""",
     f"""{CONTROLLERS} {ONE_SIGNER} --controllers=*,tokencleaner --configure-cloud-routes=false --profiling=false
-    --tls-min-version=VersionTLS13""",
+    --tls-min-version=VersionTLS13 --terminated-pod-gc-threshold=100 --use-service-account-credentials=true""",
     f"""{SCHEDULER} --config=scheduler.yaml --authentication-tolerate-lookup-failure=false --leader-elect=true
     --profiling=false --tls-min-version=VersionTLS13""",
 )
@@ -68,11 +68,10 @@ KOPS = (
     --flex-volume-plugin-dir=plugins""",
     f"{SCHEDULER} {OWN_CERTIFICATE} --config=scheduler.yaml --leader-elect=true --v=2",
 )
-# With --egress-selector-mode=disabled.
 K3S = (
     f"""{API} {NODES} --authorization-mode=Node,RBAC --anonymous-auth=false --api-audiences=k3s --cert-dir=certs
     --kubelet-certificate-authority=server-ca.crt --profiling=false --service-node-port-range=30000-32767
-    --storage-backend=etcd3""",
+    --storage-backend=etcd3 --enable-aggregator-routing=true --egress-selector-config-file=egress.yaml""",
     f"""{CONTROLLERS} {OWN_CERTIFICATE} --controllers=*,tokencleaner,-service,-route,-cloud-node-lifecycle
     --configure-cloud-routes=false --leader-elect=false --profiling=false
     --cluster-signing-kube-apiserver-client-cert-file=ca.crt --cluster-signing-kube-apiserver-client-key-file=ca.key
@@ -87,6 +86,16 @@ FILES = {
     "scheduler.yaml": """apiVersion: kubescheduler.config.k8s.io/v1
 kind: KubeSchedulerConfiguration
 clientConnection: {kubeconfig: admin.conf}""",
+    "egress.yaml": """apiVersion: apiserver.k8s.io/v1beta1
+kind: EgressSelectorConfiguration
+egressSelections:
+- name: cluster
+  connection:
+    proxyProtocol: HTTPConnect
+    transport:
+      tcp:
+        url: https://127.0.0.1:6443
+        tlsConfig: {caBundle: server-ca.crt, clientKey: admin.key, clientCert: admin.crt}""",
     "audit.yaml": "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}",
     "admission.yaml": f"""{CONFIG} AdmissionConfiguration
 plugins:

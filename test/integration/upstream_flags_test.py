@@ -145,7 +145,6 @@ def values_are_translated_as_upstream_parses_them():
 def what_is_missing_is_never_ignored():
     for flag in (
         "tls-sni-cert-key=a,b",
-        "egress-selector-config-file=f",
         "audit-log-mode=blocking-strict",
         "etcd-prefix=/other",
         "etcd-prefix=",

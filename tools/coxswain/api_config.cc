@@ -145,10 +145,10 @@ void add_admission_flags(CLI::App& app, apiserver::AdmissionOptions& c) {
 void add_audit_webhook_flags(CLI::App& app, apiserver::audit::WebhookOptions& c) {
     flag(app, "audit-webhook-config-file", c.kubeconfig,
          "Kubeconfig of a webhook that receives audit events.");
-    app.add_option("--audit-webhook-mode",
-                   "Only batch is supported: no request waits for the webhook.")
-        ->envname(variable_of("audit-webhook-mode"))
-        ->check(CLI::IsMember({"batch"}));
+    flag(app, "audit-webhook-mode", c.mode,
+         "With blocking, requests wait for the webhook. With blocking-strict, they also fail if it "
+         "does not accept their RequestReceived event.")
+        ->check(CLI::IsMember({"batch", "blocking", "blocking-strict"}));
     duration_flag(app, "audit-webhook-initial-backoff", c.initial_backoff,
                   "Delay before the first retry of a batch.", "10s");
     flag(app, "audit-webhook-batch-buffer-size", c.buffer_events,
@@ -264,6 +264,9 @@ void add_access_flags(CLI::App& app, ApiConfig& c) {
     add_front_proxy_flags(app, c.authentication.front_proxy);
     add_authorization_flags(app, c.authorization);
     add_admission_flags(app, c.admission);
+    flag(app, "egress-selector-config-file", c.egress_file,
+         "EgressSelectorConfiguration file with HTTP CONNECT proxies for the connections to nodes, "
+         "pods and webhooks.");
     duration_flag(app, "event-ttl", c.event_ttl,
                   "How long Events are kept after their last change. 0 keeps them.", "1h");
     flag(app, "etcd-cafile", c.etcd_ca,

@@ -33,6 +33,7 @@ struct ApiConfig {
     apiserver::AuthenticationOptions authentication;
     apiserver::AuthorizationOptions authorization;
     apiserver::AdmissionOptions admission;
+    std::string egress_file;
     std::chrono::milliseconds event_ttl = std::chrono::hours(1);
     unsigned workers = 0;  // 0: by the number of cores
     apiserver::audit::Options audit;

@@ -116,6 +116,7 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
         return base::invalid_argument("--tls-cert-file or --cert-file is required");
     options.insecure = config.insecure;
     options.kubelets = kubelet_options(config);
+    TRY(options.egress, apiserver::Egress::read(config.api.egress_file));
     options.audit = config.api.audit;
     options.flow = config.api.flow;
     options.anonymous = config.api.anonymous;

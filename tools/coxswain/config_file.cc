@@ -6,7 +6,10 @@
 #include <algorithm>
 #include <map>
 
+#include "apiserver/config/check_files.h"
+#include "base/file.h"
 #include "hosts/lifecycle/settings.h"
+#include "scheduler/configuration.h"
 #include "tools/coxswain/config.h"
 
 namespace tools {
@@ -124,7 +127,15 @@ base::Status check_server_config_file(const std::string& file) {
     } catch (const CLI::Error& e) {
         return base::invalid_argument(e.what());
     }
-    return {};
+    if (config.standby) return {};
+    if (const std::string& path = config.election.scheduler_config; !path.empty()) {
+        TRY(const std::string text, base::read_file(path));
+        if (const auto read = scheduler::read_configuration(text); !read)
+            return read.error().with_context(path);
+    }
+    const ApiConfig& api = config.api;
+    return apiserver::check_config_files(api.authentication, api.authorization, api.admission,
+                                         api.audit, api.egress_file);
 }
 
 }  // namespace tools

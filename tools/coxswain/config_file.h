@@ -18,7 +18,7 @@ namespace tools {
 void add_config_file_flag(CLI::App& app,
                           std::shared_ptr<hosts::upstream_flags::FlagAdapter> upstream);
 
-// Whether `coxswain server` can read `file`; InvalidArgument with its message.
+// Whether `coxswain server` can read `file`, and the configuration files that it names.
 base::Status check_server_config_file(const std::string& file);
 
 }  // namespace tools

@@ -1,0 +1,19 @@
+#pragma once
+// HTTP CONNECT tunnels. A tunnel ends in a local socket, so that a TLS connection can run inside
+// the TLS connection to the proxy. Loop's thread only. Private to net/.
+
+#include "base/function.h"
+#include "net/transport.h"
+
+namespace net {
+
+using TunnelOpened = base::UniqueFunction<void(base::Result<Transport::Socket>)>;
+
+// Takes over the open connection `proxy`, and requests a tunnel to `target`. Calls `done` once,
+// possibly inside this call, unless `proxy` is aborted first. After an error, the caller aborts
+// `proxy`. Otherwise it closes with the socket.
+void open_tunnel(const std::shared_ptr<Transport>& proxy,
+                 const Transport::Socket::executor_type& executor, const Endpoint& target,
+                 TunnelOpened done);
+
+}  // namespace net
