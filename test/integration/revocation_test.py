@@ -12,11 +12,13 @@ import re
 import signal
 import ssl
 
+from configured_api import certificate
 from harness import COXCTL, contains, equal, eventually, free_port, kubectl, main, run, scratch
 
 root = pathlib.Path(scratch())
 API, STORE = free_port(), free_port()
 PORTS = ("--api-port", API, "--client-port", STORE, "--peer-port", free_port())
+STORE_CA = certificate("datastore-clients")
 SECRETS = "/api/v1/namespaces/default/secrets"
 
 
@@ -42,7 +44,7 @@ class Member:
     def join(self, *kind):
         self.coxctl(*a.coxctl("token", "create", *kind).split()[1:], *self.where)
 
-    def get(self, credentials, path=SECRETS, port=API):
+    def get(self, credentials, path=SECRETS, port=API, body=None):
         """`credentials` is a kubeconfig, a PEM key pair or a token. The client trusts only the first CA."""
         tls, headers = ssl.create_default_context(cafile=root / "first-ca.crt"), {}
         pem = "".join(base64.b64decode(x).decode() for x in re.findall(r"client-\S+-data: (\S+)", credentials))
@@ -52,7 +54,7 @@ class Member:
         else:
             headers["Authorization"] = "Bearer " + credentials.strip()
         connection = http.client.HTTPSConnection(self.address, port, context=tls, timeout=30)
-        connection.request("GET", path, headers=headers)
+        connection.request("POST" if body else "GET", path, body, headers)
         return connection.getresponse()
 
     def responds(self, status, *request):
@@ -84,12 +86,12 @@ def fails(reason, *args):
     contains(output, reason)
 
 
-def ends_before(watch, name):
+def ends_before(watch, name, encoded=None):
     equal(watch.status, 200)
     a.kubectl("create", "secret", "generic", name)
     with contextlib.suppress(ConnectionError, http.client.IncompleteRead, ssl.SSLError):
         for line in watch:
-            equal(name.encode() in line, False, "an event after the revocation")
+            equal((encoded or name).encode() in line, False, "an event after the revocation")
 
 
 def issue(user):
@@ -97,7 +99,15 @@ def issue(user):
 
 
 def tokens_are_listed_and_deleted():
-    a.coxctl("init", *a.where, "--masters=1", "--set", "shutdown-delay-duration: 0s")
+    a.coxctl(
+        "init",
+        *a.where,
+        "--masters=1",
+        "--set",
+        "shutdown-delay-duration: 0s",
+        "--set",
+        "trusted-ca-file: " + STORE_CA[0],
+    )
     (root / "first-ca.crt").write_text(a.read("ca.crt"))
     join, worker = (a.coxctl("token", "create", flag).split() for flag in ("--uses=2", "--node"))
     listed = json.loads(a.coxctl("token", "list", "-o", "json"))["tokens"]
@@ -132,6 +142,24 @@ def one_kubeconfig_is_revoked_with_its_watch():
     b.responds(401, leaked)
     ends_before(watch, "after-ann")
     b.responds(200, other)
+
+
+def a_datastore_client_is_revoked_with_its_watch():
+    def sign(user):
+        new_key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", "-")
+        return run("openssl", "req", *new_key, "-subj", "/CN=" + user, "-CA", STORE_CA[0], "-CAkey", STORE_CA[1])
+
+    leaked, other = sign("backup"), sign("backup")
+    data = base64.b64encode(leaked.encode()).decode()
+    (root / "leaked").write_text(re.sub(r"(client-\S+-data: )\S+", r"\g<1>" + data, issue("backup")))
+    key = base64.b64encode(b"/registry/secrets/default/after-backup").decode()
+    watch = b.get(leaked, "/v3/watch", STORE, json.dumps({"create_request": {"key": key}}))
+    contains(watch.readline().decode(), "created")
+    a.coxctl("revoke", "kubeconfig", "leaked")
+    for member in (a, b, c, standby):
+        member.responds(None, leaked, "/version", STORE)
+        member.responds(200, other, "/version", STORE)
+    ends_before(watch, "after-backup", key)
 
 
 def the_administrator_is_never_locked_out():
@@ -196,6 +224,7 @@ main(
         tokens_are_listed_and_deleted,
         wrong_input_is_rejected,
         one_kubeconfig_is_revoked_with_its_watch,
+        a_datastore_client_is_revoked_with_its_watch,
         the_administrator_is_never_locked_out,
         an_old_ca_is_revoked,
         nothing_on_a_stolen_disk_works,
