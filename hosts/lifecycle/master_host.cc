@@ -398,6 +398,13 @@ base::Status MasterHost::restart() const {
     return run_in_shell("systemctl start --no-block " + unit());
 }
 
+base::Status MasterHost::restart_with(const std::string& config) const {
+    TRY_VOID(has_systemd() ? run_in_shell("systemctl stop " + unit()) : stop());
+    TRY_VOID(base::write_file_atomic(config_file(), config, 0600));
+    if (has_systemd()) return run_in_shell("systemctl start --no-block " + unit());
+    return daemon().start({server_program(), "server", "--config", config_file()});
+}
+
 base::Status MasterHost::start() const {
     if (!has_systemd() && daemon().pid() != 0) return {};
     if (has_systemd() && !has_own_unit()) TRY_VOID(write_unit(server_program()));

@@ -85,6 +85,9 @@ class MasterHost {
     base::Status configure_service() const;
     // Stops and starts one that runs.
     base::Status restart() const;
+    // Stops the process, replaces config.yaml and starts it again, as fast as possible: it checks
+    // nothing, and does not reload systemd, which takes seconds on a node with many containers.
+    base::Status restart_with(const std::string& config) const;
     bool runs() const;
     // Unavailable, with the end of its log, when it has ended or is not ready in time.
     base::Status wait_ready(base::Millis timeout) const;

@@ -198,6 +198,7 @@ class Load:
                 pass
 
     def verify(self):
+        """Returns the longest time between two writes since the last call."""
         count = len(self.times)
         eventually("writes succeed", lambda: len(self.times) > count + 5, 120)
         with self.lock:
@@ -208,6 +209,7 @@ class Load:
             pause = max(b - a for a, b in itertools.pairwise(self.times))
             print(f"# {len(self.times)} writes, none lost; longest pause {pause:.1f} s; {self.lists} lists")
             self.times, self.lists = [time.monotonic()], 0
+        return pause
 
 
 def workload_state():

@@ -100,6 +100,18 @@ def blockers_stop_it_before_any_change():
     ):
         with edited(path, old, new):
             is_rejected(MIGRATE, reason)
+    with edited(MANIFEST, "--allow-privileged=true", "--authentication-config=/etc/encryption/config.yaml"):
+        code, output = nodes[0].run("bash", "-c", CHECK, check=False)
+        equal((code, "AuthenticationConfiguration" in output), (1, True), output)
+    with edited("/etc/kubernetes/manifests/etcd.yaml", "--snapshot-count=", "--max-request-bytes=400"):
+        contains(nodes[0].run("bash", "-c", CHECK), 'max-request-bytes: "400')
+    nodes[0].run("cp", MANIFEST, MANIFEST + ".bak")
+    is_rejected(MIGRATE, ".bak also defines the pod kube-apiserver")
+    nodes[0].run("rm", MANIFEST + ".bak")
+    old_node = "apiVersion: v1\nkind: Node\nmetadata: {name: old}\nstatus: {nodeInfo: {kubeletVersion: v1.31.2}}"
+    kubectl("create", "--validate=false", "-f", "-", stdin=old_node)
+    is_rejected(MIGRATE, "the kubelet of Node old")
+    kubectl("delete", "node", "old")
     key = "/registry/podsecuritypolicy/old"
     etcdctl("put", key, stdin="k8s\0\n\x23\n\x0epolicy/v1beta1\x12\x11PodSecurityPolicy")
     is_rejected(CHECK, "stored as policy/v1beta1 PodSecurityPolicy")

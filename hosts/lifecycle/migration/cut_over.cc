@@ -87,12 +87,12 @@ class CutOver {
     base::Status start_datastore() const {
         TRY(std::string config, base::read_file(host_.config_file()));
         if (has_key(config, "migration-etcd-server")) {
-            TRY_VOID(host_.stop());
             for (const std::string key : {"server", "cafile", "certfile", "keyfile"})
                 config = without_key(config, "migration-etcd-" + key);
-            TRY_VOID(base::write_file_atomic(host_.config_file(), config, 0600));
+            TRY_VOID(host_.restart_with(config));
+        } else {
+            TRY_VOID(host_.start());
         }
-        TRY_VOID(host_.start());
         say("starting the datastore, which needs a quorum of the nodes");
         TRY_VOID(host_.wait_ready(kPodTimeout));
         TRY(const Target store, host_target(host_));
@@ -174,6 +174,7 @@ base::Status move_data(MigratingNode* node, const MasterHost& host) {
     std::error_code ignored;
     if (!fs::exists(host.data_dir() + "/identity", ignored)) TRY_VOID(cut_over.copy_data());
     TRY_VOID(cut_over.start_datastore());
+    TRY_VOID(host.start());  // enables a service that was stopped between two runs
     bind_administrators(host);
     // A node that lags behind needs etcd's quorum for its copy.
     TRY(const Target store, host_target(host));

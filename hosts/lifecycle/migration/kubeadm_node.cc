@@ -189,6 +189,10 @@ base::Result<KubeadmNode> KubeadmNode::read(const StaticPods& pods, const std::s
     out.notes.insert(out.notes.end(), translated.notes.begin(), translated.notes.end());
     for (const auto& [key, setting] : translated.settings)
         if (!is_managed(key)) add_setting(key, setting, &out);
+    // Objects that need etcd's raised limit would otherwise become read-only.
+    if (const auto etcd = pods.read("etcd"))
+        if (const std::string value = etcd->value("max-request-bytes"); !value.empty())
+            out.keyring.settings.push_back("max-request-bytes: " + api::json_quote(value));
     return out;
 }
 
@@ -198,6 +202,15 @@ void KubeadmNode::check_version(const std::string& version) {
         blockers.push_back(
             fmt::format("kube-apiserver has the version {}; Coxswain needs 1.{} to 1.{}", version,
                         ours - kMaxVersionSkew, ours));
+}
+
+void KubeadmNode::check_kubelets() {
+    const int oldest = minor_version(api::kKubernetesVersion) - kMaxVersionSkew;
+    for (const auto& [version, node] : kubelets)
+        if (const int minor = minor_version(version); minor >= 0 && minor < oldest)
+            blockers.push_back(fmt::format(
+                "the kubelet of Node {} has the version {:?}; upgrade it to 1.{} or later", node,
+                version, oldest));
 }
 
 base::Status KubeadmNode::verdict() const {

@@ -1,6 +1,7 @@
 #pragma once
 // What the files of a kubeadm control-plane node mean for Coxswain. Blocking; changes nothing.
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,7 @@ struct KubeadmNode {
     std::vector<std::string> files;      // that the settings name
     std::vector<std::string> notes;
     std::vector<std::string> blockers;
+    std::map<std::string, std::string> kubelets;  // by version, the name of one Node
 
     // Fails if a file is unreadable or the keys do not match. `pki`, if set, replaces the directory
     // of the cluster CA in the manifests.
@@ -28,6 +30,8 @@ struct KubeadmNode {
     void check_version(const std::string& version);
     // Whether the objects belong to this CA, and can be decrypted and decoded.
     base::Status check_objects(ImportSource& source);
+    // The versions of the Nodes that check_objects() has seen.
+    void check_kubelets();
     // FailedPrecondition, in one line, if there are blockers.
     base::Status verdict() const;
 

@@ -32,7 +32,7 @@ base::Status check_server_accepts(const KubeadmNode& node) {
     TRY(const auto file, base::UnnamedFile::open("/tmp"));
     TRY_VOID(base::write_all(file->fd(), text, file->path()));
     if (MasterHost::check_config(fmt::format("/proc/{}/fd/{}", ::getpid(), file->fd()))) return {};
-    return base::invalid_argument("coxswain rejects the value of a flag; see the error above");
+    return base::invalid_argument("coxswain rejects a flag or its file; see the error above");
 }
 
 base::Status check_etcd_members(const MigratingNode& node) {
@@ -72,12 +72,18 @@ base::Status MigratingNode::check_cluster() {
     for (const auto& error : status->errors())
         kubeadm.blockers.push_back("etcd is not healthy: " + error);
     require(check_etcd_members(*this));
+    for (const char* name : {"etcd", kStatelessPods[0], kStatelessPods[1], kStatelessPods[2]})
+        for (const auto& file : pods.copies_of(name))
+            kubeadm.blockers.push_back(fmt::format(
+                "{} also defines the pod {}; move it out of that directory", file, name));
     if (const auto host = plan_host(); require(host))
         require(check_disk_space(host->state(), status->dbsize()));
     require(check_server_accepts(kubeadm));
     const auto source = make_api_source(*session, "/registry/");
     require(check_no_etcd_users(*source));
-    return kubeadm.check_objects(*source);
+    TRY_VOID(kubeadm.check_objects(*source));
+    kubeadm.check_kubelets();
+    return {};
 }
 
 base::Status check_migration(const MigrateOptions& options, bool as_json) {
@@ -87,7 +93,8 @@ base::Status check_migration(const MigrateOptions& options, bool as_json) {
     TRY_VOID(node.check_cluster());
     KubeadmNode& found = node.kubeadm;
     found.notes.push_back(
-        fmt::format("etcd: its flags and its CA. The datastore uses ports {} and {}",
+        fmt::format("etcd: its CA, and its flags except --max-request-bytes. The datastore uses "
+                    "ports {} and {}",
                     options.host.client_port, options.host.peer_port));
     std::vector<std::string> keys;
     for (const char* flag :
@@ -130,6 +137,7 @@ base::Result<hosts::Keyring> adopt_offline(const std::string& snapshot, const st
         return base::invalid_argument(snapshot + " is of a Coxswain cluster; use coxctl restore");
     TRY_VOID(check_no_etcd_users(*source));
     TRY_VOID(node->check_objects(*source));
+    node->check_kubelets();
     TRY_VOID(node->verdict());
     TRY_VOID(check_disk_space(host.state(), fs::file_size(snapshot, ec)));
     for (const auto& file : node->files)

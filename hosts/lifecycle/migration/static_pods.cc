@@ -84,6 +84,19 @@ base::Result<StaticPod> StaticPods::read(const std::string& name) const {
     return out;
 }
 
+std::vector<std::string> StaticPods::copies_of(const std::string& name) const {
+    std::vector<std::string> out;
+    std::error_code ignored;
+    for (const auto& entry : std::filesystem::directory_iterator(folder(true), ignored)) {
+        const std::string file = entry.path().filename();
+        if (file.starts_with('.') || file == name + ".yaml" || !entry.is_regular_file(ignored))
+            continue;
+        const auto pod = api::parse_yaml(base::read_file(entry.path()).value_or(""));
+        if (pod && string_at(*pod, "/metadata/name") == name) out.push_back(entry.path());
+    }
+    return out;
+}
+
 base::Status StaticPods::set_enabled(const std::string& name, bool enabled) const {
     const std::string from = folder(!enabled) + name + ".yaml";
     TRY_VOID(base::make_directories(folder(enabled), 0700));

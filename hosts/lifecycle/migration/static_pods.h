@@ -34,6 +34,9 @@ class StaticPods {
     const std::string& directory() const { return directory_; }
     // Also finds a disabled pod. NotFound or InvalidArgument names the file.
     base::Result<StaticPod> read(const std::string& name) const;
+    // Other files in the kubelet's directory that define this pod, such as backups. The kubelet
+    // runs one of them when the manifest is moved away.
+    std::vector<std::string> copies_of(const std::string& name) const;
     // Moves the manifest into or out of the kubelet's directory, durably. Does nothing if it is
     // already there.
     base::Status set_enabled(const std::string& name, bool enabled) const;

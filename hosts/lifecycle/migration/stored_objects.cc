@@ -7,6 +7,7 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/yaml.h"
+#include "api/proto/core_v1_node.pb.h"
 #include "api/scheme.h"
 #include "base/file.h"
 #include "hosts/lifecycle/host_api.h"
@@ -58,6 +59,13 @@ std::string problem_of(std::string_view value, const std::set<std::string>& pref
         version, kind);
 }
 
+void note_kubelet(std::string_view value, std::map<std::string, std::string>* kubelets) {
+    const auto envelope = api::decode_envelope(value);
+    k8s::io::api::core::v1::Node node;
+    if (envelope && node.ParseFromString(std::string(envelope->raw)))
+        kubelets->emplace(node.status().nodeinfo().kubeletversion(), node.metadata().name());
+}
+
 // The base64 of a PEM certificate.
 std::string_view pem_body(std::string_view pem) {
     pem.remove_prefix(pem.find('\n', pem.find("-----BEGIN")) + 1);
@@ -77,6 +85,7 @@ base::Status KubeadmNode::check_objects(ImportSource& source) {
         for (const auto& kv : page) {
             if (kv.key() == "/registry/configmaps/kube-system/extension-apiserver-authentication")
                 published_cas = kv.value();
+            if (kv.key().starts_with("/registry/minions/")) note_kubelet(kv.value(), &kubelets);
             const std::string problem = problem_of(kv.value(), *prefixes);
             if (!problem.empty() && problems[problem].first++ == 0)
                 problems[problem].second = kv.key();

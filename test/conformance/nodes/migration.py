@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Migrates a cluster from `kubeadm init` and `kubeadm join` under load, and rolls it back: three control-plane nodes
-with real kubelets and containerd, encrypted Secrets, dual-stack Services and a Helm release. Unless etcdutl is
-on the PATH, it builds the etcd that kubeadm expects."""
+with real kubelets and containerd, encrypted Secrets, dual-stack Services, a Helm release and cert-manager. Unless
+etcdutl is on the PATH, it builds the etcd that kubeadm expects."""
 
 import argparse
 import json
@@ -14,14 +14,16 @@ import types
 from real_cluster import BUSYBOX, PAUSE, WAIT, Node, RealCluster
 
 # isort: split
+import cert_manager_parts as cert_manager
 import kubeadm_cluster as cluster
 from harness import SOURCE, contains, equal, eventually, kubectl_env, main, run
 from images import Archive, busybox, layer, with_libraries
-from kubeadm_cluster import DISKS, KUBECONFIG, documented, execute, file_of, kubectl, on_each
+from kubeadm_cluster import DISKS, KUBECONFIG, OWN, documented, execute, file_of, kubectl, on_each
 from programs import QUICKLY, go
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("--pods", type=int, default=0, help="unscheduled pods to store before the second migration")
+parser.add_argument("--max-pause", type=float, default=5, help="seconds for which that migration may pause writes")
 options = parser.parse_args()
 nodes = []
 state = types.SimpleNamespace()
@@ -98,6 +100,37 @@ def pod_token():
     return kubectl("exec", "db-0", "--", "cat", "/var/run/secrets/kubernetes.io/serviceaccount/token")
 
 
+def create_for_cert_manager(kind, name, spec, **how):
+    body = {"apiVersion": "cert-manager.io/v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
+    return kubectl("create", "-n=cert-manager", "--validate=false", "-f", "-", stdin=json.dumps(body), **how)
+
+
+def cert_manager_issues(name):
+    """The same processes validate and issue a new certificate, and have issued no earlier one again."""
+    spec = {"secretName": name, "commonName": name, "issuerRef": {"name": "self"}}
+    contains(create_for_cert_manager("Certificate", name, {**spec, "duration": "1s"}, check=False)[1], "denied")
+    create_for_cert_manager("Certificate", name, spec)
+    kubectl("wait", "-n=cert-manager", "certificate/" + name, "--for=jsonpath={.status.revision}", "--timeout=180s")
+    equal(set(kubectl("get", "certificates", "-A", "-o=jsonpath={.items[*].status.revision}").split()), {"1"})
+    for program in state.programs:
+        program.said()
+
+
+def cert_manager_runs():
+    """From its chart, but beside the load balancer instead of in pods, with the tokens of its service accounts."""
+    api = types.SimpleNamespace(
+        kubeconfig=str(KUBECONFIG),
+        kubectl=kubectl,
+        kubectl_json=lambda *args: json.loads(kubectl(*args, "-o=json")),
+        status=lambda: {"members": [{"api": f"https://{OWN}:6443"}], "ca": str(DISKS / "ca.crt")},
+    )
+    shutil.copy(file_of(nodes[0], "/etc/kubernetes/pki/ca.crt"), DISKS)
+    cert_manager.install(api, "--no-hooks", "--set=replicaCount=0,webhook.replicaCount=0,cainjector.replicaCount=0")
+    state.programs = cert_manager.start(api, OWN)
+    eventually("the webhook responds", lambda: create_for_cert_manager("Issuer", "self", {"selfSigned": {}}), 90, 1)
+    cert_manager_issues("stock")
+
+
 def workloads_run():
     (DISKS / "shop/templates").mkdir(parents=True)
     (DISKS / "shop/Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0}")
@@ -111,8 +144,9 @@ def workloads_run():
 
 
 def nothing_changed(name):
-    state.load.verify()
+    state.pause = state.load.verify()
     cluster.check_controllers(name, BUSYBOX)
+    cert_manager_issues(name)
     equal(cluster.workload_state(), state.workloads)
     cluster.check_token(state.token)
     equal(kubectl("exec", "db-0", "--", "hostname"), "db-0\n")
@@ -154,8 +188,15 @@ def kubelets_return_after_a_revocation():
     equal(cluster.workload_state()[0], state.workloads[0])
 
 
+def the_pause_was_short():
+    equal(state.pause <= options.max_pause, True, f"writes paused for {state.pause:.1f} s")
+
+
+cert_manager.prepare()
 if not shutil.which("etcdutl"):
     os.environ["PATH"] = f"{build_etcd()}:{os.environ['PATH']}"
 cluster.enter()
-TESTS = [kubeadm_creates_the_cluster, workloads_run, it_migrates, it_rolls_back]
-main(cluster.stop_at_failure([*TESTS, it_migrates_again, kubelets_return_after_a_revocation], nodes))
+TESTS = [kubeadm_creates_the_cluster, cert_manager_runs, workloads_run, it_migrates, it_rolls_back]
+main(
+    cluster.stop_at_failure([*TESTS, it_migrates_again, kubelets_return_after_a_revocation, the_pause_was_short], nodes)
+)

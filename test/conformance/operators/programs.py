@@ -97,9 +97,9 @@ class Ended(Exception):
     """A program is not running any more: nothing is worth waiting for."""
 
 
-def lead_here(cluster, namespace, service, port, bundle=None):
+def lead_here(cluster, namespace, service, port, bundle=None, host="localhost"):
     """Webhooks, conversions and APIServices that name a service get to a port of this host, and believe `bundle` there. The service's own pods are hollow."""
-    cluster.kubectl("patch", "service", service, "-n", namespace, "-p", json.dumps({"spec": {"type": "ExternalName", "externalName": "localhost"}}))
+    cluster.kubectl("patch", "service", service, "-n", namespace, "-p", json.dumps({"spec": {"type": "ExternalName", "externalName": host}}))
     for kind in ("mutatingwebhookconfigurations", "validatingwebhookconfigurations", "customresourcedefinitions", "apiservices"):
         for thing in cluster.kubectl_json("get", kind)["items"]:
             if changes := list(changes_of(thing.get("spec", thing), "/spec" if "spec" in thing else "", (namespace, service), port, bundle)):
