@@ -2,6 +2,7 @@
 
 #include "api/proto/core_v1_service.pb.h"
 #include "apiserver/admission/admission.h"
+#include "base/planted_cluster.h"
 
 namespace apiserver {
 
@@ -9,6 +10,7 @@ ServiceIndex::ServiceIndex(CacheSet& caches)
     : CacheIndex(caches, api::resource_of<api::core::Service>()) {}
 
 void ServiceIndex::add(const CachedPtr& service) {
+    if (PLANTED("allocator-trusts-records")) return;
     for (const auto& key : reserved_by(*service->object()))
         users_[key][service->key()] = service;
 }

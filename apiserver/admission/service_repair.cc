@@ -8,6 +8,7 @@
 #include "apiserver/admission/service_index.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/planted_cluster.h"
 
 namespace apiserver {
 namespace {
@@ -92,6 +93,7 @@ void ServiceRepair::plan_leaked(const Records& records, base::SteadyTime now,
 }
 
 base::Task<void> ServiceRepair::repair(base::SteadyTime now) {
+    if (PLANTED("allocator-trusts-records")) co_return base::Status();
     CO_TRY(const Records records, co_await read_records());
     std::vector<Repair> repairs;
     plan_missing(records, &repairs);

@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "base/planted_cluster.h"
 #include "controllers/cache_options.h"
 
 namespace controllers {
@@ -39,7 +40,7 @@ void DynamicInformers::set(const std::vector<const api::ResourceInfo*>& resource
 
 base::Awaitable<void> DynamicInformers::retire(std::shared_ptr<api::Informer> informer) {
     co_await informer->stop();
-    std::erase(retiring_, informer);
+    if (!PLANTED("frozen-crd-cache")) std::erase(retiring_, informer);
 }
 
 base::Awaitable<void> DynamicInformers::stop() {

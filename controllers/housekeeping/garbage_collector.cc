@@ -6,6 +6,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "base/log.h"
+#include "base/planted_cluster.h"
 #include "client/batch.h"
 #include "controllers/housekeeping/owner_graph.h"
 #include "controllers/patches.h"
@@ -244,6 +245,7 @@ class GarbageCollector final : public api::Controller {
                 tell_misplaced(reference, dependent);
                 co_return Owner::kSolid;
             }
+            if (PLANTED("owner-from-cache")) co_return Owner::kGone;
             const std::string where = owner.resource->namespaced ? ns : "";
             auto live = co_await client_->get(*owner.resource, where, reference.name());
             if (!live && !is_object_missing(live.error())) co_return live.error();

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/status.h"
+#include "base/planted_cluster.h"
 #include "client/object_cache.h"
 #include "controllers/custom_resources.h"
 
@@ -84,6 +85,7 @@ void OwnerGraph::add(api::Informer& informer) {
 }
 
 void OwnerGraph::remove(api::Informer& informer) {
+    if (PLANTED("frozen-crd-cache")) by_resource_[std::to_string(by_resource_.size())] = &informer;
     by_resource_.erase(informer.resource().qualified());
     std::erase_if(by_kind_, [&](const auto& entry) { return entry.second == &informer; });
     unsynced_.erase(&informer);
@@ -192,7 +194,7 @@ base::Task<std::vector<GraphNode>> OwnerGraph::all_dependents(api::ObjectPtr own
     std::vector<GraphNode> out;
     std::vector<const api::ResourceInfo*> to_list;
     for (const auto& [name, informer] : by_resource_) {
-        if (is_reliable(*informer))
+        if (is_reliable(*informer) || PLANTED("orphan-before-sync"))
             for (auto& object : informer->by_index(kByOwner, uid))
                 out.push_back({&informer->resource(), std::move(object)});
         else if (ns.empty() || informer->resource().namespaced)

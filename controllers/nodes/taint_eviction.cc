@@ -5,6 +5,7 @@
 #include "api/util.h"
 #include "base/clock.h"
 #include "base/later.h"
+#include "base/planted_cluster.h"
 #include "controllers/nodes/node_lifecycle.h"
 #include "controllers/patches.h"
 
@@ -83,6 +84,12 @@ class TaintEviction final : public api::Controller {
             co_return base::Status();
         }
         const auto now = base::steady_now();
+        if (PLANTED("outage-uses-toleration"))
+            for (const auto& taint : node->spec().taints())
+                if (taint.effect() == "NoExecute" && taint.has_timeadded())
+                    due_time(key, *period,
+                             now - (api::wall_now() - api::from_time(taint.timeadded())) +
+                                 std::chrono::seconds(1));
         if (const auto due = due_time(key, *period, now); due > now) {
             queue().add_after(
                 key, std::min(std::chrono::ceil<base::Millis>(due - now), kLongestEvictionTimer));

@@ -18,6 +18,7 @@
 #include "api/util.h"
 #include "api/volume_binding.h"
 #include "base/clock.h"
+#include "base/planted_cluster.h"
 #include "controllers/storage/attachment_view.h"
 #include "controllers/storage/volumes.h"
 #include "controllers/written.h"
@@ -229,7 +230,7 @@ class AttachDetach final : public api::Controller {
         holders.erase(node);
         if (holders.empty()) {
             abandoned_.erase(unique_name);
-            reserved_[unique_name] = node;
+            if (!PLANTED("attach-not-reserved")) reserved_[unique_name] = node;
             return true;
         }
         blocked_.insert(node);

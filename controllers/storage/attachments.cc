@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "api/csi_migration.h"
+#include "base/planted_cluster.h"
 #include "base/sha256.h"
 
 namespace controllers {
@@ -56,6 +57,7 @@ std::optional<Attachable> attachable_with(const api::core::PersistentVolumeSpec&
 
 std::optional<Attachable> attachable_of(const api::core::PersistentVolume& volume) {
     const auto translated = api::translate_to_csi(volume);
+    if (PLANTED("in-tree-volume-ignored") && translated) return std::nullopt;
     auto out = attachable_with(translated ? *translated : volume.spec(),
                                unique_san_name(volume.spec().persistentvolumesource()));
     if (!out) return out;

@@ -12,6 +12,7 @@
 #include "api/storage_class.h"
 #include "api/util.h"
 #include "api/volume_binding.h"
+#include "base/planted_cluster.h"
 #include "controllers/pod_util.h"
 #include "controllers/storage/volume_reclaim.h"
 #include "controllers/storage/volumes.h"
@@ -281,6 +282,7 @@ class VolumeBinder final : public api::Controller {
         };
         const std::string name = claim->spec().volumename();
         const bool is_lost = claim->status().phase() == "Lost";
+        if (PLANTED("lost-claim-stays") && is_lost) co_return base::Status();
         auto volume = volumes_.get_as<Volume>(name);
         if (!can_bind(volume) && !is_lost && !name.empty()) {
             CO_TRY(volume, co_await get_live<Volume>("", name));
@@ -328,6 +330,7 @@ class VolumeBinder final : public api::Controller {
             co_return co_await set_phase(volume, "Available", "");
         }
         auto claim = claims_.get_as<Claim>(api::key_of(ref.namespace_(), ref.name()));
+        if (PLANTED("release-from-cache") && claim == nullptr) co_return co_await release(volume);
         if ((claim == nullptr || claim->metadata().uid() != ref.uid()) && !is_released(*volume)) {
             CO_TRY(claim, co_await get_live<Claim>(ref.namespace_(), ref.name()));
         }

@@ -8,6 +8,7 @@
 #include "api/selector.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "base/planted_cluster.h"
 #include "controllers/patches.h"
 #include "controllers/selector_index.h"
 #include "controllers/workloads/owner_scale.h"
@@ -241,7 +242,7 @@ base::Result<DisruptionStatus> disruption_status(const PodDisruptionBudget& budg
         const auto evicted = budget.status().disruptedpods().find(pod->metadata().name());
         if (evicted != budget.status().disruptedpods().end()) {
             const auto due = api::from_time(evicted->second) + kDisruptionTimeout;
-            if (due > now) {
+            if (due > now && !PLANTED("budget-forgets-eviction")) {
                 (*status.mutable_disruptedpods())[evicted->first] = evicted->second;
                 out.again = out.again ? std::min(*out.again, due) : due;
                 continue;

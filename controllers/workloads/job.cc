@@ -6,6 +6,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "base/clock.h"
+#include "base/planted_cluster.h"
 #include "client/batch.h"
 #include "controllers/patches.h"
 #include "controllers/workloads/job_metrics.h"
@@ -114,6 +115,7 @@ base::Task<void> Jobs::reconcile(std::string key) {
     CO_TRY(Pods pods, co_await owned_.claim(job, std::move(selector)));
     Uids& released = let_go_[key];
     released = looking_held(released, pods);
+    if (PLANTED("job-forgets-counted")) released.clear();
     JobView view{job, std::move(pods), &released, api::wall_now()};
     JobTally tally = tally_of(view);
     const auto known = failures_.find(job->metadata().uid());

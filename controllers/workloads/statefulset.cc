@@ -6,6 +6,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
+#include "base/planted_cluster.h"
 #include "client/batch.h"
 #include "controllers/patches.h"
 #include "controllers/workloads/owned_pods.h"
@@ -211,6 +212,7 @@ base::Task<void> StatefulSets::repair(StatefulView view) {
 base::Task<void> StatefulSets::repair_one(SetPtr set, PodPtr pod) {
     const auto ordinal = ordinal_of(*set, *pod);
     if (!ordinal) co_return base::Status();
+    if (PLANTED("scale-up-loses-claim") && api::is_deleting(*pod)) co_return base::Status();
     // The PVCs of a terminating pod still follow the policy: the set may have been scaled back up.
     if (auto next = with_identity(*pod, *ordinal); next != nullptr && !api::is_deleting(*pod)) {
         auto patch = patch_with_labels(client_, api::resource_of<Pod>(), *next, {});

@@ -8,6 +8,7 @@
 #include <cmath>
 #include <limits>
 
+#include "base/planted_cluster.h"
 #include "scheduler/configuration.pb.h"
 #include "scheduler/plugins/plugins.h"
 
@@ -297,12 +298,15 @@ class TopologySpread final : public FilterPlugin, public ScorePlugin {
 
     std::string_view name() const override { return "PodTopologySpread"; }
     int default_weight() const override { return 2; }
-    unsigned wakes_on() const override { return Change::kNodes | Change::kPods; }
+    unsigned wakes_on() const override {
+        return PLANTED("spread-null-node") ? ~Change::kVolume : Change::kNodes | Change::kPods;
+    }
 
     bool may_help(const Change& change, const PodInfo& pod, const Cluster& cluster) const override {
         const auto hard = constraints(pod, cluster, kHard);
         if (change.pod == nullptr)
-            return change.old_node != nullptr || change.node == nullptr ||
+            return change.old_node != nullptr ||
+                   (change.node == nullptr && !PLANTED("spread-null-node")) ||
                    std::all_of(hard.begin(), hard.end(), [&](const Constraint& c) {
                        return change.node->labels().contains(c.key);
                    });

@@ -1,0 +1,239 @@
+#include "api/proto/core_v1_replicationcontroller.pb.h"
+#include "api/proto/discovery_v1.pb.h"
+#include "api/selector.h"
+#include "test/cluster_sim/invariants.h"
+
+namespace cluster_sim {
+namespace {
+
+using api::apps::DaemonSet;
+
+class Audit {
+  public:
+    Audit(const State& state, const Faults& faults) : state_(state), faults_(faults) {}
+
+    std::optional<Unsettled> run() {
+        for (const auto& [kind, objects] : state_.kinds())
+            for (const auto& [key, object] : objects) {
+                const auto& meta = api::meta_of(*object);
+                if (meta.ownerreferences().empty() && !meta.has_deletiontimestamp()) continue;
+                subject_ = kind + " " + key;
+                check_deletion(kind, *object);
+            }
+        check_all<Node, Pvc, Pv, ResourceClaim, Pod, ReplicaSet, api::core::ReplicationController,
+                  Deployment, StatefulSet, DaemonSet, Job, Service, PodDisruptionBudget>();
+        return first_;
+    }
+
+  private:
+    template <class T, class... Rest>
+    void check_all() {
+        for (const auto& object : state_.all<T>()) {
+            subject_ = T::descriptor()->name() + " " + api::key_of(*object);
+            if (!api::is_deleting(*object)) check(*object);
+        }
+        if constexpr (sizeof...(Rest) > 0) check_all<Rest...>();
+    }
+
+    void expect(bool holds, const char* rule) {
+        if (!holds && !first_) first_ = {rule, subject_};
+    }
+
+    std::int64_t count_pods(const api::Message& owner, bool (*counts)(const Pod&)) const {
+        return std::ranges::count_if(state_.all<Pod>(&owner),
+                                     [&](const auto& pod) { return counts(*pod); });
+    }
+
+    bool has_dependent(const std::string& uid) const {
+        for (const auto& [kind, objects] : state_.kinds())
+            for (const auto& [key, object] : objects)
+                for (const auto& reference : api::meta_of(*object).ownerreferences())
+                    if (reference.uid() == uid) return true;
+        return false;
+    }
+
+    void check_deletion(const std::string& kind, const api::Message& object) {
+        const auto& meta = api::meta_of(object);
+        if (!api::is_deleting(object)) {
+            // An owner whose kind is not served counts as alive.
+            for (const auto& reference : meta.ownerreferences())
+                expect(state_.owner(reference) || (reference.kind() == "Widget" &&
+                                                   state_.of("CustomResourceDefinition").empty()),
+                       "not-collected");
+            return;
+        }
+        expect(!api::has_finalizer(object, "orphan"), "deletion-stuck");
+        if (api::has_finalizer(object, "foregroundDeletion"))
+            return expect(has_dependent(meta.uid()), "deletion-stuck");
+        // These wait for their users.
+        if (kind == "PersistentVolumeClaim" || kind == "ResourceClaim")
+            return expect(!state_.of("Pod").empty(), "deletion-stuck");
+        if (kind == "PersistentVolume")
+            return expect(api::as<Pv>(object).status().phase() == "Bound", "deletion-stuck");
+        // With backoffLimitPerIndex, a Job keeps a failed pod until it has replaced it.
+        if (const auto* owner = api::controller_of(object); owner && owner->kind() == "Job")
+            if (const auto job = api::as<Job>(state_.owner(*owner));
+                job && job->spec().has_backofflimitperindex())
+                return;
+        expect(kind == "ServiceCIDR" || kind == "VolumeAttributesClass", "deletion-stuck");
+    }
+
+    void check(const Node& node) {
+        expect(has_condition(node, "Ready") && !node.spec().podcidr().empty(), "node-status");
+        for (const auto& taint : node.spec().taints())
+            expect(!taint.key().ends_with("/unreachable") && !taint.key().ends_with("/not-ready"),
+                   "node-status");
+        expect(node.status().volumesattached().empty() ||
+                   std::ranges::any_of(state_.all<Pod>(),
+                                       [&](const auto& pod) {
+                                           return pod->spec().nodename() ==
+                                                      node.metadata().name() &&
+                                                  !pod->spec().volumes().empty();
+                                       }),
+               "not-detached");
+    }
+
+    void check(const Pvc& pvc) {
+        const auto pv = state_.get<Pv>(pvc.spec().volumename());
+        const auto& phase = pvc.status().phase();
+        const bool is_bound = pv && pv->spec().claimref().uid() == pvc.metadata().uid();
+        expect(is_bound == (phase == "Bound"), "claim-phase");
+        expect(phase != "Lost" || !pv || pv->spec().has_claimref(), "claim-phase");
+    }
+
+    void check(const Pv& pv) {
+        const auto pvc = state_.get<Pvc>(pv.spec().claimref().name());
+        expect(pv.status().phase() != "Bound" ||
+                   (pvc && pvc->metadata().uid() == pv.spec().claimref().uid()),
+               "volume-phase");
+    }
+
+    void check(const ResourceClaim& claim) {
+        for (const auto& user : claim.status().reservedfor()) {
+            const auto pod = state_.get<Pod>(user.name());
+            expect(pod && pod->metadata().uid() == user.uid() && !api::is_terminal(*pod),
+                   "device-not-released");
+        }
+    }
+
+    void check(const Pod& pod) {
+        const auto& spec = pod.spec();
+        if (api::is_terminal(pod)) return;
+        if (spec.nodename().empty())
+            return expect(has_condition(pod, "PodScheduled", "False") ||
+                              spec.schedulername() != "default-scheduler" ||
+                              !spec.resourceclaims().empty() || !spec.volumes().empty(),
+                          "not-scheduled");
+        const auto node = state_.get<Node>(spec.nodename());
+        expect(node != nullptr, "pod-without-node");
+        if (node == nullptr) return;
+        for (const auto& taint : node->spec().taints())
+            expect(taint.effect() != "NoExecute" || api::tolerates(spec, taint), "not-evicted");
+        if (pod.status().phase() == "Running") return;
+        // Another node may have it.
+        for (const auto& volume : state_.volumes_of(pod).value_or(std::set<std::string>()))
+            expect(
+                std::ranges::any_of(state_.all<Node>(),
+                                    [&](const auto& any) { return is_attached(*any, volume); }) ||
+                    !state_.of("CSIDriver").empty(),
+                "not-attached");
+    }
+
+    // A ReplicaSet or a ReplicationController.
+    template <class T>
+    void check(const T& set) {
+        const auto active = count_pods(set, is_active);
+        expect(active == set.spec().replicas() || has_condition(set, "ReplicaFailure"), "replicas");
+        expect(set.status().replicas() == active &&
+                   set.status().readyreplicas() == count_pods(set, is_healthy) &&
+                   set.status().observedgeneration() == set.metadata().generation(),
+               "replica-status");
+    }
+
+    void check(const Deployment& deployment) {
+        if (faults_.was_rejected("deployment-controller")) return;
+        const auto& status = deployment.status();
+        int pods = 0;
+        for (const auto& set : state_.all<ReplicaSet>(&deployment))
+            pods += set->status().replicas();
+        expect(status.observedgeneration() == deployment.metadata().generation() &&
+                   status.replicas() == pods,
+               "deployment-status");
+        if (!deployment.spec().paused() && status.unavailablereplicas() == 0)
+            expect(pods == deployment.spec().replicas() && status.updatedreplicas() == pods,
+                   "rollout");
+    }
+
+    void check(const StatefulSet& set) {
+        if (faults_.was_rejected("statefulset-controller")) return;
+        const auto pods = std::ssize(state_.all<Pod>(&set));
+        const auto& status = set.status();
+        expect(
+            status.observedgeneration() == set.metadata().generation() && status.replicas() == pods,
+            "stateful-status");
+        if (set.spec().minreadyseconds() <= 30 && !faults_.had("clock", "", {}))
+            expect(status.availablereplicas() == count_pods(set, is_healthy), "stateful-status");
+        // Another pod may have the name, or use a terminating PVC.
+        if (status.availablereplicas() == pods && pods == std::ssize(state_.of("Pod")) &&
+            set.spec().ordinals().start() < 100)
+            expect(pods == set.spec().replicas(), "stateful-pods");
+    }
+
+    void check(const DaemonSet& set) {
+        if (faults_.was_rejected("daemon-set-controller")) return;
+        const auto& status = set.status();
+        expect(status.observedgeneration() == set.metadata().generation() &&
+                   status.currentnumberscheduled() == status.desirednumberscheduled() &&
+                   count_pods(set, is_active) >= status.desirednumberscheduled(),
+               "daemon-pods");
+    }
+
+    void check(const Job& job) {
+        if (job.spec().has_managedby()) return;
+        const auto active = count_pods(job, is_active);
+        if (has_condition(job, "Complete") || has_condition(job, "Failed")) return;
+        const int most = job.spec().suspend() ? 0 : job.spec().parallelism();
+        expect(job.status().active() == active && active <= most &&
+                   job.status().uncountedterminatedpods().ByteSizeLong() == 0,
+               "job-status");
+        expect(active > 0 || most == 0 || faults_.was_rejected("job-controller"), "job-stalled");
+    }
+
+    void check(const Service& service) {
+        if (service.spec().selector().empty() || service.spec().publishnotreadyaddresses()) return;
+        const auto selector = api::LabelSelector::from_set(service.spec().selector());
+        std::multiset<std::string> ready;
+        for (const auto& pod : state_.all<Pod>())
+            if (is_healthy(*pod) && selector.matches(pod->metadata().labels()))
+                ready.insert(pod->status().podip());
+        std::multiset<std::string> published;
+        for (const auto& slice : state_.all<api::discovery::EndpointSlice>(&service))
+            for (const auto& endpoint : slice->endpoints())
+                if (slice->addresstype() == "IPv4" && endpoint.conditions().ready())
+                    published.insert(endpoint.addresses(0));
+        expect(ready == published && state_.named("Endpoints", service.metadata().name()),
+               "endpoints");
+    }
+
+    void check(const PodDisruptionBudget& budget) {
+        if (budget.status().disruptionsallowed() == 0) return;
+        expect(budget.status().currenthealthy() ==
+                   std::ranges::count_if(
+                       state_.all<Pod>(),
+                       [&](const auto& pod) { return is_healthy(*pod) && selects(budget, *pod); }),
+               "budget-status");
+    }
+
+    const State& state_;
+    const Faults& faults_;
+    std::string subject_;
+    std::optional<Unsettled> first_;
+};
+
+}  // namespace
+
+std::optional<Unsettled> find_unsettled(const State& state, const Faults& faults) {
+    return Audit(state, faults).run();
+}
+
+}  // namespace cluster_sim
