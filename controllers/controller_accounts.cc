@@ -2,6 +2,7 @@
 
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
+#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
@@ -30,6 +31,7 @@ class ControllerAccounts final : public api::Controller {
         auto account = std::make_shared<ServiceAccount>();
         account->mutable_metadata()->set_namespace_("kube-system");
         account->mutable_metadata()->set_name(name);
+        recheck_uncached(queue(), name);
         const auto created = co_await client_->create<ServiceAccount>(std::move(account));
         if (!created && !api::is_already_exists(created.error())) co_return created.error();
         co_return base::Status();

@@ -74,8 +74,17 @@ base::Task<void> PodWriter::bind(PodPtr pod, std::string node) {
     const auto bound =
         co_await client_->create_sub(api::resource_of<Pod>(), m.namespace_(), m.name(),
                                      std::string("binding"), std::move(object));
-    if (!bound) co_return bound.error();
-    co_return base::Status();
+    if (bound) co_return base::Status();
+    if (api::http_status(bound.error()) < 500) co_return bound.error();
+    // It may have succeeded, and after an error the caller gives the pod's room to others.
+    for (base::Millis pause{50};; pause = std::min(pause * 2, base::Millis(5000))) {
+        const auto live = co_await client_->get<Pod>(m.namespace_(), m.name());
+        if (live && (*live)->metadata().uid() == m.uid() && (*live)->spec().nodename() == node)
+            co_return base::Status();
+        if (live || (api::http_status(live.error()) < 500 && api::http_status(live.error()) != 429))
+            co_return bound.error();
+        CO_TRY_VOID(co_await base::sleep_for(pause));
+    }
 }
 
 base::Task<void> PodWriter::nominate(PodPtr pod, std::string node) {

@@ -3,6 +3,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "controllers/own_informer.h"
+#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
@@ -68,6 +69,7 @@ class RootCaPublisher final : public api::Controller {
         if (!found) {
             map->mutable_metadata()->set_namespace_(key);
             map->mutable_metadata()->set_name(kName);
+            recheck_uncached(queue(), key);
             const auto made = co_await client_->create<ConfigMap>(std::move(map));
             if (!made && !api::is_already_exists(made.error())) co_return made.error();
             co_return base::Status();

@@ -2,6 +2,7 @@
 
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
+#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
@@ -32,6 +33,7 @@ class ServiceAccounts final : public api::Controller {
         auto account = std::make_shared<ServiceAccount>();
         account->mutable_metadata()->set_namespace_(key);
         account->mutable_metadata()->set_name("default");
+        recheck_uncached(queue(), key);
         const auto made = co_await client_->create<ServiceAccount>(std::move(account));
         if (!made && !api::is_already_exists(made.error())) co_return made.error();
         co_return base::Status();

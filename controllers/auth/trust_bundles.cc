@@ -7,6 +7,7 @@
 #include "api/util.h"
 #include "base/sha256.h"
 #include "controllers/own_informer.h"
+#include "controllers/uncached.h"
 #include "kinds/pem.h"
 
 namespace controllers {
@@ -66,6 +67,7 @@ class TrustBundlePublisher final : public api::Controller {
             bundle->mutable_metadata()->set_name(name);
             bundle->mutable_spec()->set_signername(kSigner);
             bundle->mutable_spec()->set_trustbundle(anchors);
+            recheck_uncached(queue(), key);
             const auto made = co_await client_->create<ClusterTrustBundle>(std::move(bundle));
             if (!made && !api::is_already_exists(made.error())) co_return made.error();
         } else if (current->spec().trustbundle() != anchors) {

@@ -11,6 +11,7 @@
 #include "controllers/housekeeping/owner_graph.h"
 #include "controllers/patches.h"
 #include "controllers/selector_index.h"
+#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
@@ -257,6 +258,7 @@ class GarbageCollector final : public api::Controller {
                 co_return Owner::kGone;
             }
             owner.object = *live;
+            recheck_uncached(queue(), queue_key(dependent));
         }
         co_return deletes_dependents(*owner.object) ? Owner::kWaiting : Owner::kSolid;
     }

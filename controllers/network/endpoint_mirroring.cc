@@ -8,6 +8,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
+#include "controllers/uncached.h"
 #include "kinds/addresses.h"
 
 namespace controllers {
@@ -215,6 +216,7 @@ class Mirroring final : public api::Controller {
             if (current == nullptr) {
                 CO_TRY_VOID(co_await client_->create<EndpointSlice>(std::move(next)));
                 ++made;
+                recheck_uncached(queue(), api::key_of(*endpoints));
             } else if (!api::equivalent(*next, *current)) {
                 CO_TRY_VOID(co_await client_->update<EndpointSlice>(std::move(next)));
             }

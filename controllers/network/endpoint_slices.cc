@@ -8,6 +8,7 @@
 #include "controllers/network/endpoints.h"
 #include "controllers/network/service_controller.h"
 #include "controllers/network/topology_hints.h"
+#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
@@ -199,6 +200,7 @@ class SliceController final : public ServiceController {
             if (unseen.empty()) break;
             CO_TRY_VOID(co_await base::sleep_for(base::Millis(5)));
         }
+        if (!unseen.empty()) recheck_uncached(queue(), key);
         for (const auto& result : results)
             if (!result) co_return result.error();
         co_return base::Status();

@@ -5,6 +5,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "controllers/network/service_controller.h"
+#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
@@ -40,6 +41,7 @@ class EndpointsController final : public ServiceController {
                 co_return base::Status();
             const auto at = api::split_key(key);
             // The cache of Services may be behind that of Endpoints.
+            recheck_uncached(queue(), key);
             const auto live = co_await client_->get<Service>(at.namespace_name, at.name);
             if (live) co_return base::Status();
             if (!api::is_not_found(live.error())) co_return live.error();
@@ -65,6 +67,7 @@ class EndpointsController final : public ServiceController {
         if (current != nullptr && api::equivalent(*next, *current)) co_return base::Status();
         stamp_trigger_time(key, m);
         if (current == nullptr) {
+            recheck_uncached(queue(), key);
             CO_TRY_VOID(co_await client_->create<Endpoints>(std::move(next)));
         } else {
             CO_TRY(auto written, co_await client_->update<Endpoints>(std::move(next)));

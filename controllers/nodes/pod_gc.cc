@@ -99,7 +99,10 @@ class PodGc final : public api::Controller {
         } else if (!surplus && !node.empty()) {
             if (nodes_.get(node) != nullptr) co_return base::Status();
             const auto asked = co_await client_->get<Node>("", node);
-            if (asked) co_return base::Status();
+            if (asked) {
+                enqueue(*pod);  // the cache may never show this node, nor its deletion
+                co_return base::Status();
+            }
             if (!api::is_not_found(asked.error())) co_return asked.error();
             CO_TRY_VOID(co_await mark_failed(*pod, "PodGC: node no longer exists"));
         } else if (node.empty()) {

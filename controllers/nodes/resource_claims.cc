@@ -9,6 +9,7 @@
 #include "api/util.h"
 #include "controllers/own_writes.h"
 #include "controllers/pod_util.h"
+#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
@@ -162,6 +163,7 @@ class ResourceClaims final : public api::Controller {
             auto there = claims_.get_as<ResourceClaim>(api::key_of(ns, known.name));
             if (there == nullptr) {
                 // The cache may lag; a second claim would replace one that may be in use.
+                recheck_uncached(queue(), kPod + api::key_of(*pod));
                 const auto live = co_await client_->get<ResourceClaim>(ns, known.name);
                 if (!live && !api::is_not_found(live.error())) co_return live.error();
                 if (live) there = *live;
@@ -216,7 +218,7 @@ class ResourceClaims final : public api::Controller {
         auto* consumers = next->mutable_status()->mutable_reservedfor();
         for (int i = consumers->size() - 1; i >= 0; --i) {
             CO_TRY(const bool needs,
-                   co_await needs_it(claim->metadata().namespace_(), consumers->Get(i)));
+                   co_await needs_it(api::key_of(*claim), consumers->Get(i)));
             if (!needs) consumers->DeleteSubrange(i, 1);
         }
         const bool changed = consumers->size() < claim->status().reservedfor_size();
@@ -240,9 +242,10 @@ class ResourceClaims final : public api::Controller {
         co_return base::Status();
     }
 
-    base::Task<bool> needs_it(std::string namespace_name,
+    base::Task<bool> needs_it(std::string claim_key,
                               devices::ResourceClaimConsumerReference consumer) {
         if (!consumer.apigroup().empty() || consumer.resource() != "pods") co_return true;
+        const std::string namespace_name = api::split_key(claim_key).namespace_name;
         auto pod = pods_.get_as<Pod>(api::key_of(namespace_name, consumer.name()));
         if (pod == nullptr || !is_for(consumer, *pod)) {
             // The scheduler may know one that is not in the cache yet.
@@ -250,6 +253,7 @@ class ResourceClaims final : public api::Controller {
             if (!fresh && !api::is_not_found(fresh.error())) co_return fresh.error();
             if (!fresh) co_return false;
             pod = std::move(*fresh);
+            recheck_uncached(queue(), kClaim + claim_key);
         }
         co_return is_for(consumer, *pod) && !is_done(*pod);
     }

@@ -21,6 +21,7 @@
 #include "base/planted_cluster.h"
 #include "controllers/storage/attachment_view.h"
 #include "controllers/storage/volumes.h"
+#include "controllers/uncached.h"
 #include "controllers/written.h"
 
 namespace controllers {
@@ -132,7 +133,29 @@ class AttachDetach final : public api::Controller {
         queue().add_after(node, std::chrono::ceil<base::Millis>(delay));
     }
 
+    // Resolves the node's unconfirmed VolumeAttachments that the cache shows, or that do not exist.
+    base::Awaitable<void> confirm_attachments(std::string node) {
+        const auto pending = unconfirmed_.extract(node);
+        for (const auto& unique_name : pending.mapped()) {
+            if (!view_.holders_of(unique_name).contains(node)) {
+                const auto live =
+                    co_await client_->get<Attachment>("", attachment_name(unique_name, node));
+                if (live || !api::is_not_found(live.error())) {
+                    note_unconfirmed(node, unique_name);
+                    continue;
+                }
+            }
+            drop_reservation(unique_name, node);
+        }
+    }
+
+    void note_unconfirmed(const std::string& node, const std::string& unique_name) {
+        unconfirmed_[node].insert(unique_name);
+        recheck_uncached(queue(), node);
+    }
+
     base::Task<void> reconcile(std::string name) override {
+        if (unconfirmed_.contains(name)) co_await confirm_attachments(name);
         const auto node = api::as<Node>(reported_.newest(nodes_.get(name)));
         if (node == nullptr) reported_.forget(name);
         const Plan plan = make_plan(name, node.get());
@@ -168,7 +191,8 @@ class AttachDetach final : public api::Controller {
             const bool is_wanted = plan.demand.volumes.contains(unique_name);
             if (is_wanted || attached.contains(unique_name))
                 states_[name][unique_name] = std::move(state);
-            if (!is_wanted || view_.holders_of(unique_name).contains(name))
+            if ((!is_wanted && !attached.contains(unique_name)) ||
+                view_.holders_of(unique_name).contains(name))
                 drop_reservation(unique_name, name);
         }
         for (const auto& [unique_name, attachment] : attached)
@@ -250,6 +274,7 @@ class AttachDetach final : public api::Controller {
     void drop_reservation(const std::string& unique_name, const std::string& node) {
         const auto it = reserved_.find(unique_name);
         if (it == reserved_.end() || it->second != node) return;
+        if (unconfirmed_.contains(node) && unconfirmed_.at(node).contains(unique_name)) return;
         reserved_.erase(it);
         wake(std::exchange(blocked_, {}));
     }
@@ -281,6 +306,7 @@ class AttachDetach final : public api::Controller {
 
     base::Task<void> attach(std::string node, VolumeDemand::Wanted wanted) {
         auto attachment = attachment_of(wanted.volume, node);
+        note_unconfirmed(node, wanted.volume.unique_name);
         const auto made = co_await client_->create<Attachment>(std::move(attachment));
         if (made || api::is_already_exists(made.error())) co_return base::Status();
         warn_failed(wanted, made.error().message);
@@ -345,6 +371,9 @@ class AttachDetach final : public api::Controller {
     std::map<std::string, States> states_;  // by node; none is empty
     // The node that gets an unshared volume, until the caches show that or no pod wants it there.
     std::map<std::string, std::string> reserved_;
+    // By node: the volumes whose VolumeAttachment may exist without being in the cache. They stay
+    // reserved, even if no pod wants them.
+    std::map<std::string, std::set<std::string>> unconfirmed_;
     std::map<std::string, Abandoned> abandoned_;  // by unique name
     std::set<std::string> blocked_;               // nodes that wait for another node's volume
 };

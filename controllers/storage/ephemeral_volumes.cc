@@ -7,6 +7,7 @@
 #include "api/util.h"
 #include "api/volume_binding.h"
 #include "controllers/storage/volumes.h"
+#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
@@ -78,6 +79,7 @@ class EphemeralVolumes final : public api::Controller {
         claim->mutable_metadata()->set_name(name);
         claim->mutable_metadata()->set_namespace_(ns);
         *claim->mutable_metadata()->add_ownerreferences() = api::controller_ref(*pod);
+        recheck_uncached(queue(), api::key_of(*pod));
         const auto made = co_await client_->create<Claim>(std::move(claim));
         if (!made && !api::is_already_exists(made.error()))
             co_return made.error().with_context("create PVC " + name);

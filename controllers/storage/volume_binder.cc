@@ -16,6 +16,7 @@
 #include "controllers/pod_util.h"
 #include "controllers/storage/volume_reclaim.h"
 #include "controllers/storage/volumes.h"
+#include "controllers/uncached.h"
 #include "controllers/written.h"
 #include "kinds/default_class.h"
 
@@ -285,6 +286,7 @@ class VolumeBinder final : public api::Controller {
         if (PLANTED("lost-claim-stays") && is_lost) co_return base::Status();
         auto volume = volumes_.get_as<Volume>(name);
         if (!can_bind(volume) && !is_lost && !name.empty()) {
+            recheck_uncached(queue(), kClaim + api::key_of(*claim));
             CO_TRY(volume, co_await get_live<Volume>("", name));
         }
         if (can_bind(volume)) co_return co_await bind(volume, claim);
@@ -332,6 +334,7 @@ class VolumeBinder final : public api::Controller {
         auto claim = claims_.get_as<Claim>(api::key_of(ref.namespace_(), ref.name()));
         if (PLANTED("release-from-cache") && claim == nullptr) co_return co_await release(volume);
         if ((claim == nullptr || claim->metadata().uid() != ref.uid()) && !is_released(*volume)) {
+            recheck_uncached(queue(), kVolume + name);
             CO_TRY(claim, co_await get_live<Claim>(ref.namespace_(), ref.name()));
         }
         if (claim == nullptr || claim->metadata().uid() != ref.uid())

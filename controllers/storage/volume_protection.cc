@@ -11,6 +11,7 @@
 #include "api/volume_binding.h"
 #include "controllers/storage/attachments.h"
 #include "controllers/storage/volumes.h"
+#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
@@ -176,6 +177,7 @@ class VolumeProtection final : public api::Controller {
         const std::string key = api::key_of(*claim);
         for (const auto& pod : pods_.by_index(kByClaim, key))
             if (blocks_deletion(api::as<Pod>(*pod), *claim)) co_return true;
+        recheck_uncached(queue(), "c|" + key);
         api::ListOptions all;
         CO_TRY(const auto fresh, co_await clients_.claims->list(
                                      api::resource_of<Pod>(), claim->metadata().namespace_(), all));

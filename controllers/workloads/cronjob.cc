@@ -8,6 +8,7 @@
 #include "api/util.h"
 #include "base/later.h"
 #include "base/metrics.h"
+#include "controllers/uncached.h"
 #include "controllers/workloads/cron_plan.h"
 #include "controllers/workloads/job_status.h"
 #include "controllers/written.h"
@@ -165,6 +166,7 @@ base::Task<CronJobStatus> CronJobs::take_stock(CronPtr cron, Jobs jobs) {
         if (std::any_of(jobs.begin(), jobs.end(),
                         [&](const auto& job) { return job->metadata().uid() == reference.uid(); }))
             continue;
+        recheck_uncached(queue(), api::key_of(*cron));
         const auto job = co_await client_->get<Job>(reference.namespace_(), reference.name());
         if (!job && !api::is_not_found(job.error())) co_return job.error();
         if (job && (*job)->metadata().uid() == reference.uid()) continue;

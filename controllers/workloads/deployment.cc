@@ -10,6 +10,7 @@
 #include "controllers/own_writes.h"
 #include "controllers/pod_util.h"
 #include "controllers/selector_index.h"
+#include "controllers/uncached.h"
 #include "controllers/workloads/deployment_status.h"
 #include "controllers/workloads/rollout.h"
 #include "controllers/written.h"
@@ -332,6 +333,7 @@ base::Task<ReplicaSetPtr> Deployments::create_new(DeploymentPtr d, std::int64_t 
         rs->mutable_spec()->set_minreadyseconds(d->spec().minreadyseconds());
     rs->mutable_spec()->set_replicas(replicas);
     annotate_new(*d, revision, false, rs.get());
+    recheck_uncached(queue(), api::key_of(*d));
     auto made = co_await client_->create<ReplicaSet>(rs);
     if (made) {
         own_writes_.note(api::key_of(*d), **made);

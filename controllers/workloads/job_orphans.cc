@@ -1,5 +1,6 @@
 #include "api/status.h"
 #include "controllers/patches.h"
+#include "controllers/uncached.h"
 #include "controllers/workloads/job.h"
 #include "controllers/workloads/job_status.h"
 
@@ -53,6 +54,7 @@ class JobOrphans final : public api::Controller {
         const auto& m = pod->metadata();
         if (const auto* owner = api::controller_of(*pod); owner != nullptr) {
             // The cache may not know a new job yet.
+            recheck_uncached(queue(), key);
             const auto job = co_await client_->get<Job>(m.namespace_(), owner->name());
             if (!job && !api::is_not_found(job.error())) co_return job.error();
             if (job && counts(job->get(), owner->uid())) co_return base::Status();

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "client/batch.h"
 #include "controllers/patches.h"
+#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
@@ -53,7 +54,9 @@ void OwnedPods::forget(const std::string& key) {
 }
 
 bool OwnedPods::settled(const std::string& key) const {
-    return expectations_.satisfied(key, steady_now());
+    if (expectations_.satisfied(key, steady_now())) return true;
+    recheck_uncached(queue_, key);
+    return false;
 }
 
 void OwnedPods::look_soon(const std::string& key, const std::string& owner_uid) {
@@ -164,6 +167,7 @@ base::Awaitable<OwnedPods::Done> OwnedPods::create(std::string key, api::ObjectP
                                                    Make make) {
     Done done;
     expectations_.expect_creations(key, count, steady_now());
+    recheck_uncached(queue_, key);
     int tried = 0;
     for (int size = proven_.erase(key) > 0 ? kProvenBatch : 1; tried < count; size *= 2) {
         std::vector<base::Task<void>> batch;

@@ -157,6 +157,8 @@ base::Task<RevisionPtr> Revisions::create(RevisionWish wish, std::int64_t number
         *m->add_ownerreferences() = api::controller_ref(*wish.owner);
         revision->mutable_data()->set_raw(data);
         revision->set_revision(number);
+        // The garbage collector would delete it, and that would bring the owner here again.
+        if (api::is_deleting(*wish.owner)) co_return RevisionPtr(std::move(revision));
         const std::string name = m->name();
         const auto made = co_await client_->create<ControllerRevision>(std::move(revision));
         if (made) co_return *made;

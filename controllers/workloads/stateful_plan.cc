@@ -52,6 +52,8 @@ class Planner {
 
     StatefulStep plan() {
         if (api::is_deleting(set_)) return {};
+        for (const auto& pod : view_.pods)
+            look_again(*pod);
         const bool ordered = is_ordered(set_);
         const bool scaled =
             ordered ? scale_up_in_order() && scale_down_in_order() : scale_at_once();
@@ -76,6 +78,7 @@ class Planner {
     // When a pod that is ready will have been so for long enough.
     void look_again(const Pod& pod) {
         const auto* ready = pod_condition(pod, "Ready");
+        if (api::is_deleting(pod)) return;
         if (!runs(pod) || works(pod) || !ready->has_lasttransitiontime()) return;
         const WallTime at = api::from_time(ready->lasttransitiontime()) +
                             std::chrono::seconds(std::int64_t{set_.spec().minreadyseconds()} + 1);
@@ -115,7 +118,6 @@ class Planner {
             if (pod->status().phase() == "Pending") step_.waiting.push_back(i);
             if (!runs(*pod) && !api::is_deleting(*pod) && awaits_update(i, *pod))
                 step_.blocks_rollout = pod;
-            look_again(*pod);
             return false;
         }
         return true;
@@ -128,10 +130,7 @@ class Planner {
                                        [this](const auto& e) { return !works(*e.second); });
         const PodPtr& last = condemned_.rbegin()->second;
         if (api::is_deleting(*last)) return false;
-        if (!works(*last) && sick->second != last) {
-            look_again(*last);
-            return false;
-        }
+        if (!works(*last) && sick->second != last) return false;
         remove(last);
         return false;
     }
@@ -161,7 +160,6 @@ class Planner {
             const Pod* pod = replica(i);
             if (pod != nullptr && works(*pod)) continue;
             --budget;
-            if (pod != nullptr) look_again(*pod);
         }
         for (int i = first_ + count_ - 1; i - first_ >= rolling.partition(); --i) {
             const auto it = replicas_.find(i);

@@ -107,6 +107,7 @@ themes:
 
 # Each of these starts a third of the stories.
 background:
+- {fault: (expire|expire|lag), of: $process, kind: KIND, ms: (8000|20000)}
 - {fault: lag, ms: (20000|60000)}
 - {fault: (lose-responses|lose-responses|slow), of: (controllers|scheduler), ms: (10000|30000)}
 
@@ -124,7 +125,8 @@ disturbances:
 - {fault: clock, ms: (-90000|-2000|5000|600000|90000000)}
 - {mutate: (any|KIND)}
 - {(delete|delete|replace): (any|KIND), policy: $policy}
-- {hold: any}
+- {delete: KIND, grace: 0}
+- {hold: (any|KIND)}
 
 rules:
   wait: [0, 0, 3, 10, 100, 1000, 1000, 3000, 3000, 8000, (20000|20000|70000|200000)]

@@ -24,9 +24,12 @@ std::int64_t number_at(const Step& step, std::string_view key, std::int64_t othe
 //     (a|b)       one of the alternatives; the result may be a number, a boolean or null
 //     $rule       that rule, or one of its items if it is a list
 //     NAME        "a" or "b", the same throughout a step
+//     KIND        one of the kinds of the story's themes
 //     key~        a field that half of the stories never set, and the others sometimes
 //     key~theme   a field that is usually set in stories with that theme, and otherwise never
 //     ...         a key whose value is merged into the enclosing object
+//
+// If the grammar has a field `only`, a story without that theme is empty.
 Story generate(const boost::json::value& grammar, std::uint64_t seed);
 
 // Removes steps, and then fields, for as long as `still_fails`.
