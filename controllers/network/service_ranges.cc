@@ -82,7 +82,7 @@ class ServiceRanges final : public api::Controller {
         const auto since = api::wall_now() - api::from_time(range->metadata().deletiontimestamp());
         if (since < grace_) {
             queue().add_after(range->metadata().name(),
-                              std::chrono::duration_cast<base::Millis>(grace_ - since));
+                              std::chrono::ceil<base::Millis>(grace_ - since));
             co_return base::Status();
         }
         auto next = api::copy(*range);

@@ -107,13 +107,14 @@ themes:
 
 # Each of these starts a third of the stories.
 background:
-- {fault: (expire|expire|lag), of: $process, kind: KIND, ms: (8000|20000)}
+- {fault: (expire|expire|lag|unlistable), of: $process, kind: KIND, ms: (8000|20000)}
 - {fault: lag, ms: (20000|60000)}
 - {fault: (lose-responses|lose-responses|slow), of: (controllers|scheduler), ms: (10000|30000)}
 
 # Each story uses some of these.
 disturbances:
 - {fault: crash, of: $process, after_writes: (0|0|1|2|3|5|8), ms: (0|0|3000|40000)}
+- {fault: crash, of: controllers, ms: (8000|20000)}
 - {fault: depose, of: $process, after_writes: (0|1|3)}
 - {fault: expire, of: $process, kind: KIND, ms: $duration}
 - {fault: lag, of: $process, kind: KIND, ms: $duration}

@@ -29,14 +29,17 @@ class Generator {
         json::array disturbances;
         for (auto i = random_.between(1, 4); i > 0; --i)
             disturbances.push_back(one_of(grammar_.at("disturbances").as_array()));
+        // Some invariants are strictest without faults.
+        const bool is_calm = random_.chance(1, 5);
         Story out;
         for (const auto& pattern : grammar_.at("background").as_array())
-            if (random_.chance(1, 3)) out.emplace_back(step(pattern, "a")).erase("wait");
+            if (!is_calm && random_.chance(1, 3))
+                out.emplace_back(step(pattern, "a")).erase("wait");
         for (const auto& theme : themes_)
             for (const auto& pattern : themes.at(theme).at("setup").as_array())
                 out.push_back(step(pattern, "a"));
         for (auto i = random_.between(8, 20); i > 0; --i) {
-            const bool disturbs = random_.chance(1, 3);
+            const bool disturbs = !is_calm && random_.chance(1, 3);
             const auto& pattern =
                 one_of(disturbs ? disturbances : themes.at(one_of(themes_)).at("steps").as_array());
             out.push_back(step(pattern, random_.chance(3, 5) ? "a" : "b"));
