@@ -3,11 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <deque>
 #include <set>
 #include <unordered_map>
 #include <vector>
 
 #include "api/pod.h"
+#include "api/standing_lease.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "base/clock.h"
@@ -41,8 +43,8 @@ struct HollowNodes::Impl {
           queue(loop),
           tasks(loop),
           kubelets(loop, options.kubelets, pods_of_kubelets()),
-          nodes(static_cast<std::size_t>(options.count)) {
-        for (int i = 0; i < options.count; ++i) {
+          nodes(options.adopt ? 0 : static_cast<std::size_t>(options.count)) {
+        for (int i = 0; i < std::ssize(nodes); ++i) {
             nodes[static_cast<std::size_t>(i)].name = options.prefix + std::to_string(i);
             by_name[nodes[static_cast<std::size_t>(i)].name] = i;
         }
@@ -50,6 +52,13 @@ struct HollowNodes::Impl {
             return {api::as<Pod>(pod).spec().nodename()};
         });
         pods.on_change([this](const auto& before, const auto& now) { on_pod(before, now); });
+        if (!options.adopt) return;
+        adopted.emplace(loop, client, api::resource_of<Node>(),
+                        api::InformerOptions{.label_selector = *options.adopt});
+        adopted->on_change([this](const auto& before, const auto& now) {
+            set_up(api::key_of(now != nullptr ? *now : *before),
+                   now != nullptr && api::annotation(*now, kNodeFailed) != "true");
+        });
     }
 
     struct HollowNode {
@@ -58,7 +67,27 @@ struct HollowNodes::Impl {
         api::Ptr<Lease> lease;
         base::SteadyTime renewed{};
         base::SteadyTime reported{};
+        bool up = true;
     };
+
+    void set_up(const std::string& name, bool up) {
+        const auto [entry, is_new] = by_name.emplace(name, static_cast<int>(nodes.size()));
+        if (is_new) nodes.push_back({.name = name, .up = false});
+        HollowNode& node = nodes[static_cast<std::size_t>(entry->second)];
+        if (std::exchange(node.up, up) == up) return;
+        queue.add("node " + std::to_string(entry->second));
+        if (!up) return;
+        node.reported = base::steady_now() - 2 * kStatusPeriod;
+        for (const auto& pod : pods.by_index(kByNode, name))
+            on_pod(pod, pod);
+        if (options.on_node_up) options.on_node_up(name);
+    }
+
+    std::optional<int> number_of(const std::string& node) const {
+        const auto it = by_name.find(node);
+        if (it == by_name.end() || !nodes[static_cast<std::size_t>(it->second)].up) return {};
+        return it->second;
+    }
 
     HollowPods pods_of_kubelets() const {
         HollowPods out;
@@ -76,9 +105,12 @@ struct HollowNodes::Impl {
         std::vector<std::string> names;
         for (const auto& node : nodes)
             names.push_back(node.name);
-        TRY_VOID(kubelets.start(names));
+        if (adopted)
+            adopted->start();
+        else
+            TRY_VOID(kubelets.start(names));
         // Renewals stay as far from each other as they begin.
-        for (int i = 0; i < options.count; ++i)
+        for (int i = 0; i < std::ssize(nodes); ++i)
             queue.add("node " + std::to_string(i));
         for (int i = 0; i < std::min(options.workers, std::max(options.count, 16)); ++i)
             tasks.spawn("hollow nodes", work());
@@ -89,6 +121,7 @@ struct HollowNodes::Impl {
     base::Awaitable<void> stop() {
         queue.shut_down();
         co_await kubelets.stop();
+        if (adopted) co_await adopted->stop();
         co_await pods.stop();
         co_await tasks.stop();
     }
@@ -116,6 +149,9 @@ struct HollowNodes::Impl {
 
     base::Task<void> care_for_node(int index) {
         HollowNode& node = nodes[static_cast<std::size_t>(index)];
+        // The last heartbeat ends a standing Lease.
+        if (!node.up && options.standing_leases) co_return co_await renew(&node);
+        if (!node.up) co_return base::Status();
         const auto now = base::steady_now();
         const bool fresh = node.uid.empty();
         // After a gap others may have written it off.
@@ -127,9 +163,9 @@ struct HollowNodes::Impl {
         auto wait = options.lease_period;
         if (fresh) {
             ++registered;
-            wait = wait * (index + 1) / options.count;
+            wait = wait * (index + 1) / std::ssize(nodes);
         }
-        queue.add_after("node " + std::to_string(index), wait);
+        if (!options.standing_leases) queue.add_after("node " + std::to_string(index), wait);
         co_return base::Status();
     }
 
@@ -150,7 +186,7 @@ struct HollowNodes::Impl {
         if (!knows_families) CO_TRY_VOID(co_await read_families());
         auto found = co_await client->get<Node>("", node->name);
         if (!found) {
-            if (!api::is_not_found(found.error())) co_return found.error();
+            if (adopted || !api::is_not_found(found.error())) co_return found.error();
             auto wanted = std::make_shared<Node>(hollow_node(node->name));
             if (!options.leave_status) {
                 set_node_status(wanted.get(), index, api::wall_now());
@@ -162,9 +198,13 @@ struct HollowNodes::Impl {
         if (node->uid != (*found)->metadata().uid()) node->lease = nullptr;
         if (!options.leave_status) {
             auto next = api::copy(**found);
-            set_node_status(next.get(), index, api::wall_now());
-            kubelets.describe(index, next.get());
-            families.add_ipv6(hollow_node_ip(index), next.get());
+            if (adopted) {
+                set_adopted_status(next.get(), index, api::wall_now());
+            } else {
+                set_node_status(next.get(), index, api::wall_now());
+                kubelets.describe(index, next.get());
+                families.add_ipv6(hollow_node_ip(index), next.get());
+            }
             found = co_await client->update_status<Node>(std::move(next));
             if (!found) co_return found.error();
         }
@@ -173,10 +213,20 @@ struct HollowNodes::Impl {
         co_return base::Status();
     }
 
-    base::Task<void> renew(HollowNode* node) {
+    void fill_lease(const HollowNode& node, Lease* lease) const {
         Node self;
-        self.mutable_metadata()->set_name(node->name);
-        self.mutable_metadata()->set_uid(node->uid);
+        self.mutable_metadata()->set_name(node.name);
+        self.mutable_metadata()->set_uid(node.uid);
+        renew_lease(lease, self, api::wall_now());
+        if (!options.standing_leases) return;
+        auto* m = lease->mutable_metadata();
+        // Nothing would restore a Lease that is collected just as its Node is replaced.
+        m->clear_ownerreferences();
+        m->clear_annotations();
+        if (node.up) (*m->mutable_annotations())[api::kStandingLease] = "true";
+    }
+
+    base::Task<void> renew(HollowNode* node) {
         if (node->lease == nullptr) {
             auto found = co_await client->get<Lease>("kube-node-lease", node->name);
             if (found) {
@@ -185,13 +235,13 @@ struct HollowNodes::Impl {
                 co_return found.error();
             } else {
                 auto first = std::make_shared<Lease>();
-                renew_lease(first.get(), self, api::wall_now());
+                fill_lease(*node, first.get());
                 CO_TRY(node->lease, co_await client->create<Lease>(std::move(first)));
                 co_return base::Status();
             }
         }
         auto next = api::copy(*node->lease);
-        renew_lease(next.get(), self, api::wall_now());
+        fill_lease(*node, next.get());
         auto renewed = co_await client->update<Lease>(std::move(next));
         if (!renewed) {
             node->lease = nullptr;
@@ -201,7 +251,7 @@ struct HollowNodes::Impl {
         co_return base::Status();
     }
 
-    bool is_ours(const Pod& pod) const { return by_name.count(pod.spec().nodename()) != 0; }
+    bool is_ours(const Pod& pod) const { return number_of(pod.spec().nodename()).has_value(); }
     static bool runs(const Pod& pod) {
         if (pod.status().phase() != "Running" || pod.status().podip().empty()) return false;
         for (const auto& condition : pod.status().conditions())
@@ -368,7 +418,8 @@ struct HollowNodes::Impl {
     api::WorkQueue queue;
     base::TaskGroup tasks;
     HollowKubelets kubelets;
-    std::vector<HollowNode> nodes;
+    std::optional<api::Informer> adopted;
+    std::deque<HollowNode> nodes;  // only grows, so references stay valid
     std::unordered_map<std::string, int> by_name;
     std::set<std::string> used_ips;
     IpFamilies families;
@@ -387,6 +438,9 @@ base::Status HollowNodes::start() {
 }
 base::Awaitable<void> HollowNodes::stop() {
     co_await impl_->stop();
+}
+std::optional<int> HollowNodes::number_of(const std::string& node) const {
+    return impl_->number_of(node);
 }
 int HollowNodes::registered() const {
     return impl_->registered;

@@ -3,13 +3,18 @@
 // them to Running by changes of state, and let go of pods that are deleted. One watch and one timer
 // serve all of them. Lives on the given loop; the client belongs to the same loop.
 
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "client/client.h"
 #include "hollow/hollow_kubelet.h"
 
 namespace tools {
+
+// While an adopted Node has this annotation with the value "true", its kubelet does nothing.
+inline constexpr const char* kNodeFailed = "hollow/failed";
 
 struct HollowNodesOptions {
     int count = 1;
@@ -25,6 +30,13 @@ struct HollowNodesOptions {
     // What somebody else makes of them (stages/player.h).
     bool leave_pods = false;
     bool leave_status = false;  // of the nodes
+    // A label selector. If set, no nodes are registered: the existing Nodes that match are played,
+    // with their own capacity and without a kubelet API.
+    std::optional<std::string> adopt;
+    // Called when a node is adopted or recovers. May be empty.
+    std::function<void(const std::string& node)> on_node_up;
+    // Leases are not renewed (api/standing_lease.h). Only in virtual time.
+    bool standing_leases = false;
 };
 
 class HollowNodes {
@@ -39,6 +51,8 @@ class HollowNodes {
     base::Awaitable<void> stop();
     // Nodes that are registered.
     int registered() const;
+    // The number of a node; nullopt if it is not one of these, or has failed.
+    std::optional<int> number_of(const std::string& node) const;
 
   private:
     struct Impl;

@@ -106,6 +106,18 @@ void set_node_status(Node* node, int index, WallTime now) {
     info->set_architecture("amd64");
 }
 
+void set_adopted_status(Node* node, int index, WallTime now) {
+    const api::core::NodeStatus given = node->status();
+    set_node_status(node, index, now);
+    auto* status = node->mutable_status();
+    for (const auto& [name, amount] : given.capacity())
+        (*status->mutable_capacity())[name] = (*status->mutable_allocatable())[name] = amount;
+    for (const auto& [name, amount] : given.allocatable())
+        (*status->mutable_allocatable())[name] = amount;
+    if (!given.addresses().empty()) *status->mutable_addresses() = given.addresses();
+    if (!given.nodeinfo().kubeletversion().empty()) *status->mutable_nodeinfo() = given.nodeinfo();
+}
+
 void renew_lease(api::coordination::Lease* lease, const Node& node, WallTime now) {
     auto* m = lease->mutable_metadata();
     const auto& name = node.metadata().name();

@@ -19,6 +19,8 @@ std::string hollow_pod_ip(std::uint32_t n);
 api::core::Node hollow_node(const std::string& name);
 // 32 CPUs, 256 GiB, 110 pods; all conditions good. Transition times stay where nothing changed.
 void set_node_status(api::core::Node* node, int index, WallTime now);
+// The same, but keeps the amounts, addresses and system information that the Node has.
+void set_adopted_status(api::core::Node* node, int index, WallTime now);
 // On top of what the lease was; made anew when that has no name.
 void renew_lease(api::coordination::Lease* lease, const api::core::Node& node, WallTime now);
 

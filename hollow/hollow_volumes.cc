@@ -1,5 +1,6 @@
 #include "hollow/hollow_volumes.h"
 
+#include "api/proto/core_v1_node.pb.h"
 #include "api/proto/storage_v1.pb.h"
 #include "api/quantity.h"
 #include "api/status.h"
@@ -60,11 +61,22 @@ std::shared_ptr<PersistentVolume> volume_for(const PersistentVolumeClaim& claim)
     return out;
 }
 
+void restrict_to_zone_of(const api::core::Node& node, PersistentVolume* volume) {
+    const std::string key = "topology.kubernetes.io/zone";
+    if (api::label(node, key).empty()) return;
+    auto* required = volume->mutable_spec()->mutable_nodeaffinity()->mutable_required();
+    auto* zone = required->add_nodeselectorterms()->add_matchexpressions();
+    zone->set_key(key);
+    zone->set_operator_("In");
+    zone->add_values(std::string(api::label(node, key)));
+}
+
 }  // namespace
 
-HollowVolumes::HollowVolumes(base::Loop& loop, std::shared_ptr<api::Client> client)
+HollowVolumes::HollowVolumes(base::Loop& loop, std::shared_ptr<api::Client> client, Classes classes)
     : Controller("hollow-volumes", loop, 4),
       client_(std::move(client)),
+      classes_(classes),
       informers_(loop, client_),
       claims_(informers_.of<PersistentVolumeClaim>()),
       volumes_(informers_.of<PersistentVolume>()),
@@ -116,10 +128,18 @@ base::Task<void> HollowVolumes::reconcile(std::string key) {
     if (key.starts_with(kVolume)) co_return co_await end_volume(key.substr(kVolume.size()));
     if (key.starts_with(kAttachment)) co_return co_await attach(key.substr(kAttachment.size()));
     const auto claim = claims_.get_as<PersistentVolumeClaim>(key);
-    if (claim == nullptr || api::is_deleting(*claim) || !says(*claim, kAsked, kProvisioner))
+    if (claim == nullptr || api::is_deleting(*claim)) co_return base::Status();
+    const auto provisioner = api::annotation(*claim, kAsked);
+    if (provisioner.empty() || (provisioner != kProvisioner && classes_ == Classes::kOwn))
         co_return base::Status();
     if (!claim->spec().volumename().empty()) co_return co_await resize(claim);
-    const auto made = co_await client_->create<PersistentVolume>(volume_for(*claim));
+    auto volume = volume_for(*claim);
+    const std::string selected(api::annotation(*claim, "volume.kubernetes.io/selected-node"));
+    if (provisioner != kProvisioner && !selected.empty()) {
+        CO_TRY(const auto node, co_await client_->get<api::core::Node>("", selected));
+        restrict_to_zone_of(*node, volume.get());
+    }
+    const auto made = co_await client_->create<PersistentVolume>(std::move(volume));
     if (!made && !api::is_already_exists(made.error())) co_return made.error();
     co_return base::Status();
 }

@@ -13,7 +13,12 @@ namespace tools {
 
 class HollowVolumes final : public api::Controller {
   public:
-    HollowVolumes(base::Loop& loop, std::shared_ptr<api::Client> client);
+    // kAll also provisions for the StorageClasses of all other drivers, in the zone of the node
+    // that the scheduler has selected.
+    enum class Classes { kOwn, kAll };
+
+    HollowVolumes(base::Loop& loop, std::shared_ptr<api::Client> client,
+                  Classes classes = Classes::kOwn);
 
     void start() override;
     base::Awaitable<void> stop() override;
@@ -27,6 +32,7 @@ class HollowVolumes final : public api::Controller {
     base::Task<void> resize(api::Ptr<api::core::PersistentVolumeClaim> claim);
 
     std::shared_ptr<api::Client> client_;
+    const Classes classes_;
     api::Informers informers_;
     api::Informer& claims_;
     api::Informer& volumes_;

@@ -11,10 +11,10 @@ flags_lib = static_library('flags', joined ? run_command(join, sources, check: t
 sources = files(
   'coxswain/api_role.cc', 'coxswain/certificate_signer.cc', 'coxswain/control_role.cc', 'coxswain/coxswain.cc',
   'coxswain/envtest_programs.cc', 'coxswain/host_role.cc', 'coxswain/role_listener.cc',
-  'coxswain/store_role.cc')
+  'coxswain/simulate_command.cc', 'coxswain/store_role.cc')
 coxswain_exe = executable('coxswain', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   install: true, link_with: [flags_lib, describe_lib],
-  dependencies: [dep_jemalloc, dep_cli, lifecycle_dep, kv_server_dep, kv_host_dep, apiserver_dep, controllers_dep, hollow_nodes_dep])
+  dependencies: [dep_jemalloc, dep_cli, lifecycle_dep, kv_server_dep, kv_host_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])
 
 sources = files(
   'coxctl/admin_commands.cc', 'coxctl/balancer_commands.cc', 'coxctl/cluster_commands.cc', 'coxctl/coxctl.cc', 'coxctl/explain_command.cc',

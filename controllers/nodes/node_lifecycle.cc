@@ -4,10 +4,12 @@
 #include <map>
 
 #include "api/proto/coordination_v1.pb.h"
+#include "api/standing_lease.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "base/clock.h"
 #include "base/metrics.h"
+#include "base/virtual_time.h"
 #include "controllers/patches.h"
 
 namespace controllers {
@@ -129,6 +131,7 @@ class NodeLifecycle final : public api::Controller {
         bool alive = false;
         // Its turn for the NoExecute taint has come; a failed write does not cost it.
         bool has_turn = false;
+        bool has_standing_lease = false;
     };
     struct Tally {
         int nodes = 0;
@@ -145,6 +148,7 @@ class NodeLifecycle final : public api::Controller {
         known->second.lease_version = api::meta_of(lease).resourceversion();
         known->second.seen = base::steady_now();
         known->second.alive = true;
+        if (known->second.has_standing_lease) queue().add(known->first);
     }
 
     // `node` is null when it is gone.
@@ -171,7 +175,8 @@ class NodeLifecycle final : public api::Controller {
                            fmt::format("Node {0} event: Registered Node {0} in Controller", key));
         const bool silent = is_silent(*node);
         const Health health = health_.at(key);
-        queue().add_after(key, time_to_next_check(*node, health));
+        if (!health.has_standing_lease || ready_status(*node) != "True")
+            queue().add_after(key, time_to_next_check(*node, health));
         if (silent && ready_status(*node) != "Unknown") {
             // Our cache of Leases may be what has stalled.
             const auto live = co_await client_->get<Lease>(std::string(kNodeLeases), key);
@@ -260,7 +265,10 @@ class NodeLifecycle final : public api::Controller {
             lease == nullptr ? health.lease_version : api::meta_of(*lease).resourceversion();
         const auto* ready = condition_of(node, "Ready");
         const std::int64_t heartbeat = ready == nullptr ? 0 : ready->lastheartbeattime().seconds();
-        if (fresh || version != health.lease_version || heartbeat != health.heartbeat) {
+        health.has_standing_lease = base::in_virtual_time() && lease != nullptr &&
+                                    !api::annotation(*lease, api::kStandingLease).empty();
+        if (fresh || health.has_standing_lease || version != health.lease_version ||
+            heartbeat != health.heartbeat) {
             health.lease_version = version;
             health.heartbeat = heartbeat;
             health.seen = now;

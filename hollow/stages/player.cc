@@ -93,6 +93,8 @@ StagePlayer::~StagePlayer() = default;
 
 void StagePlayer::follow(const api::ResourceInfo& resource) {
     resources_.push_back(&resource);
+    informers_.of(resource).add_index(
+        "node", [](const api::Message& object) { return std::vector{node_of(object)}; });
     informers_.of(resource).on_change([this, &resource](const auto& before, const auto& now) {
         if (now != nullptr) {
             if (is_played(*now)) queue().add(key_of(resource, *now));
@@ -116,6 +118,12 @@ base::Awaitable<void> StagePlayer::stop() {
     co_await Controller::stop();
     co_await informers_.stop();
     co_await events_.stop();
+}
+
+void StagePlayer::resume(const std::string& node) {
+    for (const auto* resource : resources_)
+        for (const auto& object : informers_.of(*resource).by_index("node", node))
+            queue().add(key_of(*resource, *object));
 }
 
 bool StagePlayer::is_played(const api::Message& object) const {
@@ -143,7 +151,7 @@ base::Task<void> StagePlayer::reconcile(std::string key) {
         return r->plural == std::string_view(key).substr(0, bar);
     });
     const auto object = informers_.of(*resource).get(key.substr(bar + 1));
-    if (object == nullptr) co_return base::Status();
+    if (object == nullptr || !is_played(*object)) co_return base::Status();
     const std::string version = api::meta_of(*object).resourceversion();
     auto scene = scenes_.find(key);
     if (scene == scenes_.end() || scene->second.version != version) {

@@ -29,6 +29,8 @@ class StagePlayer final : public api::Controller {
 
     void start() override;
     base::Awaitable<void> stop() override;
+    // Call it when number_of() begins to know `node`.
+    void resume(const std::string& node);
 
   private:
     class Place;

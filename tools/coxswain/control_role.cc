@@ -1,6 +1,5 @@
 #include "tools/coxswain/control_role.h"
 
-#include <charconv>
 #include <map>
 #include <vector>
 
@@ -11,9 +10,7 @@
 #include "client/http_client.h"
 #include "client/kubeconfig.h"
 #include "controllers/manager.h"
-#include "hollow/hollow_nodes.h"
-#include "hollow/hollow_volumes.h"
-#include "hollow/stages/player.h"
+#include "hollow/hollow_cluster.h"
 #include "hollow/wire/wire_nodes.h"
 #include "hosts/presence.h"
 #include "scheduler/resource_metrics.h"
@@ -183,14 +180,7 @@ struct ControlRole::Impl {
                                   c.wire_concurrency, base::Millis(c.wire_report_ms)}));
             return {};
         }
-        stages::StagePlayerOptions play;
-        for (const auto& file : config.hollow.stages) {
-            TRY(const std::string text, base::read_file(file));
-            auto read = stages::read_stages(text);
-            if (!read) return read.error().with_context(file);
-            if (read->empty()) LOG_WARN("hollow", "--stages {} contains no usable Stage", file);
-            std::move(read->begin(), read->end(), std::back_inserter(play.stages));
-        }
+        TRY(auto stages, read_stage_files(config.hollow.stages));
         HollowNodesOptions options;
         options.count = config.hollow.count;
         options.prefix = config.hollow.node_prefix;
@@ -200,30 +190,12 @@ struct ControlRole::Impl {
         options.kubelets.logs_file = config.hollow.logs_file;
         options.kubelets.exec_file = config.hollow.exec_file;
         options.kubelets.port_forward_to = config.hollow.port_forward_to;
-        for (const auto& stage : play.stages) {
-            options.leave_pods |= stage.resource->kind == "Pod";
-            options.leave_status |= stage.resource->kind == "Node";
-        }
+        if (!config.hollow.adopt.empty()) options.adopt = config.hollow.adopt;
         auto c = clients["hollow-nodes"] =
             member.api != nullptr ? member.api->admin_client("hollow-nodes")
                                   : api::make_http_client(loop, remote_options("hollow-nodes"));
-        nodes = std::make_unique<HollowNodes>(loop, c, std::move(options));
-        TRY_VOID(nodes->start());
-        volumes = std::make_unique<HollowVolumes>(loop, c);
-        volumes->start();
-        if (play.stages.empty()) return {};
-        play.number_of = [prefix = config.hollow.node_prefix,
-                          count = config.hollow.count](const std::string& node) {
-            int number = -1;
-            if (node.starts_with(prefix))
-                std::from_chars(node.data() + prefix.size(), node.data() + node.size(), number);
-            const bool is_ours =
-                number >= 0 && number < count && node == prefix + std::to_string(number);
-            return is_ours ? std::optional(number) : std::nullopt;
-        };
-        player = std::make_unique<stages::StagePlayer>(loop, std::move(c), std::move(play));
-        player->start();
-        return {};
+        nodes = std::make_unique<HollowCluster>(loop, c, std::move(options), std::move(stages));
+        return nodes->start();
     }
 
     base::Result<controllers::ManagerOptions> manager_options() const {
@@ -346,16 +318,12 @@ struct ControlRole::Impl {
         metrics_timer.cancel();
         if (server) co_await server->stop();
         if (wire_nodes) co_await wire_nodes->stop();
-        if (player) co_await player->stop();
-        if (volumes) co_await volumes->stop();
         if (nodes) co_await nodes->stop();
         if (scheduler) co_await scheduler->stop();
         if (manager) co_await manager->stop();
         if (presence) co_await presence->stop();
         server.reset();
         wire_nodes.reset();
-        player.reset();
-        volumes.reset();
         nodes.reset();
         scheduler.reset();
         manager.reset();
@@ -377,10 +345,8 @@ struct ControlRole::Impl {
     std::unique_ptr<ControlRole> scheduler_role;  // beside the controllers, on its own thread
     std::unique_ptr<controllers::Manager> manager;
     std::unique_ptr<scheduler::Scheduler> scheduler;
-    std::unique_ptr<HollowNodes> nodes;
+    std::unique_ptr<HollowCluster> nodes;
     std::unique_ptr<WireNodes> wire_nodes;
-    std::unique_ptr<HollowVolumes> volumes;
-    std::unique_ptr<stages::StagePlayer> player;
     bool started = false;
     bool closing = false;
 };

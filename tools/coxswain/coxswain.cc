@@ -20,6 +20,7 @@
 #include "tools/coxswain/control_role.h"
 #include "tools/coxswain/envtest_programs.h"
 #include "tools/coxswain/host_role.h"
+#include "tools/coxswain/simulate_command.h"
 #include "tools/coxswain/store_role.h"
 #include "tools/describe.h"
 #include "tools/version.h"
@@ -238,6 +239,7 @@ int usage(std::FILE* out) {
                "\n");
     for (const auto& command : kCommands)
         fmt::print(out, "  {:<16} {}\n", command.name, command.help);
+    fmt::print(out, "  {:<16} {}\n", "simulate", tools::kSimulateHelp);
     fmt::print(out, "  {:<16} {}\n", "translate-flags", kTranslateHelp);
     return out == stdout ? 0 : 2;
 }
@@ -250,6 +252,8 @@ int describe_all(int argc, char** argv) {
     Config config;
     for (const auto& command : kCommands)
         tools::add_flags(*app.add_subcommand(command.name, command.help), config, command.groups);
+    simulate::Command simulation;
+    tools::add_flags(*app.add_subcommand("simulate", tools::kSimulateHelp), simulation);
     app.add_subcommand("translate-flags", kTranslateHelp);
     return tools::describe(app, 8, kVersion, argc, argv);
 }
@@ -269,6 +273,7 @@ int main(int argc, char** argv) {
         const auto valid = tools::check_server_config_file(argv[2]);
         return valid ? 0 : fail(valid.error());
     }
+    if (first == "simulate") return tools::run_simulate(argc - 1, argv + 1);
     g_command_line.assign(argv, argv + argc);
     if (first == "translate-flags") {
         const auto text =

@@ -2,6 +2,7 @@
 
 #include <charconv>
 
+#include "api/selector.h"
 #include "hosts/lifecycle/own_address.h"
 #include "tools/coxswain/flag.h"
 #include "tools/coxswain/flag_values.h"
@@ -37,9 +38,16 @@ void add_flags(CLI::App& app, HollowConfig& c) {
     flag(app, "wire-report-ms", c.wire_report_ms,
          "With --wire, the interval between lines of measurements on stdout, in milliseconds.")
         ->check(CLI::Range(10, 3600000));
+    flag(app, "adopt", c.adopt,
+         "Label selector of existing Nodes to simulate, with their own capacity and without a "
+         "kubelet API. The annotation hollow/failed=true makes such a node fail.")
+        ->excludes("--count", "--name-prefix", "--wire", "--kubelet-address", "--logs-file",
+                   "--exec-file", "--port-forward-to");
 }
 
 base::Status check(const HollowConfig& c) {
+    if (const auto selector = api::LabelSelector::parse(c.adopt); !selector)
+        return selector.error().with_context("--adopt");
     if (c.wire && !(c.stages.empty() && c.kubelet_address.empty() && c.logs_file.empty() &&
                     c.exec_file.empty() && c.port_forward_to.empty()))
         return base::invalid_argument(

@@ -1,0 +1,299 @@
+#!/usr/bin/env python3
+"""`coxswain simulate`: its inputs, steps, reports and exit codes."""
+
+import base64
+import contextlib
+import html
+import json
+import os
+import pathlib
+import pty
+import select
+import shutil
+import socket
+import subprocess
+
+from harness import COXSWAIN, SOURCE, Cluster, Skip, contains, equal, eventually, main, run, scratch
+
+EXAMPLES = SOURCE / "examples/simulate"
+OUTAGE = EXAMPLES / "zone-outage/scenario.yaml"
+HERE = pathlib.Path(scratch())
+NODES = {"name": "n", "count": 2, "zones": ["a", "b"], "capacity": {"cpu": 4}}
+WEB = {"kind": "Deployment", "name": "web"}
+PASSWORD = "correct-horse-battery"
+
+
+def write(name, content):
+    path = HERE / name
+    path.parent.mkdir(exist_ok=True)
+    path.write_text(content if isinstance(content, str) else json.dumps(content))
+    return path
+
+
+def simulate(*args, code=0):
+    got, output = run(COXSWAIN, "simulate", *args, check=False, timeout=300)
+    equal(got, code, output[-2000:])
+    return output
+
+
+def runs_of(*args, code=0):
+    return json.loads(simulate(*args, "-o", "json", code=code))["runs"]
+
+
+def play(objects, steps, *flags, **fields):
+    write("objects.json", {"apiVersion": "v1", "kind": "List", "items": objects})
+    scenario = {"duration": "10m", "cluster": "objects.json", "nodes": NODES, "steps": steps, **fields}
+    return runs_of(write("scenario.json", scenario), *flags)[0]
+
+
+def summarizes(result, **wanted):
+    equal({name: result["summary"][name] for name in wanted}, wanted)
+
+
+def manifest(version, kind, name, **fields):
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": name}, **fields}
+
+
+def workload(name, replicas, kind="Deployment", **pod):
+    pod["containers"] = [{"name": "c", "image": "i", "resources": {"requests": {"cpu": "1"}}}]
+    template = {"metadata": {"labels": {"app": name}}, "spec": pod}
+    spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": template}
+    return manifest("apps/v1", kind, name, spec=spec)
+
+
+def widgets(**more):
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    versions = [{"name": v, "served": True, "storage": v == "v1", "schema": schema} for v in ("v1", "v2")]
+    names = {"kind": "Widget", "plural": "widgets"}
+    spec = {"group": "example.com", "scope": "Namespaced", "names": names, "versions": versions, **more}
+    return manifest("apiextensions.k8s.io/v1", "CustomResourceDefinition", "widgets.example.com", spec=spec)
+
+
+def left_out(result):
+    return {name for row in result["leftOut"] for name in row["names"]}
+
+
+def a_zone_outage_evicts_after_the_toleration_and_repeats_exactly():
+    [result] = runs_of(OUTAGE)
+    summarizes(result, evictedPods=16, readyNodes=12)
+    assert result["summary"]["preemptedPods"] >= 8, result["summary"]
+    # The failure, the grace period and the toleration; then one node every 10 s.
+    times = sorted({int(row["at"]) for row in result["disruptions"] if row["reason"] == "DeletionByTaintManager"})
+    equal(times, [410, 420, 430, 440])
+    equal(
+        [row["name"] for row in result["workloads"] if row["wasUnavailable"]], ["default/checkout", "default/reports"]
+    )
+    equal([zone["requested"]["cpu"][100] for zone in result["zones"]], [100, -1, 100])
+    contains(json.dumps(result["waits"][0]["reasons"]), "Insufficient cpu")
+    assert runs_of(OUTAGE, OUTAGE) == [result, result]
+
+    baseline = write("baseline.json", {"version": 1, "runs": [result]})
+    flags = ["--seed", 2, "--baseline", baseline, "--expect", "deployments-available", "--expect", "evictedPods<=16"]
+    text = simulate(OUTAGE, *flags, code=1)
+    contains(text, "FAIL  deployments-available (unavailableDeployments is 2)")
+    contains(text, "PASS  evictedPods<=16")
+    equal((text.count(", trace "), text.count(result["traceHash"])), (2, 1))
+
+
+def an_upgrade_takes_as_long_as_its_tightest_pdb():
+    [result] = runs_of(EXAMPLES / "pool-upgrade/scenario.yaml")
+    summarizes(result, evictedPods=39, readyPods=48, readyNodes=9, violatedPDBs=0, lostPods=0)
+    assert result["steps"][2]["finished"] - result["steps"][2]["started"] > 11 * 30, result["steps"]
+
+
+def bin_packing_leaves_room_for_large_jobs():
+    spread, packed = (one["summary"] for one in runs_of(EXAMPLES / "batch/spread.yaml", EXAMPLES / "batch/pack.yaml"))
+    equal((spread["completedJobs"], packed["completedJobs"]), (120, 120))
+    assert all(packed[name] < spread[name] for name in ("busyNodeHours", "maxWaitSeconds")), (spread, packed)
+
+
+def steps_change_the_cluster():
+    write("gpu.csv", "at,duration,pods,example.com/gpu\r\n5,1m,2,1\r\n")
+    tolerant = {"spec": {"template": {"spec": {"tolerations": [{"key": "gpu", "operator": "Exists"}]}}}}
+    taints = [{"key": "gpu", "effect": "NoSchedule"}]
+    steps = [
+        {"at": "10s", "scale": {**WEB, "replicas": 10}},
+        {"addNodes": {"name": "gpu", "count": 1, "capacity": {"example.com/gpu": 1}, "taints": taints}},
+        {"after": "1m", "addNodes": {"name": "n", "count": 1, "like": "topology.kubernetes.io/zone=b"}},
+        {"at": "2m", "patch": {**WEB, "with": {"spec": {"replicas": 3}}}},
+        {"at": "3m", "apply": workload("other", 2)},
+        {"at": "4m", "delete": WEB},
+        {"at": "5m", "jobs": {"trace": "gpu.csv", "namespace": "new", "with": tolerant}},
+    ]
+    result = play([workload("web", 2)], steps)
+    equal(result["timeline"]["readyPods"][12:120:24], [8, 10, 3, 5, 2])
+    equal([(row["node"], round(row["seconds"], -1)) for row in result["waits"]], [("n-2", 60)] * 2 + [("gpu-0", 60)])
+    summarizes(result, completedJobs=1, unavailableDeployments=1, unfinishedSteps=0)
+
+
+def a_blocked_drain_names_the_pdb():
+    spec = {"maxUnavailable": 0, "selector": {"matchLabels": {"app": "web"}}}
+    objects = [workload("web", 2), manifest("policy/v1", "PodDisruptionBudget", "strict", spec=spec)]
+    steps = [{"drain": {"name": "n-0", "timeout": "1m"}}, {"drain": {"name": "n-1"}}, {"uncordon": {"selector": ""}}]
+    result = play(objects, steps)
+    summarizes(result, evictedPods=0, unfinishedSteps=3)
+    contains(result["steps"][1]["blocked"][0], "disruption budget strict")
+    equal(result["steps"][2]["started"], None)
+
+
+def a_volume_keeps_its_pod_in_the_zone():
+    disks = manifest("storage.k8s.io/v1", "StorageClass", "disks", provisioner="disks.example.com")
+    disks["volumeBindingMode"] = "WaitForFirstConsumer"
+    claim = {"storageClassName": "disks", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": 1}}}
+    db = workload("db", 2, "StatefulSet")
+    db["spec"]["volumeClaimTemplates"] = [{"metadata": {"name": "data"}, "spec": claim}]
+    result = play([db, disks], [{"delete": {"kind": "Node", "selector": "", "count": 1}}])
+    summarizes(result, lostPods=1, pendingPods=1, readyPods=1)
+    contains(result["waits"][0]["reasons"][-1]["message"], "node affinity")
+
+
+def stages_play_the_pods_of_nodes_that_are_up():
+    slow = workload("slow", 1, nodeName="n-0")
+    slow["spec"]["template"]["metadata"]["annotations"] = {"hollow/ready-after": "2m"}
+    steps = [{"fail": {"name": "n-0"}}, {"apply": slow}, {"at": "3m", "recover": {"name": "n-0"}}]
+    timeline = play([], steps, "--stages", SOURCE / "examples/stages/pods.yaml")["timeline"]
+    equal([timeline[name].index(1) // 24 for name in ("runningPods", "readyPods")], [3, 5])
+
+
+def idle_time_costs_no_heartbeats():
+    pod = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}
+    spec = {"schedule": "0 3 * * *", "timeZone": "Etc/UTC", "jobTemplate": {"spec": {"template": {"spec": pod}}}}
+    result = play([manifest("batch/v1", "CronJob", "nightly", spec=spec)], [], duration="4h")
+    summarizes(result, completedJobs=1, readyNodes=2)
+    assert result["revisions"] < 600, result["revisions"]
+
+
+def webhooks_and_operators_are_named_and_never_called():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        client = {"url": f"https://127.0.0.1:{listener.getsockname()[1]}/"}
+        rule = {"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["*"], "resources": ["*"]}
+        hook = {"name": "a.example.com", "clientConfig": client, "rules": [rule], "sideEffects": "None"}
+        hooks = [hook | {"admissionReviewVersions": ["v1"]}]
+        conversion = {"strategy": "Webhook", "webhook": {"clientConfig": client, "conversionReviewVersions": ["v1"]}}
+        objects = [
+            manifest("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "guard", webhooks=hooks),
+            manifest("example.com/v2", "Widget", "w"),
+            manifest("example.org/v1", "Gadget", "g"),
+            manifest("v1", "Secret", "login", stringData={"password": PASSWORD}, data={"invalid": PASSWORD}),
+            widgets(conversion=conversion),
+            workload("web", 2),
+            workload("gang", 1, schedulerName="volcano"),
+            workload("lacking", 1, priorityClassName="absent"),
+        ]
+        for i, one in enumerate(objects):
+            write(f"manifests/{i}.yaml", one)
+        config = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
+        config["extenders"] = [{"urlPrefix": client["url"], "filterVerb": "filter"}]
+        flags = ["--cluster", HERE / "manifests", "--scheduler-config", write("scheduler.yaml", config)]
+        result = play([], [{"delete": {"kind": "Widget", "name": "w"}}], *flags)
+        equal(select.select([listener], [], [], 0)[0], [])
+    summarizes(result, readyPods=2, pendingPods=1)
+    names = {"guard", "widgets.example.com", "Gadget example.org/v1", "login", "volcano", "extenders[0]"}
+    equal(left_out(result), names)
+    contains(json.dumps(result["warnings"]), "no PriorityClass with name absent")
+    assert PASSWORD not in json.dumps(result)
+
+
+def a_dump_or_snapshot_keeps_its_pods_where_they_are():
+    cluster = Cluster("--members", "1")
+    nodes = [manifest("v1", "Node", name, status={"capacity": {"cpu": 2}}) for name in ("a", "b")]
+    for one in [*nodes, widgets(), workload("web", 5), manifest("v1", "Secret", "login", stringData={"p": PASSWORD})]:
+        cluster.kubectl("apply", "--validate=false", "-f", "-", stdin=json.dumps(one))
+    cluster.kubectl("expose", "deployment/web", "--port=80", "--type=NodePort")
+    widget = json.dumps(manifest("example.com/v1", "Widget", "w"))
+    eventually("the CRD is served", lambda: cluster.kubectl("create", "--validate=false", "-f", "-", stdin=widget))
+    status = cluster.status()
+    command = [COXSWAIN, "hollow-nodes", "--adopt=!real", "--server", status["members"][0]["api"]]
+    command += [f"--{name}-file={status[name]}" for name in ("ca", "cert", "key")]
+    with subprocess.Popen(command, stderr=subprocess.DEVNULL) as kubelets:
+        try:
+            cluster.kubectl("wait", "deployment/web", "--for=jsonpath={.status.readyReplicas}=4", "--timeout=50s")
+        finally:
+            kubelets.kill()
+    pods = cluster.kubectl_json("get", "pods", "--field-selector=spec.nodeName=a")["items"]
+    dump = write("dump.yaml", cluster.kubectl("get", "nodes,all,secrets,crds,widgets", "-A", "-o", "yaml"))
+    partial = write("partial.json", cluster.kubectl("get", "nodes,pods", "-A", "-o", "json"))
+    cluster.coxctl("snapshot", "save", HERE / "snapshot.db")
+    cluster.cluster("down")
+    for path, pending in ((dump, 3), (HERE / "snapshot.db", 3), (partial, 1)):
+        result = play([], [{"drain": {"name": "a"}}], "--cluster", path, nodes=[])
+        equal([row["pod"] for row in result["disruptions"]], ["default/" + pod["metadata"]["name"] for pod in pods])
+        summarizes(result, readyPods=2, pendingPods=pending, startedPods=0)
+        contains(" ".join(left_out(result)), "ReplicaSet web-" if path == partial else "default/login")
+        assert not any(text in json.dumps(result) for text in (PASSWORD, base64.b64encode(PASSWORD.encode()).decode()))
+
+
+def wrong_input_is_rejected_with_its_file_and_line():
+    write("bad.csv", "at,duration,cpu\n1,1m,1\n2,1m,lots\n")
+    write("bad.json", workload("web", -1))
+    write("bad-dump.json", workload("web", -1) | {"metadata": {"name": "web", "uid": "1"}})
+    write("bad.db", "\0" * 9000)
+    for text, error in {
+        "step: []": "wrong.yaml:2: step: unknown field",
+        "duration: 2m": 'wrong.yaml: line 2: key "duration" already set',
+        "steps: [}": "line 2",
+        "cluster: absent": "wrong.yaml:2: cluster: ",
+        "cluster: bad.json": "bad.json: Deployment web: ",
+        "cluster: bad-dump.json": "bad-dump.json: Deployment web: spec.replicas",
+        "cluster: bad.db": "bad.db",
+        "expect:\n- pdbs-hold\n- pods<1": "wrong.yaml:4: expect[1]: invalid expectation",
+        "nodes:\n- {name: x, count: 1, capacity: {cpu: lots}}": "wrong.yaml:3: nodes[0]: ",
+        "steps:\n- at: soon\n  fail: {name: x}": "wrong.yaml:3: steps[0].at: ",
+        "steps:\n- at: 1h\n  fail: {name: x}": "wrong.yaml:3: steps[0].at: must be less",
+        "steps:\n- at: 1s": "wrong.yaml:3: steps[0]: needs one of",
+        "steps:\n- drain:\n    name: x\n    parallel: 0": "wrong.yaml:5: steps[0].drain.parallel: must be an integer",
+        "steps:\n- scale: {kind: Deployment, name: x}": "wrong.yaml:3: steps[0].scale.replicas: is required",
+        "steps:\n- jobs: {trace: bad.csv}": "bad.csv:3: cpu: ",
+        "steps:\n- at: 1s\n  fail: {selector: a=b}": 'wrong.yaml:4: steps[0].fail: no Node matches "a=b"',
+    }.items():
+        contains(simulate(write("wrong.yaml", f"duration: 1m\n{text}\n"), code=2), error)
+    contains(simulate(OUTAGE, "--baseline", write("old.json", {"version": 1, "runs": [{}]}), code=2), "old.json")
+
+
+MARKUP = "</script><!--<img src=x><b>bold"
+
+
+def a_terminal_gets_a_progress_bar_and_no_control_characters_of_the_input():
+    steps = [{"apply": [workload("web", 9), workload("odd", 1, schedulerName=MARKUP)]}]
+    path = write("markup.json", {"name": MARKUP + "\x1b[2J", "duration": "1m", "nodes": NODES, "steps": steps})
+    terminal, inner = pty.openpty()
+    shown = b""
+    with subprocess.Popen([COXSWAIN, "simulate", path, "--html", HERE / "report.html"], stdout=inner, stderr=inner):
+        os.close(inner)
+        with contextlib.suppress(OSError):
+            while piece := os.read(terminal, 4096):
+                shown += piece
+    contains(shown.decode(), "#] 100% 1m")
+    contains(shown.decode(), MARKUP + "?[2J")
+    assert "<img" not in (HERE / "report.html").read_text()
+
+
+def a_browser_draws_the_report_and_shows_names_as_text():
+    if not shutil.which("chromium"):
+        raise Skip("chromium is not installed")
+    flags = ["--headless", "--no-sandbox", "--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND"]
+    page = run("chromium", *flags, "--dump-dom", (HERE / "report.html").as_uri(), env={"HOME": str(HERE)}, timeout=120)
+    drawn = page[page.index("<main>") : page.index("</main>")]
+    contains(drawn, "<h1>" + html.escape(MARKUP))
+    contains(drawn, "Its scheduler, " + html.escape(MARKUP))
+    contains(drawn, "Insufficient cpu")
+    equal([drawn.count(text) for text in ("<svg", "<canvas", "<img", "NaN", "undefined")], [3, 2, 0, 0, 0])
+
+
+main(
+    [
+        a_zone_outage_evicts_after_the_toleration_and_repeats_exactly,
+        an_upgrade_takes_as_long_as_its_tightest_pdb,
+        bin_packing_leaves_room_for_large_jobs,
+        steps_change_the_cluster,
+        a_blocked_drain_names_the_pdb,
+        a_volume_keeps_its_pod_in_the_zone,
+        stages_play_the_pods_of_nodes_that_are_up,
+        idle_time_costs_no_heartbeats,
+        webhooks_and_operators_are_named_and_never_called,
+        a_dump_or_snapshot_keeps_its_pods_where_they_are,
+        wrong_input_is_rejected_with_its_file_and_line,
+        a_terminal_gets_a_progress_bar_and_no_control_characters_of_the_input,
+        a_browser_draws_the_report_and_shows_names_as_text,
+    ]
+)
