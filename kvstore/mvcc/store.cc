@@ -418,7 +418,8 @@ bool MvccStore::scrub(int budget) {
     std::int64_t reached = compacted_;
     const std::string from = std::exchange(scrub_from_, {});
     {
-        auto cursor = db_->cursor();
+        // A snapshot cursor bypasses the block cache, which has no use for what is being deleted.
+        auto cursor = db_->has_uncommitted() ? db_->cursor() : db_->snapshot_cursor();
         for (cursor->seek(from.empty() ? schema::revision_key(0) : from); cursor->valid();
              cursor->next()) {
             const auto at = schema::parse_revision_key(cursor->key());
