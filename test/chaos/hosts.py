@@ -93,7 +93,8 @@ class Host:
 
     def send(self, what, program):
         """A signal to all processes of that name; whether there was one."""
-        return self.run("pkill", f"-{what}", "-x", program, check=False)[0] == 0
+        # Not zombies: nsenter stops along with its child, and then never reaps it.
+        return self.run("pkill", f"-{what}", "--runstates", "R,S,D,T", "-x", program, check=False)[0] == 0
 
 
 def _links(action, froms, tos):
