@@ -17,6 +17,8 @@ class Connection {
 
     // "10.0.0.1:34567"
     virtual const std::string& remote_address() const = 0;
+    // Up to `most` bytes that have arrived and are unread, as they are on the wire.
+    virtual std::string peek(std::size_t most) = 0;
     // Requests that are not complete.
     virtual std::size_t active() const = 0;
     // Request headers, unread request bodies and unsent output.

@@ -20,6 +20,7 @@ using std::chrono::steady_clock;
 namespace {
 constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr base::Millis kReloadEvery{2'000};
+constexpr int kBacklog = 4096;
 }  // namespace
 
 base::Status upgrade(Exchange& exchange, Headers headers) {
@@ -367,6 +368,7 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     std::shared_ptr<TlsContext> tls;
     std::vector<std::shared_ptr<Impl>> workers;
     std::size_t next_worker = 0;
+    int burst_credit = kBacklog;  // connections
     base::SteadyTime reloaded{};
     base::SteadyTime warn_at{};
     std::uint16_t port = 0;
@@ -405,7 +407,7 @@ base::Result<std::uint16_t> Server::Impl::listen() {
     }
     acceptor.bind(endpoint, ec);
     if (ec) return failed("bind");
-    acceptor.listen(4096, ec);
+    acceptor.listen(kBacklog, ec);
     if (ec) return failed("listen on");
     port = acceptor.local_endpoint(ec).port();
     acceptor.non_blocking(true, ec);
@@ -446,13 +448,15 @@ void Server::Impl::accept() {
 }
 
 // At one for each iteration of a busy loop, new connections would wait in the kernel's queue, where
-// they cannot be prioritized.
+// they cannot be prioritized. A burst is accepted faster than a lasting flood, which would leave
+// the loop no time for requests.
 void Server::Impl::accept_waiting() {
-    constexpr int kAtOnce = 16;
-    for (int i = 0; i < kAtOnce; ++i) {
+    const int at_once = burst_credit > 0 ? 256 : 16;
+    for (int i = 0; i < at_once; ++i) {
         boost::system::error_code ec;
         tcp::socket socket = acceptor.accept(ec);
         if (ec) return;
+        burst_credit = std::max(burst_credit - 1, 0);
         assign(std::move(socket));
     }
 }
@@ -512,6 +516,7 @@ void Server::Impl::take(tcp::socket socket, bool crowded) {
 
 void Server::Impl::tick() {
     const auto now = steady_clock::now();
+    burst_credit = std::min(burst_credit + kBacklog / 4, kBacklog);
     if (tls && now - reloaded >= kReloadEvery) {
         reloaded = now;
         tls->reload_if_changed();

@@ -124,6 +124,7 @@ class ServerConnection : public TransportOwner,
     void on_end(const base::Error& why) override;
 
     const std::string& remote_address() const override { return transport_->remote_address(); }
+    std::string peek(std::size_t most) override { return transport_->peek(most); }
     std::size_t active() const override { return protocol_ ? protocol_->active() : 0; }
     std::size_t buffered_bytes() const override;
     void retire() override;

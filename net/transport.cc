@@ -247,6 +247,13 @@ std::uint64_t Transport::bytes_on_their_way() {
     return told ? static_cast<std::uint64_t>(bytes) : 0;
 }
 
+std::string Transport::peek(std::size_t most) {
+    std::string out(most, '\0');
+    const ssize_t n = ::recv(socket_.native_handle(), out.data(), most, MSG_PEEK);
+    out.resize(static_cast<std::size_t>(std::max<ssize_t>(n, 0)));
+    return out;
+}
+
 void Transport::flush() {
     if (flushing_ || writing_ || lingering_ || !owner_ || !socket_.is_open()) return;
     auto self = shared_from_this();

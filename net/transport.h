@@ -82,6 +82,8 @@ class Transport : public std::enable_shared_from_this<Transport> {
     // Of bytes_out(), what the peer's system has not confirmed: on their way, on a slow line for
     // long.
     std::uint64_t bytes_on_their_way();
+    // As Connection::peek().
+    std::string peek(std::size_t most);
 
   private:
     void arm_read();

@@ -30,6 +30,8 @@ class StoreProbe {
     // What is wrong, "" nothing, as far as it is known; and asks the store anew. `cluster`: the
     // only one that will do, in hexadecimal, or "". A change of leader is no trouble yet.
     std::string trouble(const std::string& cluster);
+    // The cluster's ID in hexadecimal. Empty until the datastore has responded.
+    const std::string& cluster() const { return cluster_; }
 
   private:
     base::Awaitable<void> ask();

@@ -29,11 +29,16 @@ bool ClientConnection::may_run() {
     constexpr int kMaxReads = 10;
     // Handshakes that have begun go before new ones, so that the work on them is not lost.
     constexpr double kLaterWeight = 4;
-    if (!is_identified_ && ++reads_ == 2) {
+    if (is_identified_) return Consumer::may_run();
+    if (const auto connection = connection_.lock(); ++reads_ == 1 && connection) {
+        auto leaf = control_.health_check_leaf(*connection, source());
+        is_health_check_ = leaf != nullptr;
+        if (leaf) payer_.node = std::move(leaf);
+    } else if (reads_ == 2 && !is_health_check_) {
         payer_.node = control_.handshakes_from(source())->child("later");
         payer_.node->set_weight(kLaterWeight);
         payer_.node->alternate_ends();
-    } else if (!is_identified_ && reads_ > kMaxReads) {
+    } else if (reads_ > kMaxReads) {
         identify(kNobody);
     }
     return Consumer::may_run();

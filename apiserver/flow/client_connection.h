@@ -33,6 +33,7 @@ class ClientConnection final : public Consumer {
     std::weak_ptr<net::Connection> connection_;
     int reads_ = 0;  // until it is identified
     bool is_identified_ = false;
+    bool is_health_check_ = false;
 };
 
 }  // namespace apiserver::flow

@@ -20,6 +20,8 @@ constexpr double kInputWeight = 0.3;
 // A kubelet's heartbeats share a connection with its other requests, and get priority only once
 // they have been read.
 constexpr double kNodeInputWeight = 2;
+// While this many kubelets connect each second, heartbeats are waiting for handshakes too.
+constexpr int kMassReconnect = 10;
 constexpr auto kCheckRequestsEvery = 100ms;
 constexpr auto kLedgerPeriod = 2500ms;
 
@@ -47,6 +49,7 @@ FlowControl::FlowControl(base::Loop& loop, CacheSet& caches, const Options& opti
     : options_(options),
       turns_(std::make_shared<Turns>(loop)),
       handshakes_(internal_level(*turns_, "handshakes", kHandshakeWeight)),
+      health_checks_(internal_level(*turns_, "health checks", kHandshakeWeight)),
       input_(internal_level(*turns_, "input", kInputWeight)),
       node_input_(internal_level(*turns_, "node input", kNodeInputWeight)),
       priorities_(caches, seats_, turns_->queue(),
@@ -79,10 +82,25 @@ FairQueue::NodePtr FlowControl::handshakes_from(const std::string& address) {
     return handshakes_->child(known != last_users_.end() ? known->second : "")->child(address);
 }
 
+FairQueue::NodePtr FlowControl::health_check_leaf(net::Connection& connection,
+                                                  const std::string& address) {
+    static auto& recognized = base::metrics().counter(
+        "coxswain_prioritized_health_checks_total",
+        "Load balancer health checks that were served ahead of other TLS handshakes.");
+    // OpenSSL sends the server name as the first extension.
+    constexpr std::size_t kHelloBytes = 512;
+    if (cluster_id_.empty() || connection.peek(kHelloBytes).find(cluster_id_) == std::string::npos)
+        return nullptr;
+    recognized.add();
+    return health_checks_->child(address);
+}
+
 void FlowControl::note_address(const std::string& address, const Usage& of) {
     constexpr std::size_t kMaxAddresses = 100'000;
     if (last_users_.size() >= kMaxAddresses) last_users_.clear();
     last_users_[address] = of.user;
+    if (!of.user.starts_with("system:node:")) return;
+    if (++nodes_connected_ >= kMassReconnect) handshakes_->set_weight(kNodeInputWeight);
 }
 
 base::AccountPtr FlowControl::add_connection(std::weak_ptr<net::Connection> connection,
@@ -156,6 +174,8 @@ void FlowControl::tick() {
     memory_.tick();
     request_log_.tick();
     fan_out_.forget_idle(now);
+    if (std::exchange(nodes_connected_, 0) < kMassReconnect)
+        handshakes_->set_weight(kHandshakeWeight);
     for (const auto& [name, level] : priorities_.levels())
         level->retry_after.tick();
     reads_.publish();

@@ -50,6 +50,9 @@ class FlowControl {
     std::shared_ptr<Ticket> add_request(RequestContext& context);
     void add_watch(Consumer& watch) { watches_.push_back(watch); }
 
+    // A load balancer sends it as the TLS server name of its health checks. May be empty.
+    void set_cluster_id(const std::string& id) { cluster_id_ = id; }
+
     // For shutdown: rejects the requests that wait for seats.
     void reject_waiting();
     // Returns when no work waits for its turn.
@@ -70,6 +73,10 @@ class FlowControl {
     // The parent of the leaves for TLS handshakes from `address`. Addresses are grouped by the user
     // who last authenticated from them, so a DaemonSet on every node counts as one client.
     FairQueue::NodePtr handshakes_from(const std::string& address);
+    // The leaf for a new connection whose unread ClientHello is a health check's. Otherwise null.
+    // If checks waited behind other handshakes, the load balancer would take a busy server for dead
+    // and close its connections, which causes more handshakes.
+    FairQueue::NodePtr health_check_leaf(net::Connection& connection, const std::string& address);
     void note_address(const std::string& address, const Usage& of);
     // Its node is the parent of the user's leaves.
     Payer connection_payer(std::string_view user);
@@ -100,11 +107,14 @@ class FlowControl {
     Consumers watches_;
     Consumers connections_;
     FairQueue::NodePtr handshakes_;
+    FairQueue::NodePtr health_checks_;
     FairQueue::NodePtr input_;
     FairQueue::NodePtr node_input_;
     Seats seats_;
     Priorities priorities_;
     std::unordered_map<std::string, std::string> last_users_;  // by address
+    int nodes_connected_ = 0;  // since the last tick
+    std::string cluster_id_;
     FanOut fan_out_;
     Ledger ledger_;
     Payer own_payer_;

@@ -164,8 +164,9 @@ std::string Cluster::token() const {
 
 base::Status Cluster::make_configurations() const {
     std::string initial;
+    std::vector<std::string> peers;
     for (const auto& m : members_)
-        initial += fmt::format("  - {}={}\n", m.name, member_url(m, "peer"));
+        initial += "  - " + peers.emplace_back(m.name + "=" + member_url(m, "peer")) + "\n";
     for (const auto& m : members_) {
         TRY_VOID(base::make_directories(options_.directory + "/" + m.name, 0700));
         std::string text = fmt::format(
@@ -199,6 +200,9 @@ base::Status Cluster::make_configurations() const {
         options.patience = std::chrono::milliseconds(1500);
         options.bind = fmt::format("{}:{}", kHost, haproxy_port_);
         options.insecure = options_.insecure;
+        std::ranges::sort(peers);
+        options.cluster = fmt::format("{:x}", cluster_id(token(), peers));
+        options.rejects_other_clusters = false;  // a restore changes the ID
         for (const auto& m : members_)
             options.masters.push_back({m.name, fmt::format("{}:{}", kHost, m.api_port)});
         TRY_VOID(base::write_file_atomic(path("haproxy", "haproxy.cfg"), haproxy_config(options)));

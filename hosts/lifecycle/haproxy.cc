@@ -123,10 +123,13 @@ namespace {
 
 std::string backend(const HaproxyOptions& options, const char* name, const char* times) {
     using fmt::arg;
-    std::string text =
-        fmt::format(kBackend, arg("name", name), arg("times", times),
-                    arg("cluster", options.cluster.empty() ? "" : "&cluster=" + options.cluster),
-                    arg("tls", options.insecure ? "" : "check-ssl verify none "));
+    const bool checks_id = !options.cluster.empty() && options.rejects_other_clusters;
+    std::string tls = "check-ssl verify none ";
+    // By this name, a busy API server knows the handshake of a health check, and serves it first.
+    if (!options.cluster.empty()) tls += fmt::format("check-sni {}.invalid ", options.cluster);
+    std::string text = fmt::format(kBackend, arg("name", name), arg("times", times),
+                                   arg("cluster", checks_id ? "&cluster=" + options.cluster : ""),
+                                   arg("tls", options.insecure ? "" : tls));
     for (const auto& master : options.masters)
         text += fmt::format("    server {} {}\n", master.name, master.address);
     return text;

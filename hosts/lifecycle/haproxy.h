@@ -21,6 +21,8 @@ struct HaproxyOptions {
     bool insecure = false;           // they speak clear text
     // Only masters of this cluster, in hexadecimal, are taken in; "": any that is ready.
     std::string cluster;
+    // If false, `cluster` only gives the health checks priority.
+    bool rejects_other_clusters = true;
     // How long a master may be silent before its users go to the others. Where processors are short
     // a healthy one may be, too.
     std::chrono::milliseconds patience{540};

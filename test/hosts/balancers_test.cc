@@ -27,6 +27,7 @@ TEST(Haproxy, NamesWhatItIsGiven) {
     o.balancers = {{"l1", "10.0.0.7"}, {"l2", "10.0.0.8"}};
     const std::string pair = haproxy_config(o);
     EXPECT_THAT(pair, HasSubstr("GET /readyz?balancer&cluster=abc\n"));
+    EXPECT_THAT(pair, HasSubstr(" check-sni abc.invalid "));
     EXPECT_THAT(pair, HasSubstr("peer l2 10.0.0.8:6445\n"));
     EXPECT_THAT(pair, HasSubstr(std::string("stats socket ") + kHaproxySocket));
 }

@@ -2,6 +2,7 @@
 """kill -9 of the leading member during writes: nothing acknowledged is lost, and everything carries on."""
 import json
 import os
+import re
 import signal
 import threading
 import time
@@ -102,5 +103,12 @@ def a_member_stopped_in_good_order_costs_nothing():
     eventually("all are healthy", lambda: all(m["healthy"] for m in c.status()["members"]))
 
 
-main([nothing_acknowledged_is_lost_when_the_leader_dies, controllers_and_scheduler_carry_on_elsewhere,
+def haproxys_checks_go_before_other_handshakes():
+    def recognized():
+        return re.search(r"^coxswain_prioritized_health_checks_total [1-9]", c.kubectl("get", "--raw", "/metrics"), re.M)
+
+    eventually("the API server recognizes them", recognized)
+
+
+main([haproxys_checks_go_before_other_handshakes, nothing_acknowledged_is_lost_when_the_leader_dies, controllers_and_scheduler_carry_on_elsewhere,
       the_killed_member_rejoins_with_the_same_content, a_master_that_wakes_up_changes_nothing, a_member_stopped_in_good_order_costs_nothing])
