@@ -130,8 +130,11 @@ base::Awaitable<void> WireNode::join() {
          {"NodeHasSufficientMemory", "NodeHasNoDiskPressure", "NodeHasSufficientPID", "NodeReady"})
         events_.record(self, reason,
                        fmt::format("Node {} status is now: {}", options_.name, reason));
-    start_watches();
     fleet_.tasks.spawn("heartbeat", heartbeat());
+}
+
+base::Awaitable<void> WireNode::watch() {
+    start_watches();
     co_await synced();
     ++fleet_.stats.nodes;
 }
@@ -195,7 +198,7 @@ base::Awaitable<void> WireNode::heartbeat() {
             const base::Status reported = co_await report_status();
             if (!reported) fleet_.stats.add_error(reported.error().with_context("patch a Node"));
         }
-        pods_->refresh_tokens();
+        if (pods_) pods_->refresh_tokens();
         pause =
             kLeasePeriod - std::chrono::floor<base::Millis>(fleet_.now() - began) % kLeasePeriod;
     }

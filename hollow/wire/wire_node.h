@@ -23,9 +23,10 @@ class WireNode {
     };
     WireNode(Fleet& fleet, Options options);
 
-    // Registers the node and starts its heartbeats. Returns when all its watches are established.
-    // Call it once.
+    // Registers the node, with retries, and starts its heartbeats.
     base::Awaitable<void> join();
+    // After join(). Starts its watches, and returns when they are established.
+    base::Awaitable<void> watch();
     // Starts all watches again with a list, and returns when they are established. After join().
     base::Awaitable<void> relist();
     void close();

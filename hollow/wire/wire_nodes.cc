@@ -58,7 +58,8 @@ struct WireNodes::Impl {
             wire::WireNode* const node = &nodes[next_node++];
             co_await (node->*step)();
         }
-        --sweepers;
+        // No node's first heartbeat waits for the lists of the others.
+        if (--sweepers == 0 && step == &wire::WireNode::join) sweep(&wire::WireNode::watch);
     }
 
     void await_signal() {
