@@ -113,7 +113,7 @@ class FlowControl {
     Seats seats_;
     Priorities priorities_;
     std::unordered_map<std::string, std::string> last_users_;  // by address
-    int nodes_connected_ = 0;  // since the last tick
+    int nodes_connected_ = 0;                                  // since the last tick
     std::string cluster_id_;
     FanOut fan_out_;
     Ledger ledger_;

@@ -57,7 +57,7 @@ def examples(page):
             command = line.split(" #")[0].strip()
             if command.startswith("export "):
                 exports += command + "\n"
-            elif command in REPLACED or command.startswith(("coxctl ", "kubectl ")):
+            elif command in REPLACED or command.startswith(("coxctl ", "kubectl ", "coxswain simulate ")):
                 yield command, exports + REPLACED.get(command, command)
             else:
                 raise Failure(f"{page}: cannot run {command!r}; add it to REPLACED in {__file__}")
@@ -77,12 +77,14 @@ def the_readme_examples_run():
     for link, target in (("build/bin", BUILD / "tools"), (".cache/kubectl", pathlib.Path(KUBECTL).parent)):
         (work / link).parent.mkdir()
         (work / link).symlink_to(target)
+    (work / "examples").symlink_to(SOURCE / "examples")
     atexit.register(run, COXCTL, "cluster", "down", "--dir", work / "build/cluster", check=False)
     output = {}
     for command, script in examples("README.md"):
         output[command] = run("bash", "-ec", script, cwd=work, env=env)
     equal(output["kubectl get nodes"].count("hollow-node-"), 3)
     equal(output["coxctl list /registry/pods/ --cluster build/cluster"].count("/default/web-"), 5)
+    contains((work / "build/report.html").read_text(), "evictedPods")
 
 
 def new_host(number):
