@@ -303,6 +303,8 @@ base::Awaitable<void> ApiServer::serve(std::shared_ptr<net::Exchange> exchange, 
         context->ticket.get(), [](flow::Ticket* ticket) { ticket->finish(); });
     auto done = co_await dispatch(context);
     if (!done) respond_error(*context, done.error());
+    // As upstream, a request holds no seat while it waits for the audit webhook.
+    if (context->trail && context->trail->is_blocking()) context->ticket->release_seats();
     if (context->trail) co_await context->trail->finish(exchange);
     base::charge_to(nullptr);
     context->queue_time = context->ticket->time_in(flow::Phase::kQueue);
@@ -363,7 +365,9 @@ base::Task<void> ApiServer::identify(std::shared_ptr<RequestContext> context) {
         user = User{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
     if (user) context->user = std::move(*user);
     context->ticket->identify(context->user.name);
-    if (audit::Log* const log = sequencer_.audit_log_.get())
+    // If that check waited for a slow webhook, the load balancer would drop every server.
+    if (audit::Log* const log = sequencer_.audit_log_.get();
+        log && !(log->is_blocking() && is_balancer_check(context->info)))
         context->trail = audit::Trail::begin(*log, exchange, context->info, context->user);
     if (!user) co_return user.error();
     if (context->trail) CO_TRY_VOID(co_await context->trail->admit(context->exchange));

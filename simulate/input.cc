@@ -1,6 +1,7 @@
 #include "simulate/input.h"
 
 #include <fmt/format.h>
+#include <re2/re2.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -49,6 +50,9 @@ bool screen(InputObject* object, Omissions* omissions) {
             note("Aggregated API servers are not called");
         return false;
     }
+    // Nothing would remove them, so a deleted node would stay and run its pods.
+    if (kind == "Node" && object->metadata().erase("finalizers") > 0)
+        note("The finalizers of these nodes are removed");
     if (kind == "HorizontalPodAutoscaler") note("HorizontalPodAutoscalers get no metrics");
     if (kind == "CustomResourceDefinition") {
         note("The operators of these CRDs do not run");
@@ -137,8 +141,16 @@ base::Status Input::read(const std::string& path) {
         file && file->bytes().starts_with(std::string(8, '\0')))
         return read_snapshot(path, this);
     TRY(const std::string text, base::read_file(path));
+    // YAML forbids some characters and escapes that JSON allows.
+    if (auto value = api::parse_json(text); value && value->is_object())
+        return add(std::move(*value), path);
     auto documents = api::parse_yaml_documents(text);
-    if (!documents) return documents.error().with_context(path);
+    if (!documents) {
+        // An unquoted password that begins with "*" is an alias, which the error would name.
+        std::string why = documents.error().message;
+        RE2::Replace(&why, "anchor '.*'", "anchor");
+        return base::invalid_argument(path + ": " + why);
+    }
     for (std::size_t i = 0; i < documents->size(); ++i)
         TRY_VOID(add(std::move((*documents)[i]),
                      documents->size() == 1 ? path : fmt::format("{}: document {}", path, i + 1)));

@@ -79,7 +79,9 @@ void Recorder::on_change(const Store::Change& change) {
     } else if (const auto budget = decoded<api::policy::PodDisruptionBudget>(key, last)) {
         const int desired = budget->status().desiredhealthy();
         const int ready = budget->status().currenthealthy();
-        const bool is_known = budget->status().observedgeneration() > 0;
+        // It counts from its first pod, or that pod's rollout would violate it.
+        const bool is_known = budget->status().expectedpods() > 0 ||
+                              workloads_.contains({"PodDisruptionBudget", api::key_of(*budget)});
         if (is_known) on_workload(*budget, exists, {desired, ready, ready >= desired});
     } else if (const auto job = decoded<api::batch::Job>(key, change.after)) {
         for (const auto& [type, metric] :
@@ -107,6 +109,9 @@ void Recorder::on_pod(const Pod& pod, bool exists) {
         note_wait(pod, &state);
     else
         end_wait(key, node, node.empty() ? "deleted" : "scheduled", &state);
+    // A drain or a taint also removes finished pods, which disrupts nothing.
+    if (api::is_terminal(pod) && (!zero_ || find_condition(pod, "DisruptionTarget") == nullptr))
+        state.disrupted = true;
     if (!stays) note_disruption(pod, &state);
 
     Usage::Share share;

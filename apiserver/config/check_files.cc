@@ -25,16 +25,26 @@ base::Status check_webhook_file(base::Loop& loop, const std::string& kind,
                         [&](const auto&) { return WebhookClient::open(loop, path, nullptr); });
 }
 
+base::Status check_issuers_file(const std::string& text, const Egress& egress) {
+    TRY(const auto config, AuthenticationConfig::parse(text, {}));
+    for (const ClaimRules& rules : config.issuers)
+        if (const auto& type = rules.issuer().egressselectortype();
+            !type.empty() && !egress.names.contains(type))
+            return base::invalid_argument(
+                "issuer.egressSelectorType: --egress-selector-config-file does not define " + type);
+    return {};
+}
+
 }  // namespace
 
 base::Status check_config_files(const AuthenticationOptions& authentication,
                                 const AuthorizationOptions& authorization,
                                 const AdmissionOptions& admission, const audit::Options& audit,
                                 const std::string& egress_file) {
-    TRY_VOID(Egress::read(egress_file));
+    TRY(const Egress egress, Egress::read(egress_file));
     TRY_VOID(AdmissionConfig::read(admission));
     TRY_VOID(check_parses("--authentication-config", authentication.config_file,
-                          [](const auto& text) { return AuthenticationConfig::parse(text, {}); }));
+                          [&](const auto& text) { return check_issuers_file(text, egress); }));
     if (!audit.path.empty() || !audit.webhook.kubeconfig.empty())
         TRY_VOID(check_parses("--audit-policy-file", audit.policy_file, audit::Policy::read));
     base::Loop loop("check");
