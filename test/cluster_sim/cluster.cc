@@ -107,7 +107,8 @@ class Cluster {
         for (auto& invariant : invariants_)
             invariant(*change);
         if (change->kind == "Lease") return;
-        if (expects_silence_)
+        // As upstream, each leader starts a new stabilization window, and reports that.
+        if (expects_silence_ && change->kind != "HorizontalPodAutoscaler")
             violated("missed-work", "only a new leader does this: " + change->describe());
         if (++revisions_ > kMaxRevisions) violated("write-loop", change->describe());
         last_change_ = *change;

@@ -177,6 +177,9 @@ struct Surge {
             return;
         const auto deployment = api::as<Deployment>(state.owner(*owner));
         if (!deployment) return;
+        // As upstream, the controller cannot count a ReplicaSet that its cache lacks.
+        for (const char* fault : {"lag", "expire", "unlistable"})
+            if (faults.had(fault, "ReplicaSet", base::steady_now() - 10s)) return;
         auto most = limit(*deployment);
         for (const auto& [earlier, until] : replaced)
             if (earlier->metadata().uid() == owner->uid() && faults.may_be_unseen(until))
