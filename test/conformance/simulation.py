@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Plays the first 8 minutes of the simulation examples in real time, on hollow nodes, and compares the pod counts.
+"""Plays the first ten minutes of the simulation examples in real time, on hollow nodes, and compares the pod counts.
 
 Each live count must be among those that `coxswain simulate` gives for several seeds. kubectl performs the steps.
 """
@@ -27,7 +27,7 @@ from cluster_planes import Api, Coxswain, Upstream, write_kubeconfig
 from harness import BUILD, COXSWAIN, eventually, kubectl, run
 
 EXAMPLES = ["zone-outage/scenario.yaml", "pool-upgrade/scenario.yaml", "batch/spread.yaml", "batch/pack.yaml"]
-CHECKPOINTS = [300, 480]  # seconds
+CHECKPOINTS = [300, 570]  # seconds
 COUNTS = ["runningPods", "pendingPods", "evictedPods", "preemptedPods"]
 CAUSES = {
     "EvictionByEvictionAPI": "evictedPods",
@@ -199,15 +199,19 @@ def main():
     paths = {name: SOURCE / "examples/simulate" / name for name in options.examples}
     with concurrent.futures.ThreadPoolExecutor(len(paths) * len(options.planes)) as pool:
         runs = {name: [pool.submit(live, paths[name], plane, options) for plane in options.planes] for name in paths}
-        for done in concurrent.futures.as_completed(sum(runs.values(), [])):
-            print(f"a live run ended: {done.exception() or done.result()}", file=sys.stderr)
+        expected = {(name, at): simulated(paths[name], at, options.seeds) for name in paths for at in CHECKPOINTS}
     print(f"Pods running / pending / evicted / preempted\n| Example | At | Simulated | {' | '.join(options.planes)} |")
     differences = 0
-    for name, path in paths.items():
+    for name in paths:
         for i, at in enumerate(CHECKPOINTS):
-            ranges = simulated(path, at, options.seeds)
+            ranges = expected[name, at]
             cells = [" / ".join(str(low) if low == high else f"{low}–{high}" for low, high in ranges)]
-            for counts in (one.result()[i] for one in runs[name]):
+            for one in runs[name]:
+                if one.exception():
+                    differences += 1
+                    cells.append(f"failed: {str(one.exception())[-200:]!r}")
+                    continue
+                counts = one.result()[i]
                 agrees = all(low <= count <= high for count, (low, high) in zip(counts, ranges, strict=True))
                 differences += not agrees
                 cells.append(" / ".join(map(str, counts)) + ("" if agrees else " (differs)"))
