@@ -156,7 +156,7 @@ def live(path, plane_name, options):
             plane = ConfiguredUpstream(options.kubernetes, options.etcd, directory)
             plane.scheduler_config = config
         else:
-            plane = Coxswain(BUILD / "tools", directory, 1, [f"scheduler-config={config}"] if config else [])
+            plane = Coxswain(BUILD / "tools", directory, 1, [f"scheduler-config: {config}"] if config else [])
         stack.callback(plane.close)
         with options.starting:
             access = plane.start()
@@ -190,7 +190,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--examples", nargs="+", choices=EXAMPLES, default=EXAMPLES)
     parser.add_argument("--planes", nargs="+", choices=["coxswain", "upstream"], default=["coxswain", "upstream"])
-    parser.add_argument("--seeds", type=int, default=5)
+    parser.add_argument("--seeds", type=int, default=20)
     parser.add_argument("--kubernetes", type=pathlib.Path, default=SOURCE / ".cache/kubernetes/bin")
     parser.add_argument("--etcd", type=pathlib.Path, default=SOURCE / ".cache/etcd/etcd")
     options = parser.parse_args()

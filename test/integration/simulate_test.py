@@ -136,6 +136,21 @@ def a_blocked_drain_names_the_pdb():
     equal(result["steps"][2]["started"], None)
 
 
+def finished_pods_new_pdbs_and_node_finalizers_do_not_distort_the_counts():
+    spec = {"nodeName": "n-0", "restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}
+    finished = manifest("v1", "Pod", "finished", spec=spec, status={"phase": "Succeeded"})
+    finished["metadata"] |= {"uid": "1", "annotations": {"surrogate-pair": "\U0001f600"}}
+    held = manifest("v1", "Node", "held")
+    held["metadata"]["finalizers"] = ["example.com/termination"]
+    budget = {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "web"}}}
+    steps = [
+        {"drain": {"name": "n-0"}},
+        {"delete": {"kind": "Node", "name": "held"}},
+        {"apply": [manifest("policy/v1", "PodDisruptionBudget", "web", spec=budget), workload("web", 3)]},
+    ]
+    summarizes(play([finished, held], steps), evictedPods=0, readyNodes=2, violatedPDBs=0, readyPods=3)
+
+
 def a_volume_keeps_its_pod_in_the_zone():
     disks = manifest("storage.k8s.io/v1", "StorageClass", "disks", provisioner="disks.example.com")
     disks["volumeBindingMode"] = "WaitForFirstConsumer"
@@ -247,6 +262,8 @@ def wrong_input_is_rejected_with_its_file_and_line():
         "steps:\n- at: 1s\n  fail: {selector: a=b}": 'wrong.yaml:4: steps[0].fail: no Node matches "a=b"',
     }.items():
         contains(simulate(write("wrong.yaml", f"duration: 1m\n{text}\n"), code=2), error)
+    alias = write("alias.yaml", f"kind: Secret\nstringData: {{password: *{PASSWORD} }}")
+    assert PASSWORD not in simulate(OUTAGE, "--cluster", alias, code=2)
     contains(simulate(OUTAGE, "--baseline", write("old.json", {"version": 1, "runs": [{}]}), code=2), "old.json")
 
 
@@ -287,6 +304,7 @@ main(
         bin_packing_leaves_room_for_large_jobs,
         steps_change_the_cluster,
         a_blocked_drain_names_the_pdb,
+        finished_pods_new_pdbs_and_node_finalizers_do_not_distort_the_counts,
         a_volume_keeps_its_pod_in_the_zone,
         stages_play_the_pods_of_nodes_that_are_up,
         idle_time_costs_no_heartbeats,
