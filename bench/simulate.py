@@ -41,7 +41,11 @@ def rollouts(directory: pathlib.Path, days: int, pods: int) -> dict[str, Any]:
     return {"steps": [{"at": f"{i * DAY // daily}s", "apply": deployment(i % count, i)} for i in range(days * daily)]}
 
 
-LOADS = {"idle": lambda directory, days, pods: {}, "jobs": jobs, "rollouts": rollouts}
+def idle(directory: pathlib.Path, days: int, pods: int) -> dict[str, Any]:
+    return {}
+
+
+LOADS = {"idle": idle, "jobs": jobs, "rollouts": rollouts}
 
 
 def measure(load: str, directory: pathlib.Path, options: argparse.Namespace) -> str:
