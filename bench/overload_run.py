@@ -46,7 +46,7 @@ class Setup:
     pods_per_node: int
     flood_s: float
     cap_bytes: float
-    # How long a flood goes on after flood_s, while the rollout or the culprit's row in `coxctl top` is missing.
+    # How long a flood goes on after flood_s, while its first response, the rollout or its `coxctl top` row is missing.
     patience_s: float = 0
     # How long to wait for normal latency, and for how long it must be normal.
     recovery_s: float = 30
@@ -124,7 +124,7 @@ class Testbed:
 
     def start_server(self) -> None:
         self.plane.start_member()
-        wait_until("the server is ready", lambda: self.api.is_ready() or self.guard.has_killed, SETUP_LIMIT_S)
+        wait_until("the server is ready", lambda: self.api.is_ready() or not self.guard.check(), SETUP_LIMIT_S)
 
     def prepare(self, seconds: float) -> None:
         """Returns once the cluster is at rest, and has DaemonSets for that long."""
@@ -193,6 +193,9 @@ class Testbed:
                 row = self.first_row()
             return row
 
+        def is_served() -> bool:
+            return not scenario.clients or bool(flood.outcomes().keys() & {"200", "201", "401", "403"})
+
         with concurrent.futures.ThreadPoolExecutor(2) as pool:
             try:
                 # A cold start is over within seconds.
@@ -201,7 +204,7 @@ class Testbed:
                 wait(min(2, setup.flood_s / 2) if scenario.restarts else setup.flood_s / 2)
                 top = pool.submit(name_culprit if is_coxswain else lambda: None)
                 wait(setup.flood_s)
-                while not (rollout.done() and top.done()) and time.monotonic() < last_end:
+                while not (rollout.done() and top.done() and is_served()) and time.monotonic() < last_end:
                     time.sleep(0.02)
                 ended, outcomes = time.monotonic(), flood.outcomes()
             finally:
