@@ -22,6 +22,9 @@ constexpr std::size_t kRequestBytes = 16 << 10;
 // A large write also loads the datastore, the disk and the peers, whose time is not charged to it.
 // With the default seats, a flow has about 3 MiB of writes in progress.
 constexpr std::size_t kBodyBytesPerSeat = 16 << 10;
+// Large bodies draw on the flow's FanOut budget, which limits them to 16 MB/s. Once the disk falls
+// behind, every write waits for it, Lease renewals too.
+constexpr std::size_t kBytesPerEvent = 320;
 // A client that keeps its request waiting for longer gives up its seats.
 constexpr auto kSlowClient = 3s;
 constexpr const char* kTimedOut = "request did not complete within the allotted timeout";
@@ -41,6 +44,14 @@ std::size_t declared_length(const net::Exchange& exchange) {
 const char* size_class(std::chrono::nanoseconds used) {
     if (used < 5ms) return "short";
     return used < 100ms ? "medium" : "long";
+}
+
+base::Task<void> wait_in_queue(base::Millis delay) {
+    if (delay == base::Millis(0)) co_return base::Status();
+    const PhaseScope phase(Phase::kQueue);
+    CO_TRY_VOID(co_await base::sleep_for(delay));
+    co_await base::yield();
+    co_return base::Status();
 }
 
 }  // namespace
@@ -150,9 +161,15 @@ base::Task<void> Ticket::admit_body(std::size_t bytes) {
     hold(kCopies * bytes);
     if (is_own_ || schema_->level().seats->limits.exempt) co_return base::Status();
     if (!control_.memory().admits(*payer_.user, context_->info, bytes)) co_return reject("memory");
-    if (claim_.is_executing() && wanted_width_ >= width_for(bytes)) co_return base::Status();
-    release_seats();
-    co_return co_await take_seats(width_for(bytes));
+    if (!claim_.is_executing() || wanted_width_ < width_for(bytes)) {
+        release_seats();
+        CO_TRY_VOID(co_await take_seats(width_for(bytes)));
+    }
+    if (bytes < kBodyBytesPerSeat) co_return base::Status();
+    const auto delay =
+        control_.fan_out().reserve(flow_, bytes / kBytesPerEvent, base::steady_now(), wait_limit_);
+    if (!delay) co_return reject("time-out");
+    co_return co_await wait_in_queue(*delay);
 }
 
 base::Status Ticket::admit_growth(std::size_t bytes) {
@@ -178,11 +195,7 @@ base::Task<void> Ticket::pace_fan_out(std::size_t watches) {
     if (!delay) co_return reject("time-out");
     // Only to show who causes the load. The watches pay for the turns.
     payer_.usage->current.cpu_seconds += kEventCost.count() * static_cast<double>(watches);
-    if (*delay == base::Millis(0)) co_return base::Status();
-    const PhaseScope phase(Phase::kQueue);
-    CO_TRY_VOID(co_await base::sleep_for(*delay));
-    co_await base::yield();
-    co_return base::Status();
+    co_return co_await wait_in_queue(*delay);
 }
 
 void Ticket::count_seats(std::int64_t sign) {
