@@ -33,6 +33,10 @@ namespace pb = etcdserverpb;
 
 namespace {
 
+// Decoding, merging and validating such an object can each hold the loop for 100 ms. A mere yield
+// between them would not let another request finish its round trip to the datastore.
+constexpr std::size_t kLargeObjectBytes = 256 << 10;
+constexpr base::Millis kPauseForOthers{5};
 constexpr int kNameAttempts = 8;
 constexpr base::Millis kEventLeaseShare{300'000};
 // generateName: what remains of the 63 characters of a name beside the random part.
@@ -334,7 +338,10 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
     const api::ObjectPtr old = shown->object();
     const std::string& name = api::meta_of(*old).name();
     Changed out;
+    const bool is_large = current->bytes().size() >= kLargeObjectBytes;
+    if (is_large && base::turn_is_over()) CO_TRY_VOID(co_await base::sleep_for(kPauseForOthers));
     CO_TRY(out.object, transform(*old));
+    if (is_large && base::turn_is_over()) CO_TRY_VOID(co_await base::sleep_for(kPauseForOthers));
     auto* m = api::mutable_meta(out.object.get());
     CO_TRY_VOID(check_successor(asked, *m, api::meta_of(*old)));
     m->set_resourceversion(api::meta_of(*old).resourceversion());
