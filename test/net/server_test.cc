@@ -430,7 +430,7 @@ TEST(Server, GarbageClosesTheConnectionOnly) {
     }
     EXPECT_EQ(curl(s.url("/hello")), "hello\n");
     EXPECT_TRUE(eventually([&] { return s.stats().connections == 0; }));
-    EXPECT_EQ(s.seen.running.load(), 0);
+    EXPECT_TRUE(eventually([&] { return s.seen.running == 0; }));
 }
 
 TEST(Server, GarbageOnTlsClosesTheConnectionOnly) {
