@@ -5,6 +5,8 @@ sources = files(
 base_lib = static_library('base', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   # Apart, so that users of the libraries need no Abseil.
   'schedule.cc', 'time_zone.cc',
+  # Only the programs use it.
+  'huge_pages.cc',
   include_directories: inc_root,
   override_options: hot, dependencies: [dep_absl_time, dep_boost, dep_openssl, dep_spdlog, dep_fmt, dep_threads])
 base_dep = declare_dependency(link_with: base_lib, include_directories: inc_root,

@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <fstream>
 
+#include "base/huge_pages.h"
 #include "base/log.h"
 #include "hosts/lifecycle/role_supervisor.h"
 #include "hosts/lifecycle/systemd_notify.h"
@@ -273,7 +274,10 @@ int main(int argc, char** argv) {
         const auto valid = tools::check_server_config_file(argv[2]);
         return valid ? 0 : fail(valid.error());
     }
-    if (first == "simulate") return tools::run_simulate(argc - 1, argv + 1);
+    if (first == "simulate") {
+        base::use_huge_pages_when_busy();
+        return tools::run_simulate(argc - 1, argv + 1);
+    }
     g_command_line.assign(argv, argv + argc);
     if (first == "translate-flags") {
         const auto text =
@@ -298,6 +302,7 @@ int main(int argc, char** argv) {
         tools::apply_diagnostics(app, config, config.name);
         sigset_t signals;
         block_signals(&signals);
+        base::use_huge_pages_when_busy();
         if (is_supervised) return run_supervised(config, signals, first == "__scheduler");
         for (const auto& note : config.upstream_flags->notes())
             LOG_INFO("main", "{}", note);

@@ -1,0 +1,75 @@
+#include "base/huge_pages.h"
+
+#include <dlfcn.h>
+#include <pthread.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <ctime>
+#include <memory>
+#include <sstream>
+#include <thread>
+#include <vector>
+
+#include "base/account.h"
+#include "base/file.h"
+
+namespace base {
+namespace {
+
+constexpr int kMadviseCollapse = 25;  // MADV_COLLAPSE, which glibc 2.36 lacks
+
+void collapse_heap_and_code() {
+    const auto maps = read_file("/proc/self/maps");
+    std::istringstream lines(maps ? *maps : "");
+    for (std::string line; std::getline(lines, line);) {
+        void* begin = nullptr;
+        void* end = nullptr;
+        if (std::sscanf(line.c_str(), "%p-%p", &begin, &end) != 2) continue;
+        const bool is_anonymous = line.find(" rw-p 00000000 00:00 0") != std::string::npos;
+        if (is_anonymous || line.find(" r-xp ") != std::string::npos)
+            collapse_resident_blocks(begin, static_cast<char*>(end) - static_cast<char*>(begin));
+    }
+}
+
+[[noreturn]] void collapse_while_busy() {
+    constexpr double kBusyCores = 0.1;
+    constexpr double kOwnShare = 0.02;
+    pthread_setname_np(pthread_self(), "huge-pages");
+    for (double before = 0;;) {
+        std::this_thread::sleep_for(std::chrono::seconds(1));
+        const double used = static_cast<double>(std::clock()) / CLOCKS_PER_SEC;
+        const double own = std::chrono::duration<double>(thread_cpu_time()).count();
+        // Starting up takes less than a CPU-second, and does not count as load.
+        if (used - before >= kBusyCores && own < (used - 1) * kOwnShare) collapse_heap_and_code();
+        before = used;
+    }
+}
+
+}  // namespace
+
+std::size_t collapse_resident_blocks(void* begin, std::size_t bytes) {
+    if (std::align(kHugePageBytes, kHugePageBytes, begin, bytes) == nullptr) return 0;
+    std::vector<unsigned char> pages(kHugePageBytes / ::sysconf(_SC_PAGESIZE));
+    std::size_t collapsed = 0;
+    for (std::size_t at = 0; at + kHugePageBytes <= bytes; at += kHugePageBytes) {
+        char* const block = static_cast<char*>(begin) + at;
+        if (::mincore(block, kHugePageBytes, pages.data()) != 0) break;
+        // The kernel fills the gaps, so they bound what the process grows by.
+        const auto gaps = std::ranges::count_if(pages, [](int page) { return (page & 1) == 0; });
+        if (gaps <= std::ssize(pages) / 8 &&
+            ::madvise(block, kHugePageBytes, kMadviseCollapse) == 0)
+            ++collapsed;
+    }
+    return collapsed;
+}
+
+void use_huge_pages_when_busy() {
+    // MADV_COLLAPSE itself ignores this setting.
+    const auto setting = read_file("/sys/kernel/mm/transparent_hugepage/enabled");
+    if (!setting || setting->find("[never]") != std::string::npos) return;
+    if (::dlsym(RTLD_DEFAULT, "mallctl") != nullptr) std::thread(collapse_while_busy).detach();
+}
+
+}  // namespace base
