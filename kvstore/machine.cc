@@ -121,6 +121,10 @@ base::Result<std::unique_ptr<Machine>> Machine::open(Options options) {
         loaded = out->load();
     }
     if (!loaded) return loaded.error();
+    // Measuring reads the whole database, which would slow down the start of a large member.
+    constexpr std::int64_t kQuickToMeasure = 32 << 20;
+    if (out->db_->approximate_size() > kQuickToMeasure)
+        out->measures_from_ms_ = out->now_ms() + 120'000;
     return out;
 }
 

@@ -8,6 +8,7 @@
 #include "apiserver/flow/phase.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "client/batch.h"
 #include "kvstore/mvcc/record.h"
 #include "schema/conversion/conversion.h"
 #include "schema/custom_resource.h"
@@ -21,7 +22,7 @@ constexpr std::string_view kRootEnd = "/registry0";  // '0' follows '/'
 constexpr std::size_t kPageBytes = 8 << 20;
 constexpr std::int64_t kFirstPage = 10;
 constexpr std::int64_t kMostAPage = 500;
-constexpr std::int64_t kFewKeys = 10 * kMostAPage;
+constexpr int kPagesAtOnce = 2;
 // How far back the store is asked what happened before the start, and how long that may take.
 constexpr std::int64_t kRecalled = 20'000;
 constexpr base::Millis kRecallTime{3000};
@@ -35,24 +36,29 @@ std::size_t topic_hash(std::string_view topic) {
     return topic.empty() ? 0 : std::hash<std::string_view>()(topic) | 1;
 }
 
-// Keys that split the rest of /registry/ into pages. A range with a limit still counts all keys up
-// to its end, so without them loading would take quadratic time.
-base::Task<std::deque<std::string>> page_ends(kvstore::Client* store, std::string from) {
+struct LoadPlan {
+    std::int64_t revision = 0;
+    std::deque<std::string> bounds{std::string(kRoot)};
+};
+
+// Splits /registry/ into pages. A range with a limit still counts all keys up to its end, so
+// without bounds loading would take quadratic time.
+base::Task<LoadPlan> plan_load(kvstore::Client* store) {
     constexpr std::int64_t kKeysAtOnce = 200 * kMostAPage;
-    std::deque<std::string> out;
+    LoadPlan out;
     for (bool more = true; more;) {
         etcdserverpb::RangeRequest request;
-        request.set_key(from);
+        request.set_key(out.bounds.back());
         request.set_range_end(std::string(kRootEnd));
         request.set_limit(kKeysAtOnce);
         request.set_keys_only(true);
         CO_TRY(const auto keys, co_await store->range(std::move(request)));
+        out.revision = keys.header().revision();
         for (int i = kMostAPage; i < keys.kvs_size(); i += kMostAPage)
-            out.push_back(keys.kvs(i).key());
-        more = keys.more() && !out.empty();
-        if (more) from = out.back();
+            out.bounds.push_back(keys.kvs(i).key());
+        more = keys.more() && keys.kvs_size() > kMostAPage;
     }
-    out.emplace_back(kRootEnd);
+    out.bounds.emplace_back(kRootEnd);
     co_return out;
 }
 
@@ -305,26 +311,36 @@ base::Awaitable<void> CacheSet::feed() {
 }
 
 base::Task<std::int64_t> CacheSet::load() {
-    std::int64_t at = 0;
-    std::string from(kRoot);
-    std::int64_t limit = kFirstPage;
-    std::deque<std::string> ends{std::string(kRootEnd)};
-    for (bool first = true;; first = false) {
-        while (ends.front() <= from)
-            ends.pop_front();
-        etcdserverpb::RangeRequest request;
-        request.set_key(from);
-        request.set_range_end(ends.front());
-        request.set_limit(limit);
-        request.set_revision(at);
-        CO_TRY(auto page, co_await store_.range(std::move(request)));
-        if (at == 0) at = page.header().revision();
+    CO_TRY(auto plan, co_await plan_load(&store_));
+    // Several at once, so that the datastore reads the next pages while this loop indexes one.
+    std::vector<base::Task<void>> readers;
+    for (int i = 0; i < kPagesAtOnce; ++i)
+        readers.push_back(load_ranges(&plan.bounds, plan.revision));
+    const auto results = co_await api::run_all(std::move(readers));
+    for (const base::Status& result : results)
+        CO_TRY_VOID(result);
+    co_return plan.revision;
+}
+
+base::Task<void> CacheSet::load_ranges(std::deque<std::string>* bounds, std::int64_t at) {
+    etcdserverpb::RangeRequest next;
+    next.set_limit(kFirstPage);
+    next.set_revision(at);
+    for (bool more = false; more || bounds->size() > 1;) {
+        if (tasks_.stopping()) co_return base::cancelled("the cache was stopped");
+        if (!more) {
+            next.set_key(bounds->front());
+            bounds->pop_front();
+            next.set_range_end(bounds->front());
+        }
+        CO_TRY(auto page, co_await store_.range(next));
+        more = page.more();
         const std::size_t an_object =
             1 + page.ByteSizeLong() / static_cast<std::size_t>(std::max(page.kvs_size(), 1));
-        limit = std::clamp<std::int64_t>(static_cast<std::int64_t>(kPageBytes / an_object), 1,
-                                         kMostAPage);
+        next.set_limit(std::clamp<std::int64_t>(static_cast<std::int64_t>(kPageBytes / an_object),
+                                                1, kMostAPage));
         for (auto& kv : *page.mutable_kvs()) {
-            from = kv.key() + '\0';
+            next.set_key(kv.key() + '\0');
             auto* cache = cache_of_key(kv.key());
             if (cache == nullptr) continue;
             if (is_encrypted(kv.value())) co_return missing_key(kv.key(), kv.value());
@@ -334,12 +350,8 @@ base::Task<std::int64_t> CacheSet::load() {
             else
                 cache->load_undecodable(kv.key());
         }
-        if (!page.more()) from = ends.front();
-        if (from == kRootEnd) co_return at;
-        if (first && page.count() > kFewKeys) {
-            CO_TRY(ends, co_await page_ends(&store_, from));
-        }
     }
+    co_return base::Status();
 }
 
 base::Task<void> CacheSet::recall(std::int64_t at) {

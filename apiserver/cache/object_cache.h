@@ -172,6 +172,8 @@ class CacheSet {
     base::Awaitable<void> feed();
     base::Task<void> load_and_watch();
     base::Task<std::int64_t> load();
+    // Takes ranges off the front of `bounds`, and loads them as of revision `at`.
+    base::Task<void> load_ranges(std::deque<std::string>* bounds, std::int64_t at);
     // Reads what happened before `at`, where the caches stand, so that watches go on from there
     // after this process was started anew. As much as the store has and the caches keep.
     base::Task<void> recall(std::int64_t at);

@@ -83,7 +83,8 @@ std::int64_t Database::measure_live() const {
     Nowhere nowhere;
     std::uint64_t sum = 0;
     std::string from;
-    for (bool more = true; more;) {
+    // A member that is stopping must not wait for the result.
+    for (bool more = true; more && level_->env().is_patient();) {
         // One walk would keep all tables of its moment on the disk.
         std::unique_ptr<leveldb::Iterator> it(level_->db().NewIterator(reads));
         leveldb::TableBuilder table(tables, &nowhere);
