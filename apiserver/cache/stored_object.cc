@@ -56,6 +56,7 @@ void to_v1(json::object* definition) {
     const json::value validation = take(&spec, "validation");
     const json::value subresources = take(&spec, "subresources");
     const json::value columns = take(&spec, "additionalPrinterColumns");
+    const json::value selectable = take(&spec, "selectableFields");
     auto& versions = spec["versions"];
     if (!versions.is_array()) versions = json::array();
     if (versions.as_array().empty() && version.is_string())
@@ -67,6 +68,7 @@ void to_v1(json::object* definition) {
         set_missing(object, "schema", validation);
         set_missing(object, "subresources", subresources);
         set_missing(object, "additionalPrinterColumns", columns);
+        set_missing(object, "selectableFields", selectable);
         rename_paths(object);
     }
     set_missing(&spec, "scope", "Namespaced");

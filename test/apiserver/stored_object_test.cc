@@ -77,6 +77,7 @@ TEST(StoredObject, ADefinitionOfV1beta1SaysTheSameOfEachVersion) {
         "spec": {"group": "example.com", "version": "v1", "names": {"plural": "widgets", "kind": "Widget"},
                  "validation": {"openAPIV3Schema": {"type": "object"}}, "subresources": {"status": {}},
                  "additionalPrinterColumns": [{"name": "Size", "type": "string", "JSONPath": ".spec.size"}],
+                 "selectableFields": [{"jsonPath": ".spec.size"}],
                  "conversion": {"strategy": "Webhook", "webhookClientConfig": {"url": "https://a"},
                                 "conversionReviewVersions": ["v1beta1"]}}})");
     ASSERT_NE(found, nullptr);
@@ -92,6 +93,7 @@ TEST(StoredObject, ADefinitionOfV1beta1SaysTheSameOfEachVersion) {
     EXPECT_TRUE(version.name() == "v1" && version.served() && version.storage());
     EXPECT_TRUE(version.schema().has_openapiv3schema() && version.subresources().has_status());
     EXPECT_EQ(version.additionalprintercolumns(0).jsonpath(), ".spec.size");
+    ASSERT_EQ(version.selectablefields_size(), 1);
 }
 
 }  // namespace
