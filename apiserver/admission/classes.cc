@@ -57,7 +57,10 @@ base::Status add_overhead(const Admitting& write, const RuntimeClass& runtime,
 base::Status add_scheduling(const Admitting& write, const RuntimeClass& runtime,
                             core::PodSpec* spec) {
     auto& selector = *spec->mutable_nodeselector();
-    for (const auto& [key, value] : runtime.scheduling().nodeselector()) {
+    // In key order, so that the same pod always gets the same message.
+    const auto& wanted = runtime.scheduling().nodeselector();
+    for (const auto& [key, value] :
+         std::map<std::string, std::string>(wanted.begin(), wanted.end())) {
         const auto it = selector.find(key);
         if (it != selector.end() && it->second != value)
             return write.refuse(
