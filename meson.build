@@ -46,7 +46,7 @@ hot = get_option('optimization') == '0' and get_option('b_sanitize') != 'none' ?
 cold = get_option('optimization') == '0' ? [] : ['optimization=1']
 
 # Generated messages carry no sanitizer and little optimisation: they are most of what there is to compile and least of what there is to debug.
-generated = ['warning_level=0', 'werror=false', 'b_sanitize=none', 'debug=false'] + cold
+generated = ['warning_level=0', 'werror=false', 'b_sanitize=none', 'b_ndebug=true', 'debug=false'] + cold
 
 if get_option('fuzz')
   # A relative path, so that ccache can share objects between checkouts.

@@ -13,7 +13,19 @@
 namespace api {
 namespace {
 constexpr std::string_view kAlphabet = "bcdfghjklmnpqrstvwxz2456789";
+
+// Requires that ByteSizeLong() was called since the last change.
+std::string bytes_of_sized(const Message& message) {
+    const int size = message.GetCachedSize();
+    std::string out(static_cast<std::size_t>(size), '\0');
+    google::protobuf::io::ArrayOutputStream stream(out.data(), size);
+    google::protobuf::io::CodedOutputStream coded(&stream);
+    coded.SetSerializationDeterministic(true);
+    message.SerializeWithCachedSizes(&coded);
+    coded.Trim();
+    return out;
 }
+}  // namespace
 
 std::chrono::system_clock::time_point wall_now() {
     return base::system_now();
@@ -33,7 +45,8 @@ void remove_finalizer(Message* object, std::string_view finalizer) {
 
 bool same(const Message& a, const Message& b) {
     // Generated code writes both in less time than reflection takes to read one.
-    return a.ByteSizeLong() == b.ByteSizeLong() && stable_bytes(a) == stable_bytes(b);
+    return &a == &b ||
+           (a.ByteSizeLong() == b.ByteSizeLong() && bytes_of_sized(a) == bytes_of_sized(b));
 }
 
 bool equivalent(const Message& a, const Message& b) {
@@ -41,14 +54,7 @@ bool equivalent(const Message& a, const Message& b) {
 }
 
 std::string stable_bytes(const Message& message) {
-    std::string out;
-    {
-        google::protobuf::io::StringOutputStream stream(&out);
-        google::protobuf::io::CodedOutputStream coded(&stream);
-        coded.SetSerializationDeterministic(true);
-        message.SerializePartialToCodedStream(&coded);
-    }
-    return out;
+    return message.ByteSizeLong() == 0 ? std::string() : bytes_of_sized(message);
 }
 
 std::string safe_hash(std::string_view bytes) {

@@ -289,7 +289,7 @@ class LocalClient final : public api::Client {
             CO_TRY_VOID(co_await server_.caches().wait_fresh());
         CO_TRY(auto opened, CacheWatch::open(server_.watches(), server_.caches().of(*r),
                                              server_.caches().revision(), std::move(watch)));
-        co_return make_local_watch(server_.loop(), std::move(opened));
+        co_return make_local_watch(server_.loop(), std::move(opened), std::move(options.filter));
     }
 
     base::Task<api::ObjectPtr> do_get_scale(ScaleOf of) {

@@ -8,13 +8,27 @@ namespace apiserver {
 namespace {
 
 using Events = std::deque<api::WatchEvent>;
+using Filter = std::shared_ptr<const api::FieldFilter>;
 
-api::WatchEvent to_event(const WatchItem& item) {
+// Decodes only what the filter keeps. Null if the stored bytes cannot be filtered.
+api::ObjectPtr decode_filtered(const Cached& object, const api::FieldFilter& filter) {
+    if (!object.is_protobuf()) return nullptr;
+    const auto bytes = filter.filter_object(object.wire());
+    if (!bytes) return nullptr;
+    std::unique_ptr<api::Message> out(object.resource().prototype().New());
+    api::decode_own_bytes(*bytes, out.get());
+    api::mutable_meta(out.get())->set_resourceversion(std::to_string(object.revision()));
+    return out;
+}
+
+api::WatchEvent to_event(const WatchItem& item, const Filter& filter) {
     api::WatchEvent event;
     event.type = static_cast<api::EventType>(item.type);
     event.initial_events_end = item.initial_events_end;
     if (item.object) {
-        event.object = item.object->object();
+        if (filter) event.object = decode_filtered(*item.object, *filter);
+        event.filtered = event.object != nullptr;
+        if (!event.filtered) event.object = item.object->object();
     } else {
         auto mark = std::make_shared<api::meta::PartialObjectMetadata>();
         mark->mutable_metadata()->set_resourceversion(std::to_string(item.revision));
@@ -75,26 +89,27 @@ class Mailbox {
     base::UniqueFunction<void(int)> waiting_;
 };
 
-base::Awaitable<void> fill(std::shared_ptr<Mailbox> box, std::shared_ptr<CacheWatch> watch) {
-    watch->offer_to([box](const WatchItem& item) {
+base::Awaitable<void> fill(std::shared_ptr<Mailbox> box, std::shared_ptr<CacheWatch> watch,
+                           Filter filter) {
+    watch->offer_to([box, filter](const WatchItem& item) {
         if (box->is_full()) return false;
-        box->put(to_event(item));
+        box->put(to_event(item, filter));
         return true;
     });
     for (;;) {
         const auto item = co_await watch->next();
         if (!item) break;
         if (box->is_full()) co_await box->wait_while(true);
-        box->put(to_event(*item));
+        box->put(to_event(*item, filter));
     }
     box->close(watch->ended());
 }
 
 class LocalWatch final : public api::WatchStream {
   public:
-    LocalWatch(base::Loop& api_loop, std::shared_ptr<CacheWatch> watch)
+    LocalWatch(base::Loop& api_loop, std::shared_ptr<CacheWatch> watch, Filter filter)
         : api_loop_(api_loop), watch_(watch) {
-        boost::asio::co_spawn(api_loop.context(), fill(box_, std::move(watch)),
+        boost::asio::co_spawn(api_loop.context(), fill(box_, std::move(watch), std::move(filter)),
                               [box = box_](const std::exception_ptr& failure) {
                                   if (failure) box->close(base::internal_error("the watch failed"));
                               });
@@ -135,8 +150,9 @@ class LocalWatch final : public api::WatchStream {
 }  // namespace
 
 std::shared_ptr<api::WatchStream> make_local_watch(base::Loop& api_loop,
-                                                   std::shared_ptr<CacheWatch> watch) {
-    return std::make_shared<LocalWatch>(api_loop, std::move(watch));
+                                                   std::shared_ptr<CacheWatch> watch,
+                                                   Filter filter) {
+    return std::make_shared<LocalWatch>(api_loop, std::move(watch), std::move(filter));
 }
 
 }  // namespace apiserver

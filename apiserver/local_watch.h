@@ -12,8 +12,9 @@ namespace apiserver {
 // loop for each. Further ones wait in the CacheWatch, which cuts off who is too slow.
 inline constexpr std::size_t kEventsAhead = 256;
 
-// Called on `api_loop`, which has to outlive the stream.
+// Called on `api_loop`, which has to outlive the stream. `filter` may be null.
 std::shared_ptr<api::WatchStream> make_local_watch(base::Loop& api_loop,
-                                                   std::shared_ptr<CacheWatch> watch);
+                                                   std::shared_ptr<CacheWatch> watch,
+                                                   std::shared_ptr<const api::FieldFilter> filter);
 
 }  // namespace apiserver

@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <unordered_map>
+#include <utility>
 
 #include "api/codec/json.h"
 #include "api/codec/types.h"
@@ -147,24 +148,23 @@ class Positions {
 };
 
 // The list in the order that a patch asks for (`wanted`): its elements in that order; those that
-// only the server has stay before what they stood before (`before`).
-json::array ordered(const json::array& list, const json::array& wanted, const json::array& before,
+// only the server has stay before what they stood before (`before_at`).
+json::array ordered(json::array list, const json::array& wanted, const Positions& before_at,
                     std::string_view merge_key) {
     struct Item {
-        const json::value* value;
+        json::value* value;
         std::size_t rank;                  // in the list that decides its order
         std::optional<std::size_t> place;  // before
     };
     const Positions wanted_at(wanted, merge_key);
-    const Positions before_at(before, merge_key);
     std::vector<Item> patched;
     std::vector<Item> kept;
-    for (const auto& item : list) {
+    for (auto& item : list) {
         const auto place = before_at.find(item);
         if (const auto rank = wanted_at.find(item))
             patched.push_back({&item, *rank, place});
         else
-            kept.push_back({&item, place.value_or(before.size()), place});
+            kept.push_back({&item, place.value_or(SIZE_MAX), place});
     }
     const auto by_rank = [](const Item& a, const Item& b) { return a.rank < b.rank; };
     std::stable_sort(patched.begin(), patched.end(), by_rank);
@@ -176,7 +176,7 @@ json::array ordered(const json::array& list, const json::array& wanted, const js
         bool take_kept = j >= patched.size();
         if (!take_kept && i < kept.size())
             take_kept = kept[i].place && patched[j].place && *kept[i].place < *patched[j].place;
-        out.push_back(*(take_kept ? kept[i++] : patched[j++]).value);
+        out.push_back(std::move(*(take_kept ? kept[i++] : patched[j++]).value));
     }
     return out;
 }
@@ -193,7 +193,7 @@ class StrategicMerger {
     base::Status apply_order(json::object* original, json::object* patch, const Schema& schema);
     base::Status merge_field(json::object* original, std::string_view key,
                              const json::value& change, const Schema& schema);
-    base::Result<json::array> merge_list(const json::array& original, const json::array& patch,
+    base::Result<json::array> merge_list(json::array original, const json::array& patch,
                                          const FieldSchema& field);
     base::Result<json::array> merge_elements(json::array original, const json::array& patch,
                                              const FieldSchema& field);
@@ -243,21 +243,21 @@ base::Status StrategicMerger::apply_order(json::object* original, json::object* 
     for (const auto& [key, value] : *patch)
         if (std::string_view(key).starts_with(kOrder)) directives.emplace_back(key);
     for (const auto& directive : directives) {
-        const json::value wanted = patch->at(directive);
+        const json::value wanted = std::move(patch->at(directive));
         patch->erase(directive);
         const std::string key = directive.substr(kOrder.size());
         if (!wanted.is_array() || key.empty())
             return bad_request("invalid patch format of setElementOrder list");
         TRY(const FieldSchema field, look_up(schema, key));
-        const auto list_in = [&](const json::object& o) {
-            const auto* v = o.if_contains(key);
+        const auto list_in = [&](json::object& o) {
+            auto* v = o.if_contains(key);
             return v == nullptr ? nullptr : v->if_array();
         };
-        const json::array* before = list_in(*original);
+        json::array* before = list_in(*original);
         const json::array* changes = list_in(*patch);
         if (before == nullptr && changes == nullptr) continue;
-        const json::array old = before == nullptr ? json::array() : *before;
-        json::array merged = old;
+        json::array merged = before == nullptr ? json::array() : std::move(*before);
+        const Positions before_at(merged, field.merge_key);
         if (changes != nullptr) {
             const Positions wanted_at(wanted.get_array(), field.merge_key);
             for (const auto& item : *changes) {
@@ -269,13 +269,14 @@ base::Status StrategicMerger::apply_order(json::object* original, json::object* 
                                     json_text(*changes), "$setElementOrder", json_text(wanted)));
             }
             if (field.merge) {
-                TRY(merged, merge_list(old, *changes, field));
+                TRY(merged, merge_list(std::move(merged), *changes, field));
             } else {
                 merged = plain(*changes).get_array();
             }
             patch->erase(key);
         }
-        original->insert_or_assign(key, ordered(merged, wanted.get_array(), old, field.merge_key));
+        original->insert_or_assign(
+            key, ordered(std::move(merged), wanted.get_array(), before_at, field.merge_key));
     }
     return {};
 }
@@ -327,7 +328,8 @@ base::Status StrategicMerger::merge_field(json::object* original, std::string_vi
             merge(std::move(before->get_object()), change.get_object(), field.value));
         *before = std::move(merged);
     } else if (arrays && field.merge) {
-        TRY(json::array merged, merge_list(before->get_array(), change.get_array(), field));
+        TRY(json::array merged,
+            merge_list(std::move(before->get_array()), change.get_array(), field));
         *before = std::move(merged);
     } else {
         *before = objects ? change : plain(change);
@@ -335,7 +337,7 @@ base::Status StrategicMerger::merge_field(json::object* original, std::string_vi
     return {};
 }
 
-base::Result<json::array> StrategicMerger::merge_list(const json::array& original,
+base::Result<json::array> StrategicMerger::merge_list(json::array original,
                                                       const json::array& patch,
                                                       const FieldSchema& field) {
     if (original.empty() && patch.empty()) return original;
@@ -346,13 +348,13 @@ base::Result<json::array> StrategicMerger::merge_list(const json::array& origina
         if (item.is_object() != of_objects)
             return unprocessable("list element types are not identical");
     }
-    if (of_objects) return merge_elements(original, patch, field);
+    if (of_objects) return merge_elements(std::move(original), patch, field);
     json::array merged;
     std::set<std::string> seen;
-    for (const auto* list : {&original, &patch})
+    for (const auto* list : {&std::as_const(original), &patch})
         for (const auto& item : *list)
             if (seen.insert(json_text(item)).second) merged.push_back(item);
-    return ordered(merged, patch, original, "");
+    return ordered(std::move(merged), patch, Positions(original, ""), "");
 }
 
 base::Result<json::array> StrategicMerger::merge_elements(json::array original,
@@ -362,7 +364,7 @@ base::Result<json::array> StrategicMerger::merge_elements(json::array original,
         return unprocessable("cannot merge lists without merge key for type " +
                              (field.value.type == nullptr ? std::string("unknown")
                                                           : field.value.type->descriptor->name()));
-    const json::array before = original;
+    const Positions before_at(original, field.merge_key);
     json::array changes;
     json::array doomed;
     bool replace = false;
@@ -389,9 +391,9 @@ base::Result<json::array> StrategicMerger::merge_elements(json::array original,
     }
     if (replace) return plain(changes).get_array();
     const Positions doomed_at(doomed, field.merge_key);
-    original.clear();
-    for (const auto& element : before)
-        if (!doomed_at.find(element)) original.push_back(element);
+    const auto is_doomed = [&](const json::value& v) { return doomed_at.find(v).has_value(); };
+    if (!doomed.empty())
+        original.erase(std::remove_if(original.begin(), original.end(), is_doomed), original.end());
     Positions at(original, field.merge_key);
     for (const auto& change : changes) {
         if (key_of(change, field.merge_key) == nullptr)
@@ -405,7 +407,7 @@ base::Result<json::array> StrategicMerger::merge_elements(json::array original,
             at.add(change, original.size() - 1);
         }
     }
-    return ordered(original, changes, before, field.merge_key);
+    return ordered(std::move(original), changes, before_at, field.merge_key);
 }
 
 }  // namespace

@@ -30,7 +30,7 @@ base::Task<void> check_namespace(Admitting write) {
         found = cache.find(info.storage_key("", name));
     }
     if (!found) co_return api::not_found("namespaces", name);
-    const auto ns = api::as<core::Namespace>(found->object());
+    const auto ns = api::as<core::Namespace>(found->pinned_object());
     if (ns && api::is_deleting(*ns))
         co_return api::namespace_terminating(write.resource.qualified(), write.write.name, name);
     co_return base::Status();

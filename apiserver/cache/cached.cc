@@ -64,6 +64,7 @@ struct Cached::Forms {
 struct Cached::Views {
     std::weak_ptr<const Cached> last;  // shared as long as it is held
     std::vector<CachedPtr> converted;
+    api::ObjectPtr pinned;
 };
 
 Cached::Cached(Private, const api::ResourceInfo& resource, std::int64_t generation, std::string key,
@@ -126,6 +127,12 @@ void Cached::index_digest(const api::Message& object) {
 std::optional<std::string_view> Cached::label(std::string_view key) const {
     static constexpr int kLabels[] = {kMetadataField, api::meta::ObjectMeta::kLabelsFieldNumber};
     return api::wire::find_in_map(wire_, kLabels, key);
+}
+
+std::string Cached::uid() const {
+    static constexpr int kUid[] = {kMetadataField, api::meta::ObjectMeta::kUidFieldNumber};
+    if (!is_protobuf()) return api::meta_of(*object()).uid();
+    return std::string(api::wire::find(wire_, kUid).value_or(""));
 }
 
 std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, std::string key,
@@ -250,6 +257,14 @@ api::ObjectPtr Cached::object() const {
     object_ = made;
     if (const auto kept = kept_.lock()) kept->object = made;
     return made;
+}
+
+api::ObjectPtr Cached::pinned_object() const {
+    api::ObjectPtr decoded = object();
+    const std::lock_guard lock(mutex_of(this));
+    if (views_ == nullptr) views_ = std::make_unique<Views>();
+    if (views_->pinned == nullptr) views_->pinned = decoded;
+    return decoded;
 }
 
 template <class Make>

@@ -59,8 +59,13 @@ class Cached {
     // Whether it is stored as the protobuf message of its resource.
     bool is_protobuf() const { return !wire_.empty() && digest_ == nullptr; }
 
+    // Needs no decoding if is_protobuf().
+    std::string uid() const;
     // With metadata.resourceVersion set. Never null.
     api::ObjectPtr object() const;
+    // The same, and it stays decoded for as long as this exists. For small objects that many
+    // requests read.
+    api::ObjectPtr pinned_object() const;
     // Its JSON and its protobuf envelope as answers carry them.
     net::SharedBytes json() const;
     net::SharedBytes protobuf() const;

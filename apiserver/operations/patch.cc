@@ -4,8 +4,8 @@
 
 #include "api/codec/duplicates.h"
 #include "api/codec/json.h"
-#include "api/codec/types.h"
 #include "api/patch/patch.h"
+#include "api/patch/scope.h"
 #include "api/status.h"
 #include "apiserver/registry/identity.h"
 #include "kinds/kind_rules.h"
@@ -14,22 +14,6 @@
 namespace apiserver {
 
 namespace {
-
-using Fields = std::vector<const api::codec::FieldDescriptor*>;
-
-// The fields of an object that a merging patch can change. Nullopt where that is not plain to see.
-std::optional<Fields> fields_named(const boost::json::value& patch, const api::Message& object) {
-    if (!patch.is_object()) return std::nullopt;
-    const auto& slots = api::codec::type_info(object.GetDescriptor()).slots;
-    Fields out;
-    for (const auto& member : patch.get_object()) {
-        const auto slot = slots.find(member.key());
-        if (slot == slots.end() || slot->second.field == nullptr || !slot->second.through.empty())
-            return std::nullopt;
-        out.push_back(slot->second.field->field);
-    }
-    return out;
-}
 
 base::Result<boost::json::value> patched_value(const api::Message& object,
                                                const api::TypeMeta& type, api::PatchType patch_type,
@@ -40,16 +24,15 @@ base::Result<boost::json::value> patched_value(const api::Message& object,
     return api::strategic_merge_patch(before, patch, object.GetDescriptor());
 }
 
-// Only `fields` go through JSON. False, and nothing is changed, where the patch is wrong.
-bool patch_fields(api::Message* object, const Fields& fields, api::PatchType patch_type,
+// Only `scope` goes through JSON. False, and nothing is changed, where the patch is wrong.
+bool patch_within(api::Message* object, const api::PatchScope& scope, api::PatchType patch_type,
                   const boost::json::value& patch, api::JsonProblems* problems) {
-    const auto* reflection = object->GetReflection();
     const std::unique_ptr<api::Message> before(object->New());
     const std::unique_ptr<api::Message> after(object->New());
-    reflection->SwapFields(object, before.get(), fields);
+    scope.swap(object, before.get());
     const auto patched = patched_value(*before, {}, patch_type, patch);
     const bool right = patched && api::from_value(*patched, after.get(), nullptr, problems);
-    reflection->SwapFields(object, (right ? after : before).get(), fields);
+    scope.swap(object, (right ? after : before).get());
     return right;
 }
 
@@ -100,9 +83,9 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(const api::Message& curr
     // managedFields make much JSON, and who sends none keeps those that are there.
     if (body.find("managedFields") == body.npos)
         api::mutable_meta(out.get())->clear_managedfields();
-    const auto fields =
-        patch_type == api::PatchType::kJson ? std::nullopt : fields_named(patch, current);
-    if (fields && patch_fields(out.get(), *fields, patch_type, patch, problems)) return out;
+    const auto scope =
+        patch_type == api::PatchType::kJson ? std::nullopt : api::PatchScope::of(patch, current);
+    if (scope && patch_within(out.get(), *scope, patch_type, patch, problems)) return out;
     // Refusals show the whole object.
     TRY(const auto patched, patched_value(*out, type, patch_type, patch));
     api::TypeMeta got;

@@ -105,8 +105,7 @@ base::Task<void> bind_token(Registry& registry, std::shared_ptr<const TokenReque
         const std::string& name = pod->spec().nodename();
         const auto& nodes = api::resource_of<core::Node>();
         const auto node = registry.caches().of(nodes).find(nodes.storage_key("", name));
-        if (node && !name.empty()) claims->node = ref_to(*node->object());
-        if (!node && !name.empty()) claims->node = Ref{name, ""};
+        if (!name.empty()) claims->node = Ref{name, node ? node->uid() : ""};
     }
     if (!ref.uid().empty() && ref.uid() != api::meta_of(*object).uid())
         co_return api::conflict(ref.kind(), ref.name(),

@@ -12,7 +12,7 @@ namespace {
 
 bool goes_on(const CachedPtr& found, const api::LeaseTerm& term) {
     if (!found) return false;
-    const api::ObjectPtr object = found->object();
+    const api::ObjectPtr object = found->pinned_object();
     const auto& lease = api::as<Lease>(*object).spec();
     return lease.holderidentity() == term.holder && lease.leasetransitions() == term.transitions;
 }

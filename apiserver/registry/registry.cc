@@ -402,6 +402,7 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
             fresh = true;
         }
         if (!current) co_return api::not_found(asked.qualified(), name);
+        const api::ObjectPtr old = current->object();
         auto changed = co_await change(resource, asked, current, subresource, transform, context);
         // The cache may be behind: what it has neither refuses a change nor makes it one that
         // changes nothing. A write on it is refused by the store.
@@ -429,7 +430,6 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
             m->set_resourceversion(std::to_string(current->revision()));
             co_return api::ObjectPtr(object);
         }
-        const api::ObjectPtr old = current->object();
         const std::int64_t revision = current->revision();
         std::optional<std::int64_t> written;
         if (gone) {

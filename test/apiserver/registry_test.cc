@@ -196,7 +196,7 @@ TEST(Patch, OfSomeFieldsIsWhatItWouldBeOfAll) {
     const auto patched = [&](api::PatchType type, const std::string& members) {
         api::JsonProblems problems;
         const auto out = apply_patch(pod, {"v1", "Pod"}, type, "{" + members + "}", &problems);
-        return (out ? api::to_json(**out) : out.error().message) +
+        return (out ? api::stable_bytes(**out) : out.error().message) +
                api::strict_decoding_error(problems);
     };
     for (const auto type : {api::PatchType::kMerge, api::PatchType::kStrategic})
@@ -204,6 +204,15 @@ TEST(Patch, OfSomeFieldsIsWhatItWouldBeOfAll) {
             const std::string members : {
                 R"("metadata":{"labels":{"a":null,"b":"2"}})",
                 R"("status":null)",
+                R"("status":{})",
+                R"("status":{"phase":null})",
+                R"("status":{"$patch":"replace","podIP":"10.0.0.1"})",
+                R"("status":{"$retainKeys":["podIP"],"podIP":"10.0.0.1"})",
+                R"("status":{"$setElementOrder/podIPs":[{"ip":"a"}],"podIPs":[{"ip":"b"}]})",
+                R"("metadata":{"$deleteFromPrimitiveList/finalizers":["a"],"finalizers":["b"]})",
+                R"("spec":{"$setElementOrder/containers":[{"name":"d"},{"name":"c"}]})",
+                R"("spec":{"securityContext":{"runAsUser":null}},"$setElementOrder/spec":[])",
+                R"("spec":{"securityContext":{"runAsUser":null},"odd":1})",
                 R"("spec":{"containers":[{"name":"d","image":"j","odd":1}]},"status":{"podIP":"10.0.0.1"})",
                 R"("spec":{"containers":[{"image":"j"}]})",
                 R"("spec":{"nodeName":3})",

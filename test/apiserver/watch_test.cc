@@ -267,7 +267,7 @@ class LocalWatchTest : public WatchTest {
         loop_.run_and_wait([this] {
             const auto watch = open(1).value();
             watch_ = watch;
-            stream_ = make_local_watch(loop_, watch);
+            stream_ = make_local_watch(loop_, watch, nullptr);
         });
     }
     void TearDown() override { drop(); }
