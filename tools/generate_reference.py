@@ -48,6 +48,7 @@ INDIRECT_LABELS = {
 LABEL_HELPERS = {
     "request_labels(": ("component", "group", "resource", "scope", "subresource", "verb", "version"),
     "pod_labels(": ("namespace", "node", "pod", "priority", "resource", "scheduler", "unit"),
+    "watched_resource_labels(": ("group", "resource"),
 }
 UPSTREAM_COMPONENTS = {"a": "kube-apiserver", "c": "kube-controller-manager", "s": "kube-scheduler"}
 STRING = r'"(?:[^"\\]|\\.)*"'

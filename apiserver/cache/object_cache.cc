@@ -148,11 +148,13 @@ void ObjectCache::find_subscribers(std::string_view topic, std::vector<Place>* o
 void ObjectCache::replace(const CachedPtr& previous, const CachedPtr& object) {
     auto next = content_.objects.end();
     if (previous) {
+        content_.bytes -= previous->bytes().size();
         // Not assigned in place, because its key points into it.
         next = content_.objects.erase(content_.objects.find(previous->key()));
         if (!previous->node().empty()) content_.by_node.erase({previous->node(), previous->key()});
     }
     if (!object) return;
+    content_.bytes += object->bytes().size();
     content_.objects.emplace_hint(next, object->key(), object);
     if (!object->node().empty()) content_.by_node[{object->node(), object->key()}] = object;
 }

@@ -50,6 +50,7 @@ class ObjectCache {
         absl::btree_map<std::pair<std::string_view, std::string_view>, CachedPtr> by_node;
         std::set<std::string, std::less<>> undecodable;
         RecentEvents recent;
+        std::size_t bytes = 0;  // of `objects`, as stored
     };
     // False ends the iteration.
     using Visit = std::function<bool(const CachedPtr&)>;

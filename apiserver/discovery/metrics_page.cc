@@ -15,8 +15,12 @@ namespace {
 
 // The series of objects that can be deleted are made anew for each scrape.
 struct CacheCensus {
-    std::map<std::pair<std::string, std::string>, std::size_t> objects;  // by group and resource
-    std::map<std::string, bool> available;                               // by APIService name
+    struct Size {
+        std::size_t count = 0;
+        std::size_t bytes = 0;
+    };
+    std::map<std::pair<std::string, std::string>, Size> objects;  // by group and resource
+    std::map<std::string, bool> available;                        // by APIService name
 };
 
 CacheCensus take_census(ApiServer& server) {
@@ -28,9 +32,10 @@ CacheCensus take_census(ApiServer& server) {
     for (const auto* resource : resources) {
         // Upstream has a local APIService for each of these.
         out.available[fmt::format("{}.{}", resource->version, resource->group)] = true;
-        if (!resource->storage_prefix.empty())
-            out.objects[{std::string(resource->group), std::string(resource->plural)}] =
-                caches.of(*resource).objects().size();
+        if (resource->storage_prefix.empty()) continue;
+        const auto& content = caches.of(*resource).content();
+        out.objects[{std::string(resource->group), std::string(resource->plural)}] = {
+            content.objects.size(), content.bytes};
     }
     // They are the core group's Events in another form.
     out.objects.erase({"events.k8s.io", "events"});
@@ -44,8 +49,14 @@ CacheCensus take_census(ApiServer& server) {
 std::string render_census(const CacheCensus& census, const std::string& version) {
     base::Registry registry;
     api::add_build_info(version, &registry);
-    for (const auto& [name, count] : census.objects) {
+    for (const auto& [name, size] : census.objects) {
         const auto& [group, resource] = name;
+        const auto& [count, bytes] = size;
+        registry
+            .gauge("apiserver_resource_size_estimate_bytes",
+                   "Total size of the stored objects in bytes, before encryption.",
+                   {{"group", group}, {"resource", resource}})
+            .set(static_cast<std::int64_t>(bytes));
         registry
             .gauge("apiserver_resource_objects", "Number of stored objects.",
                    {{"group", group}, {"resource", resource}})

@@ -197,6 +197,8 @@ void RequestMetrics::observe(const RequestContext& context, std::chrono::duratio
     if (!is_counted) return;
     RequestSeries& series = cache_->of(context);
     series.requests(status).add();
+    if (info.verb == "watch" && status == 200 && info.flag("sendInitialEvents"))
+        series.watch_list().observe(latency.count());
     if (is_long_running(info)) return;
     series.duration().observe(latency.count());
     const std::chrono::duration<double> own = latency - context.webhook_time - context.queue_time;

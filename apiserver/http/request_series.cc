@@ -66,6 +66,20 @@ base::Histogram& RequestSeries::sli() {
     return *sli_;
 }
 
+base::Histogram& RequestSeries::watch_list() {
+    if (watch_list_ == nullptr)
+        watch_list_ = &base::metrics().histogram(
+            "apiserver_watch_list_duration_seconds",
+            "Seconds until a watch with sendInitialEvents has sent its initial state, or ended.",
+            {0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1,  1.25, 1.5, 2,   3,   4,  5,
+             6,    8,   10,  15,  20,  30,  45, 60,   90,  120, 180, 300},
+            {{"group", labels_.group},
+             {"resource", labels_.resource},
+             {"scope", labels_.scope},
+             {"version", labels_.version}});
+    return *watch_list_;
+}
+
 base::Histogram& RequestSeries::response_sizes() {
     if (response_sizes_ == nullptr)
         response_sizes_ = &base::metrics().histogram(

@@ -29,6 +29,7 @@ class RequestSeries {
     base::Counter& terminations(int status);
     base::Histogram& duration();
     base::Histogram& sli();
+    base::Histogram& watch_list();
     base::Histogram& response_sizes();
     base::Gauge& long_running();
     void mark_deprecated();
@@ -44,6 +45,7 @@ class RequestSeries {
     ByStatus terminations_;
     base::Histogram* duration_ = nullptr;
     base::Histogram* sli_ = nullptr;
+    base::Histogram* watch_list_ = nullptr;
     base::Histogram* response_sizes_ = nullptr;
     base::Gauge* long_running_ = nullptr;
     bool is_marked_ = false;

@@ -2,8 +2,31 @@
 
 #include "api/status.h"
 #include "base/clock.h"
+#include "base/metrics.h"
 
 namespace apiserver {
+namespace {
+
+base::Labels watched_resource_labels(const api::ResourceInfo& resource) {
+    static auto* custom_resources = new base::LabelLimit(1000);
+    std::string group(resource.group);
+    std::string plural(resource.plural);
+    if (api::find_resource(group, resource.version, plural) == nullptr &&
+        !custom_resources->admits(resource.qualified()))
+        group = plural = base::LabelLimit::kOverflow;
+    return {{"group", std::move(group)}, {"resource", std::move(plural)}};
+}
+
+void count_initial_events(const api::ResourceInfo& resource, std::size_t events) {
+    if (events == 0) return;
+    base::metrics()
+        .counter("apiserver_init_events_total",
+                 "Number of events that watches began with: the initial state, or missed changes.",
+                 watched_resource_labels(resource))
+        .add(events);
+}
+
+}  // namespace
 
 CacheWatch::CacheWatch(WatchSet& set, ObjectCache& cache, Options options)
     : set_(set),
@@ -24,6 +47,7 @@ base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(WatchSet& set, Object
     } else if (cache.events_since(o.since, &missed)) {
         for (const auto& event : missed)
             if (auto item = watch->select(*event)) watch->queue_.push_back({std::move(*item)});
+        count_initial_events(cache.resource(), watch->queue_.size());
     } else {
         return api::expired(o.since, revision);
     }
@@ -206,6 +230,7 @@ void CacheWatch::stage_state() {
     constexpr std::size_t kAtOnce = 100;
     staged_ = std::min(kAtOnce, state_left());
     initial_ += staged_;
+    count_initial_events(cache_.resource(), staged_);
     const auto changes = queue_.begin();
     for (std::size_t i = 0; i < staged_; ++i)
         queue_.insert(changes,

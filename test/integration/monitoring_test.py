@@ -99,6 +99,25 @@ def a_watch_is_long_running_until_it_ends():
     expect_series(API, request_series("longrunning_requests", *watch) + "} 0", ended)
 
 
+def clusterloader2_finds_its_series():
+    path = "/api/v1/namespaces/default/podtemplates"
+    labels = 'group="",resource="podtemplates"'
+    size = f"apiserver_resource_size_estimate_bytes{{{labels}}} "
+    template = {"spec": {"containers": [{"name": "main", "image": "x" * 10_000}]}}
+    for name in "ab":
+        equal(call(API, path, {"metadata": {"name": name}, "template": template})[0], 201)
+    query = "?watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&timeoutSeconds=1"
+    equal(call(API, path + query)[0], 200)
+    page = expect_series(
+        API,
+        f'apiserver_watch_list_duration_seconds_count{{{labels},scope="namespace",version="v1"}} 1\n',
+        f"apiserver_init_events_total{{{labels}}} ",
+    )
+    equal(20_000 < float(page.split(size)[1].split()[0]) < 24_000, True, "the size of both objects")
+    cluster.kubectl("delete", "--raw", path)
+    expect_series(API, size + "0\n")
+
+
 class Webhook(Json):
     def answer(self, path, review):
         webhook_headers.append((self.headers["traceparent"], self.headers["tracestate"]))
@@ -232,6 +251,7 @@ main(
     [
         requests_have_upstreams_labels,
         a_watch_is_long_running_until_it_ends,
+        clusterloader2_finds_its_series,
         webhooks_are_timed_and_get_the_trace_context,
         the_scheduler_and_the_controllers_serve_metrics,
         their_ports_delegate_authentication_and_authorization,
