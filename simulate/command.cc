@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <filesystem>
 
 #include "api/codec/json.h"
 #include "base/file.h"
@@ -41,8 +42,26 @@ base::Result<json::object> run_with_progress_bar(const Scenario& scenario) {
     return out;
 }
 
+// Checked before the run, which may take minutes. The report replaces whatever has that name.
+base::Status check_report_path(const std::filesystem::path& path) {
+    const auto invalid = [&](const char* why) {
+        return base::invalid_argument(fmt::format("--html {}: {}", path.string(), why));
+    };
+    std::error_code ec;
+    if (path.has_parent_path() && !is_directory(path.parent_path(), ec))
+        return invalid("its directory does not exist");
+    const auto present = symlink_status(path, ec);
+    if (!exists(present)) return {};
+    if (!is_regular_file(present)) return invalid("is not a regular file");
+    for (const char* input : {".yaml", ".yml", ".json", ".csv", ".db"})
+        if (path.extension() == input)
+            return invalid("would overwrite a file that is not a report");
+    return {};
+}
+
 // Whether all expectations hold.
 base::Result<bool> run_and_report(const Command& command) {
+    if (!command.html.empty()) TRY_VOID(check_report_path(command.html));
     json::array runs;
     if (!command.baseline.empty()) {
         TRY(runs, read_runs(command.baseline));

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <utility>
 
 #include "api/codec/yaml.h"
 #include "base/duration.h"
@@ -14,6 +15,18 @@ namespace simulate {
 namespace {
 
 using Lines = std::map<std::string, std::size_t>;
+
+// The events of a text that has been parsed before, which bounds its depth.
+struct YamlParser : yaml_parser_t {
+    explicit YamlParser(std::string_view text) {
+        CHECK(yaml_parser_initialize(this) == 1);
+        yaml_parser_set_input_string(this, reinterpret_cast<const unsigned char*>(text.data()),
+                                     text.size());
+    }
+    ~YamlParser() { yaml_parser_delete(this); }
+    YamlParser(const YamlParser&) = delete;
+    YamlParser& operator=(const YamlParser&) = delete;
+};
 
 // Consumes the contents of the map or list at `path`, and records where each entry begins.
 void record_lines(yaml_parser_t* parser, bool is_map, const std::string& path, Lines* lines) {
@@ -35,19 +48,37 @@ void record_lines(yaml_parser_t* parser, bool is_map, const std::string& path, L
     }
 }
 
-// `text` has been parsed before, which bounds its depth.
 Lines lines_of(std::string_view text) {
-    yaml_parser_t parser;
-    CHECK(yaml_parser_initialize(&parser) == 1);
-    yaml_parser_set_input_string(&parser, reinterpret_cast<const unsigned char*>(text.data()),
-                                 text.size());
+    YamlParser parser(text);
     Lines out;
     record_lines(&parser, true, "", &out);
-    yaml_parser_delete(&parser);
     return out;
 }
 
 }  // namespace
+
+std::optional<std::size_t> line_of_repeated_kind(std::string_view text) {
+    YamlParser parser(text);
+    int depth = 0;
+    int kinds = 0;
+    bool is_key = true;
+    for (yaml_event_t event;
+         yaml_parser_parse(&parser, &event) == 1 && event.type != YAML_NO_EVENT;) {
+        const yaml_event_type_t type = event.type;
+        const std::size_t line = event.start_mark.line + 1;
+        if (depth == 1 && std::exchange(is_key, !is_key) && type == YAML_SCALAR_EVENT &&
+            std::string_view(reinterpret_cast<const char*>(event.data.scalar.value)) == "kind")
+            ++kinds;
+        yaml_event_delete(&event);
+        if (kinds > 1) return line;
+        if (type == YAML_MAPPING_START_EVENT || type == YAML_SEQUENCE_START_EVENT) ++depth;
+        if (type == YAML_MAPPING_END_EVENT || type == YAML_SEQUENCE_END_EVENT) --depth;
+        if (depth > 0) continue;
+        kinds = 0;
+        is_key = true;
+    }
+    return std::nullopt;
+}
 
 struct Field::File {
     std::string name;

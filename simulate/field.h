@@ -5,6 +5,7 @@
 #include <boost/json/value.hpp>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -59,6 +60,10 @@ class Field {
     std::string path_;  // ".steps[0].at"
     std::size_t line_ = 1;
 };
+
+// Where a document of this valid YAML has the top-level key "kind" for the second time. That comes
+// of joining files without a separator, and the last object would hide the others.
+std::optional<std::size_t> line_of_repeated_kind(std::string_view text);
 
 // A duration of at most a year. InvalidArgument names `what`.
 base::Result<base::Millis> parse_scenario_time(const char* what, const std::string& text);

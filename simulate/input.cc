@@ -10,9 +10,11 @@
 #include "api/codec/scalars.h"
 #include "api/codec/yaml.h"
 #include "apiserver/cache/stored_object.h"
+#include "base/ascii.h"
 #include "base/file.h"
 #include "kvstore/backup/snapshot_file.h"
 #include "schema/conversion/conversion.h"
+#include "simulate/field.h"
 
 namespace simulate {
 namespace {
@@ -64,19 +66,31 @@ bool screen(InputObject* object, Omissions* omissions) {
     return true;
 }
 
+// Whatever the version: upstream stores CRDs as v1beta1, and old objects stay as they were written.
+const api::ResourceInfo* find_built_in(const api::TypeMeta& type) {
+    const auto slash = type.api_version.find('/');
+    const std::string group = type.api_version.substr(0, slash == std::string::npos ? 0 : slash);
+    for (const auto& resource : api::all_resources())
+        if (resource.kind == type.kind && resource.group == group) return &api::stored_as(resource);
+    return nullptr;
+}
+
 // Null if it is no object, such as a bitmap of node ports.
-json::value stored_as_json(std::string_view bytes, Omissions* omissions) {
+json::value stored_as_json(std::string_view key, std::string_view bytes, Omissions* omissions) {
     const auto envelope = api::decode_envelope(bytes);
-    if (!envelope) return api::parse_json(bytes).value_or(nullptr);
-    const auto& type = envelope->type;
-    if (const auto* resource = api::find_kind(type.api_version, type.kind)) {
-        const auto& stored = api::stored_as(*resource);
-        if (const auto object = apiserver::decode_stored(stored, bytes);
+    json::value value = envelope ? json::value() : api::parse_json(bytes).value_or(nullptr);
+    const auto type = envelope
+                          ? envelope->type
+                          : api::TypeMeta{text_at(value, "/apiVersion"), text_at(value, "/kind")};
+    if (const auto* stored = find_built_in(type); stored != nullptr && stored->has_own_message()) {
+        if (const auto object = apiserver::decode_stored(*stored, bytes);
             object && api::canonicalize(object.get()))
-            return api::to_value(*object, {stored.api_version(), std::string(stored.kind)});
+            return api::to_value(*object, {stored->api_version(), std::string(stored->kind)});
+    } else if (!envelope) {
+        return value;
     }
     if (type.kind != "RangeAllocation")
-        (*omissions)["Objects that cannot be decoded are not loaded"].insert(type.kind);
+        (*omissions)["Objects that cannot be decoded are not loaded"].emplace(key);
     return nullptr;
 }
 
@@ -97,7 +111,7 @@ base::Status read_snapshot(const std::string& path, Input* input) {
             input->omissions[kSecretsOmitted].emplace(key.substr(kSecretKeys.size()));
         } else if (apiserver::is_encrypted(bytes)) {
             input->omissions["Encrypted objects are not loaded"].emplace(key);
-        } else if (auto object = stored_as_json(bytes, &input->omissions);
+        } else if (auto object = stored_as_json(key, bytes, &input->omissions);
                    !text_at(object, "/metadata/uid").empty()) {
             TRY_VOID(input->add(std::move(object), path));
         }
@@ -105,11 +119,37 @@ base::Status read_snapshot(const std::string& path, Input* input) {
     return {};
 }
 
-base::Status read_directory(const std::string& path, Input* input) {
+// Returns the number of documents.
+base::Result<std::size_t> read_documents(const std::string& path, Input* input) {
+    TRY(const std::string text, base::read_file(path));
+    // YAML forbids some characters and escapes that JSON allows.
+    if (auto value = api::parse_json(text); value && value->is_structured()) {
+        TRY_VOID(input->add(std::move(*value), path));
+        return std::size_t{1};
+    }
+    auto documents = api::parse_yaml_documents(text);
+    if (!documents) {
+        // An unquoted password that begins with "*" is an alias, which the error would name.
+        std::string why = documents.error().message;
+        RE2::Replace(&why, "anchor '.*'", "anchor");
+        return base::invalid_argument(path + ": " + why);
+    }
+    if (const auto line = line_of_repeated_kind(text))
+        return base::invalid_argument(
+            fmt::format("{}:{}: a second kind in one document; put a line with --- between objects",
+                        path, *line));
+    for (std::size_t i = 0; i < documents->size(); ++i)
+        TRY_VOID(input->add(
+            std::move((*documents)[i]),
+            documents->size() == 1 ? path : fmt::format("{}: document {}", path, i + 1)));
+    return documents->size();
+}
+
+base::Result<std::size_t> read_directory(const std::string& path, Input* input) {
     std::set<std::string> files;
     std::error_code ec;
     for (fs::recursive_directory_iterator it(path, ec), end; !ec && it != end; it.increment(ec)) {
-        const auto type = it->path().extension();
+        const std::string type = base::to_lower(it->path().extension().string());
         if (it->path().filename().string().starts_with('.'))
             it.disable_recursion_pending();
         else if ((type == ".yaml" || type == ".yml" || type == ".json") && !it->is_directory(ec))
@@ -118,8 +158,24 @@ base::Status read_directory(const std::string& path, Input* input) {
     if (ec) return base::invalid_argument(path + ": " + ec.message());
     if (files.empty()) return base::invalid_argument(path + ": has no .yaml, .yml or .json file");
     for (const auto& file : files)
-        TRY_VOID(input->read(file));
-    return {};
+        if (const fs::path name = fs::path(file).filename();
+            name == "kustomization.yaml" || name == "Chart.yaml")
+            return base::invalid_argument(
+                file + ": render this directory first, with kubectl kustomize or helm template");
+    std::size_t total = 0;
+    for (const auto& file : files) {
+        TRY(const std::size_t documents, read_documents(file, input));
+        total += documents;
+    }
+    return total;
+}
+
+bool is_snapshot(const std::string& path) {
+    // A named pipe can be opened only once.
+    if (std::error_code ec; !fs::is_regular_file(path, ec)) return false;
+    // A bbolt file begins with the number of its first page, and no text begins with zeros.
+    const auto file = base::Mapping::open(path);
+    return file && file->bytes().starts_with(std::string(8, '\0'));
 }
 
 }  // namespace
@@ -135,25 +191,12 @@ std::string InputObject::key() const {
 }
 
 base::Status Input::read(const std::string& path) {
-    if (std::error_code ec; fs::is_directory(path, ec)) return read_directory(path, this);
-    // A bbolt file begins with the number of its first page, and no text begins with zeros.
-    if (const auto file = base::Mapping::open(path);
-        file && file->bytes().starts_with(std::string(8, '\0')))
-        return read_snapshot(path, this);
-    TRY(const std::string text, base::read_file(path));
-    // YAML forbids some characters and escapes that JSON allows.
-    if (auto value = api::parse_json(text); value && value->is_object())
-        return add(std::move(*value), path);
-    auto documents = api::parse_yaml_documents(text);
-    if (!documents) {
-        // An unquoted password that begins with "*" is an alias, which the error would name.
-        std::string why = documents.error().message;
-        RE2::Replace(&why, "anchor '.*'", "anchor");
-        return base::invalid_argument(path + ": " + why);
-    }
-    for (std::size_t i = 0; i < documents->size(); ++i)
-        TRY_VOID(add(std::move((*documents)[i]),
-                     documents->size() == 1 ? path : fmt::format("{}: document {}", path, i + 1)));
+    if (is_snapshot(path)) return read_snapshot(path, this);
+    std::error_code ec;
+    TRY(const std::size_t documents,
+        fs::is_directory(path, ec) ? read_directory(path, this) : read_documents(path, this));
+    // A kubectl that fails leaves an empty file, and an empty cluster meets most expectations.
+    if (documents == 0) return base::invalid_argument(path + ": has no objects");
     return {};
 }
 
@@ -161,10 +204,17 @@ base::Status Input::add(json::value value, const std::string& origin) {
     InputObject object{std::move(value), origin};
     const std::string kind = object.kind();
     const std::string version = text_at(object.value, "/apiVersion");
-    auto* items = kind.ends_with("List") ? object.value.get_object().if_contains("items") : nullptr;
+    auto* items =
+        kind.ends_with("List") ? object.value.get_object().if_contains("items") : &object.value;
     if (items != nullptr && items->is_array()) {
-        for (auto& item : items->get_array())
+        for (auto& item : items->get_array()) {
+            // The items of a PodList, as the API returns it, do not repeat their type.
+            if (auto* fields = item.if_object(); fields != nullptr && !fields->contains("kind")) {
+                fields->emplace("kind", kind.substr(0, kind.rfind("List")));
+                fields->emplace("apiVersion", version);
+            }
             TRY_VOID(add(std::move(item), origin));
+        }
         return {};
     }
     if (kind.empty() || version.empty() || text_at(object.value, "/metadata/name").empty())

@@ -38,7 +38,7 @@ struct Input {
     // Adds a YAML or JSON file, all such files below a directory, or a snapshot. Errors name the
     // file.
     base::Status read(const std::string& path);
-    // Adds an object, or the items of a List.
+    // Adds an object, or the items of a List or an array.
     base::Status add(json::value value, const std::string& origin);
 
     std::vector<InputObject> objects;

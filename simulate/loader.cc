@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/names.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "apiserver/operations/apply.h"
@@ -19,6 +20,26 @@ std::ptrdiff_t load_rank(const InputObject& object) {
                                            "ServiceCIDR"};
     const std::string kind = object.kind();
     return std::ranges::find(kFirst, kind) - kFirst + (kind == "ResourceQuota" ? 1 : 0);
+}
+
+// A Deployment cannot adopt pods, so it would create all of them a second time.
+base::Status check_replica_sets(const std::vector<InputObject>& objects) {
+    std::set<std::string> deployments;
+    for (const auto& object : objects) {
+        if (object.kind() == "ReplicaSet") return {};
+        if (object.kind() == "Deployment") deployments.insert(object.key());
+    }
+    for (const auto& object : objects) {
+        if (text_at(object.value, "/metadata/ownerReferences/0/kind") != "ReplicaSet") continue;
+        const std::string owner =
+            api::key_of(text_at(object.value, "/metadata/namespace"),
+                        text_at(object.value, "/metadata/ownerReferences/0/name"));
+        if (deployments.contains(owner.substr(0, owner.rfind('-'))))
+            return base::invalid_argument(object.origin +
+                                          ": the input has its Deployment but not its ReplicaSet; "
+                                          "add replicasets to the dump");
+    }
+    return {};
 }
 
 // The garbage collector would delete the objects whose owners a partial dump lacks.
@@ -46,6 +67,21 @@ void keep_failed(api::core::Node* node) {
             (*node->mutable_metadata()->mutable_annotations())[tools::kNodeFailed] = "true";
 }
 
+// A stored object may be invalid as a new one, such as a pod with ephemeral containers. An update
+// tolerates that, but also an edited replica count or selector, which the controllers rely on.
+kinds::FieldErrors validate_stored(const api::ResourceInfo& resource, const api::Message& object) {
+    if (resource.group != "apps") return kinds::validate_update(resource, object, object, "");
+    auto errors = kinds::validate_create(resource, object);
+    // Older releases allowed more in these. At worst, pods cannot be created, as in the cluster.
+    std::erase_if(errors, [&](const api::FieldError& error) {
+        if (error.path == "metadata.name")
+            return api::bad_dns1123_subdomain(api::meta_of(object).name()).empty();
+        return error.path == "spec.serviceName" || error.path.starts_with("spec.template.spec") ||
+               error.path.starts_with("spec.volumeClaimTemplates");
+    });
+    return errors;
+}
+
 base::Status restore(World* world, const api::ResourceInfo& resource, const json::value& value) {
     std::unique_ptr<api::Message> object(resource.prototype().New());
     TRY_VOID(api::from_value(value, object.get()));
@@ -56,12 +92,8 @@ base::Status restore(World* world, const api::ResourceInfo& resource, const json
     const std::string key = stored.storage_key(m->namespace_(), m->name());
     // The controllers need the default roles of their own version.
     if (resource.group == "rbac.authorization.k8s.io" && world->store().find(key)) return {};
-    // A stored object may be invalid as a new one, such as a pod with ephemeral containers. An
-    // update tolerates that, but also an edited replica count, which the controllers rely on.
     m->set_resourceversion("1");
-    const auto errors = stored.group == "apps"
-                            ? kinds::validate_create(stored, *object)
-                            : kinds::validate_update(stored, *object, *object, "");
+    const auto errors = validate_stored(stored, *object);
     if (!errors.empty()) return base::invalid_argument(kinds::text_of(errors));
     m->clear_resourceversion();
     if (auto* node = dynamic_cast<api::core::Node*>(object.get())) keep_failed(node);
@@ -140,10 +172,12 @@ base::Task<void> ensure_namespace(World* world, std::string name) {
 base::Task<void> load_input(World* world, Input input, Omissions* omissions) {
     for (auto& [why, names] : input.omissions)
         (*omissions)[why].merge(names);
+    CO_TRY_VOID(check_replica_sets(input.objects));
     drop_missing_owners(&input.objects, omissions);
-    std::multimap<std::ptrdiff_t, InputObject*> ordered;
+    // Manifests come after dumped objects, which would overwrite them.
+    std::multimap<std::pair<std::ptrdiff_t, bool>, InputObject*> ordered;
     for (auto& object : input.objects)
-        ordered.emplace(load_rank(object), &object);
+        ordered.emplace(std::pair(load_rank(object), object.uid().empty()), &object);
     for (const auto& [rank, object] : ordered) {
         const std::string origin = object->origin;
         const auto loaded = co_await load_object(world, std::move(*object), omissions);

@@ -7,9 +7,11 @@
 
 #include "api/proto/apps_v1.pb.h"
 #include "api/proto/batch_v1.pb.h"
+#include "api/proto/core_v1_config.pb.h"
 #include "api/proto/policy_v1.pb.h"
 #include "apiserver/cache/stored_object.h"
 #include "base/clock.h"
+#include "hollow/hollow_pods.h"
 
 namespace simulate {
 namespace {
@@ -68,6 +70,11 @@ void Recorder::on_change(const Store::Change& change) {
         on_pod(*pod, exists);
     } else if (const auto node = decoded<api::core::Node>(key, last)) {
         usage_.set_node(*node, exists);
+    } else if (const auto ns = decoded<api::core::Namespace>(key, last)) {
+        if (exists && api::is_deleting(*ns))
+            terminating_namespaces_.insert(ns->metadata().name());
+        else
+            terminating_namespaces_.erase(ns->metadata().name());
     } else if (const auto deployment = decoded<api::apps::Deployment>(key, last)) {
         on_workload(*deployment, exists,
                     {deployment->spec().replicas(), deployment->status().readyreplicas(),
@@ -99,6 +106,7 @@ void Recorder::on_pod(const Pod& pod, bool exists) {
     const std::string& node = pod.spec().nodename();
     const std::string& phase = pod.status().phase();
     const bool stays = exists && !api::is_deleting(pod);
+    if (!zero_) note_warm_up_change(pod);
     PodState& state = pods_[key];
     pending_.set(&state.pending, stays && phase == "Pending");
     running_.set(&state.running, stays && phase == "Running");
@@ -120,6 +128,21 @@ void Recorder::on_pod(const Pod& pod, bool exists) {
     usage_.replace(state.share, share, now());
     state.share = std::move(share);
     if (!exists) pods_.erase(key);
+}
+
+// The warm-up is not counted, so the report names the dumped pods that it changes.
+void Recorder::note_warm_up_change(const Pod& pod) {
+    const std::string key = api::key_of(pod);
+    if (const auto* mark = find_condition(pod, "DisruptionTarget");
+        mark != nullptr && mark->reason() == "DeletionByPodGC")
+        omissions_["The pods of nodes that are not in the input are deleted"].insert(
+            pod.spec().nodename());
+    // Only a restored pod is running when it first appears.
+    if (pods_.contains(key) || pod.status().phase() != "Running" || api::is_deleting(pod)) return;
+    if (const auto course = tools::course_of(pod); course.ends && course.run_for.count() == 0)
+        omissions_["The remaining run time of these Job pods is unknown"].insert(key);
+    else if (find_condition(pod, "ContainersReady", "False") != nullptr)
+        omissions_["The failures of these pods' containers are not simulated"].insert(key);
 }
 
 void Recorder::note_wait(const Pod& pod, PodState* state) {
@@ -175,8 +198,15 @@ void Recorder::note_disruption(const Pod& pod, PodState* state) {
 }
 
 void Recorder::on_workload(const api::Message& object, bool exists, Availability state) {
-    const auto [it, created] =
-        workloads_.try_emplace({object.GetDescriptor()->name(), api::key_of(object)});
+    const WorkloadKey key{object.GetDescriptor()->name(), api::key_of(object)};
+    // Its pods may be deleted before it is, which is no outage.
+    if (!exists || api::is_deleting(object) ||
+        terminating_namespaces_.contains(api::meta_of(object).namespace_())) {
+        if (auto ended = workloads_.extract(key); ended && zero_)
+            end_workload(key, &ended.mapped());
+        return;
+    }
+    const auto [it, created] = workloads_.try_emplace(key);
     Workload& workload = it->second;
     if (created || !zero_ || (workload.is_new && state.available))
         workload = {.state = state,
@@ -186,9 +216,6 @@ void Recorder::on_workload(const api::Message& object, bool exists, Availability
     advance(&workload);
     workload.state = state;
     workload.fewest_ready = std::min(workload.fewest_ready, state.ready);
-    if (exists) return;
-    if (zero_) end_workload(it->first, &workload);
-    workloads_.erase(it);
 }
 
 void Recorder::advance(Workload* workload) const {
@@ -219,6 +246,8 @@ void Recorder::end_workload(const WorkloadKey& key, Workload* workload) {
 void Recorder::on_event(const api::core::Event& event) {
     const auto& about = event.involvedobject();
     if (event.type() != "Warning" || about.kind() == "Pod") return;
+    // They all lack metrics, which the report states once.
+    if (about.kind() == "HorizontalPodAutoscaler") return;
     const std::string object = about.kind() + " " + api::key_of(about.namespace_(), about.name());
     if (has_room("warnings", warnings_.size()))
         warnings_[object + " " + event.reason()] = {{"at", now()},

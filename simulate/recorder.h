@@ -67,6 +67,7 @@ class Recorder {
     bool has_room(const char* list, std::size_t size);
     void on_change(const Store::Change& change);
     void on_pod(const api::core::Pod& pod, bool exists);
+    void note_warm_up_change(const api::core::Pod& pod);
     void note_wait(const api::core::Pod& pod, PodState* state);
     void end_wait(const std::string& pod, const std::string& node, const char* outcome,
                   PodState* state);
@@ -82,6 +83,7 @@ class Recorder {
     std::optional<base::SteadyTime> zero_;
     std::map<std::string, PodState> pods_;
     std::map<WorkloadKey, Workload> workloads_;
+    std::set<std::string> terminating_namespaces_;
     Usage usage_;
     Level pending_;
     Level running_;

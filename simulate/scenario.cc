@@ -1,6 +1,7 @@
 #include "simulate/scenario.h"
 
 #include <fmt/format.h>
+#include <re2/re2.h>
 
 #include <filesystem>
 
@@ -54,6 +55,13 @@ NodePool read_pool(const Field& field) {
         out.zones.push_back(zone.text());
     out.labels = field["labels"].map();
     out.capacity = field["capacity"].map();
+    // A Node accepts any name, so a typo would leave the default in force.
+    for (const auto& entry : out.capacity)
+        if (const std::string name = entry.key(); !RE2::FullMatch(
+                name, "cpu|memory|pods|ephemeral-storage|hugepages-.+|attachable-volumes-.+|.+/.+"))
+            field["capacity"][name].fail(
+                "unknown resource; use cpu, memory, pods, ephemeral-storage, hugepages-SIZE or an "
+                "extended resource");
     out.taints = field["taints"].value();
     return out;
 }

@@ -151,6 +151,56 @@ def finished_pods_new_pdbs_and_node_finalizers_do_not_distort_the_counts():
     summarizes(play([finished, held], steps), evictedPods=0, readyNodes=2, violatedPDBs=0, readyPods=3)
 
 
+def dumped(one, **metadata):
+    return one | {"metadata": {"namespace": "default", "uid": one["metadata"]["name"], **one["metadata"], **metadata}}
+
+
+def running_pod(name, node, *conditions, **metadata):
+    spec = {"nodeName": node, "restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}
+    status = {"phase": "Running", "conditions": conditions}
+    return dumped(manifest("v1", "Pod", name, spec=spec, status=status), **metadata)
+
+
+def owners(version, kind, name):
+    return [{"apiVersion": version, "kind": kind, "name": name, "uid": name, "controller": True}]
+
+
+def deleting_a_namespace_is_no_outage():
+    budget = {"minAvailable": 1, "selector": {"matchLabels": {"app": "web"}}}
+    objects = [workload("web", 2), workload("db", 1, "StatefulSet")]
+    objects.append(manifest("policy/v1", "PodDisruptionBudget", "web", spec=budget))
+    for one in objects:
+        one["metadata"]["namespace"] = "shop"
+    result = play(objects, [{"delete": {"kind": "Namespace", "name": "shop"}}, {"at": "5m", "apply": objects}])
+    summarizes(result, unavailableDeployments=0, unavailableStatefulSets=0, violatedPDBs=0, startedPods=3)
+    equal(len(result["workloads"]), 6)
+
+
+def a_dump_may_be_old_or_partial_and_manifests_change_it():
+    job = workload("job", 1, "Job", restartPolicy="Never") | {"apiVersion": "batch/v1"}
+    pods = [
+        running_pod("stray", "absent"),
+        running_pod("crashing", "n-0", {"type": "ContainersReady", "status": "False"}),
+        running_pod("job-0", "n-0", labels={"app": "job"}, ownerReferences=owners("batch/v1", "Job", "job")),
+    ]
+    untyped = [{key: pod[key] for key in ("metadata", "spec", "status")} for pod in pods]
+    objects = [workload("web", 3), *map(dumped, [workload("web", 1), workload("a.b", 1, "StatefulSet"), job])]
+    result = play([*objects, {"apiVersion": "v1", "kind": "PodList", "items": untyped}], [])
+    summarizes(result, readyPods=4)
+    equal(left_out(result), {"absent", "default/crashing", "default/job-0"})
+    contains(json.dumps(result["warnings"]), "StatefulSet default/a.b")
+
+
+def a_trace_may_come_from_a_spreadsheet():
+    saved = [
+        "sep=;\rAt;Duration;Pods;\r;;;\r5;60;2.0;\r".encode("utf-8-sig"),
+        "at\tduration\tcpu\r\n5\t1m\t\r\n".encode("utf-16"),
+    ]
+    for i, content in enumerate(saved):
+        (HERE / f"{i}.csv").write_bytes(content)
+    summarizes(play([], [{"jobs": {"trace": f"{i}.csv"}} for i in range(2)]), completedJobs=2, startedPods=3)
+
+
 def a_volume_keeps_its_pod_in_the_zone():
     disks = manifest("storage.k8s.io/v1", "StorageClass", "disks", provisioner="disks.example.com")
     disks["volumeBindingMode"] = "WaitForFirstConsumer"
@@ -228,13 +278,19 @@ def a_dump_or_snapshot_keeps_its_pods_where_they_are():
     pods = cluster.kubectl_json("get", "pods", "--field-selector=spec.nodeName=a")["items"]
     dump = write("dump.yaml", cluster.kubectl("get", "nodes,all,secrets,crds,widgets", "-A", "-o", "yaml"))
     partial = write("partial.json", cluster.kubectl("get", "nodes,pods", "-A", "-o", "json"))
+    # kube-apiserver stores CRDs as v1beta1.
+    stored = cluster.kubectl_json("get", "crd/widgets.example.com") | {"apiVersion": "apiextensions.k8s.io/v1beta1"}
+    cluster.coxctl(
+        "put", "/registry/apiextensions.k8s.io/customresourcedefinitions/widgets.example.com", json.dumps(stored)
+    )
     cluster.coxctl("snapshot", "save", HERE / "snapshot.db")
     cluster.cluster("down")
     for path, pending in ((dump, 3), (HERE / "snapshot.db", 3), (partial, 1)):
         result = play([], [{"drain": {"name": "a"}}], "--cluster", path, nodes=[])
         equal([row["pod"] for row in result["disruptions"]], ["default/" + pod["metadata"]["name"] for pod in pods])
         summarizes(result, readyPods=2, pendingPods=pending, startedPods=0)
-        contains(" ".join(left_out(result)), "ReplicaSet web-" if path == partial else "default/login")
+        missing = {"ReplicaSet " + pods[0]["metadata"]["ownerReferences"][0]["name"]}
+        equal(left_out(result), missing if path == partial else {"default/login", "widgets.example.com"})
         assert not any(text in json.dumps(result) for text in (PASSWORD, base64.b64encode(PASSWORD.encode()).decode()))
 
 
@@ -243,7 +299,21 @@ def wrong_input_is_rejected_with_its_file_and_line():
     write("bad.json", workload("web", -1))
     write("bad-dump.json", workload("web", -1) | {"metadata": {"name": "web", "uid": "1"}})
     write("bad.db", "\0" * 9000)
+    write("empty.yaml", "")
+    write("joined.yaml", "kind: List\nitems: []\n---\n" + "items: [{kind: a}]\nkind: List\n" * 2)
+    write("overlay/kustomization.yaml", "resources: []")
+    write("formula.csv", "at,duration\n# a, comment\n#DIV/0!,5\n")
+    write("grouped.csv", "at;duration\n1.200;5\n")
+    pod = running_pod("web-1-a", "n-0", ownerReferences=owners("apps/v1", "ReplicaSet", "web-1"))
+    write("gap.json", [dumped(workload("web", 1)), pod])
     for text, error in {
+        "cluster: empty.yaml": "empty.yaml: has no objects",
+        "cluster: joined.yaml": "joined.yaml:7: a second kind",
+        "steps:\n- jobs: {trace: formula.csv}": "formula.csv:3: at: ",
+        "cluster: overlay": "kubectl kustomize",
+        "cluster: gap.json": "add replicasets to the dump",
+        "nodes: {name: x, count: 1, capacity: {cpus: 4}}": "wrong.yaml:2: nodes.capacity.cpus: unknown resource",
+        "steps:\n- jobs: {trace: grouped.csv}": "grouped.csv:2: 1.200 is ambiguous",
         "step: []": "wrong.yaml:2: step: unknown field",
         "duration: 2m": 'wrong.yaml: line 2: key "duration" already set',
         "steps: [}": "line 2",
@@ -263,6 +333,8 @@ def wrong_input_is_rejected_with_its_file_and_line():
     }.items():
         contains(simulate(write("wrong.yaml", f"duration: 1m\n{text}\n"), code=2), error)
     alias = write("alias.yaml", f"kind: Secret\nstringData: {{password: *{PASSWORD} }}")
+    for path in (alias, HERE, HERE / "absent/report.html"):
+        contains(simulate("--html", path, OUTAGE, code=2), f"--html {path}: ")
     assert PASSWORD not in simulate(OUTAGE, "--cluster", alias, code=2)
     contains(simulate(OUTAGE, "--baseline", write("old.json", {"version": 1, "runs": [{}]}), code=2), "old.json")
 
@@ -305,6 +377,9 @@ main(
         steps_change_the_cluster,
         a_blocked_drain_names_the_pdb,
         finished_pods_new_pdbs_and_node_finalizers_do_not_distort_the_counts,
+        deleting_a_namespace_is_no_outage,
+        a_dump_may_be_old_or_partial_and_manifests_change_it,
+        a_trace_may_come_from_a_spreadsheet,
         a_volume_keeps_its_pod_in_the_zone,
         stages_play_the_pods_of_nodes_that_are_up,
         idle_time_costs_no_heartbeats,
