@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Plays the first ten minutes of the simulation examples in real time, on hollow nodes, and compares the pod counts.
 
-Each live count must be among those that `coxswain simulate` gives for several seeds. kubectl performs the steps.
+kubectl performs the steps. The simulation starts from a dump of the live cluster, because the course of a drain depends
+on where the scheduler's random ties have put the pods. For some seed, it must give exactly the live counts.
 """
 
 import argparse
@@ -26,6 +27,7 @@ sys.path += [str(SOURCE / "bench"), str(SOURCE / "test/integration")]
 from cluster_planes import Api, Coxswain, Upstream, write_kubeconfig
 from harness import BUILD, COXSWAIN, eventually, kubectl, run
 
+DIRECTORY = SOURCE / "examples/simulate"
 EXAMPLES = ["zone-outage/scenario.yaml", "pool-upgrade/scenario.yaml", "batch/spread.yaml", "batch/pack.yaml"]
 CHECKPOINTS = [300, 570]  # seconds
 COUNTS = ["runningPods", "pendingPods", "evictedPods", "preemptedPods"]
@@ -138,13 +140,14 @@ class LiveRun:
             self.kubectl("create", "--validate=false", "-f", self.path.parent / self.scenario["cluster"])
             for name in self.kubectl("get", "deployments,statefulsets", "-o", "name").split():
                 self.kubectl("rollout", "status", name)
+        dump = self.kubectl("get", "all,nodes,controllerrevisions,pdb,pc", "-A", "-o", "yaml")
         threading.Thread(target=self.watch_disruptions, daemon=True).start()
         self.zero = time.monotonic()
         with concurrent.futures.ThreadPoolExecutor() as pool:
             steps = pool.submit(self.perform_steps)
             counts = [self.sleep_until(at) or self.counts() for at in CHECKPOINTS]
             steps.result()
-        return counts
+        return dump, counts
 
 
 def live(path, plane_name, options):
@@ -174,16 +177,29 @@ def live(path, plane_name, options):
         return LiveRun(path, access, write_kubeconfig(access, access.admin_pair, directory / "kubeconfig")).play()
 
 
-def simulated(path, at, seeds):
-    """The lowest and highest value of each count."""
+def simulated(path, dump, at, seed):
     scenario = yaml.safe_load(path.read_text())
     steps = [step for step in scenario["steps"] if seconds(step.get("at", "0")) < at]
+    scenario |= {"cluster": "dump.yaml", "nodes": [], "duration": f"{at}s", "steps": steps, "expect": []}
     with tempfile.TemporaryDirectory(prefix="coxswain-test-") as directory:
-        shortened = shutil.copytree(path.parent, pathlib.Path(directory, "example")) / path.name
-        shortened.write_text(json.dumps(scenario | {"duration": f"{at}s", "steps": steps, "expect": []}))
-        reports = [run(COXSWAIN, "simulate", shortened, "-o", "json", "--seed", seed + 1) for seed in range(seeds)]
-    summaries = [json.loads(report)["runs"][0]["summary"] for report in reports]
-    return [(min(s[name] for s in summaries), max(s[name] for s in summaries)) for name in COUNTS]
+        example = shutil.copytree(path.parent, pathlib.Path(directory, "example"))
+        (example / "dump.yaml").write_text(dump)
+        (example / path.name).write_text(json.dumps(scenario))
+        report = json.loads(run(COXSWAIN, "simulate", example / path.name, "-o", "json", "--seed", seed))
+    return [report["runs"][0]["summary"][name] for name in COUNTS]
+
+
+def compare(name, plane, dump, checkpoints, seeds):
+    """Prints a row for each checkpoint, and returns how many of them no seed reproduces."""
+    differences = 0
+    for at, counts in zip(CHECKPOINTS, checkpoints, strict=True):
+        tried = []
+        while len(tried) < seeds and counts not in tried:
+            tried.append(simulated(DIRECTORY / name, dump, at, len(tried) + 1))
+        differences += counts not in tried
+        cells = " | ".join(" / ".join(map(str, one)) for one in (counts, tried[0]))
+        print(f"| {name} | {at} s | {plane} | {cells} | {len(tried) if counts in tried else 'none'} |", flush=True)
+    return differences
 
 
 def main():
@@ -196,26 +212,18 @@ def main():
     options = parser.parse_args()
     # One control plane starts at a time, so that no two choose the same port.
     options.starting = threading.Lock()
-    paths = {name: SOURCE / "examples/simulate" / name for name in options.examples}
-    with concurrent.futures.ThreadPoolExecutor(len(paths) * len(options.planes)) as pool:
-        runs = {name: [pool.submit(live, paths[name], plane, options) for plane in options.planes] for name in paths}
-        expected = {(name, at): simulated(paths[name], at, options.seeds) for name in paths for at in CHECKPOINTS}
-    print(f"Pods running / pending / evicted / preempted\n| Example | At | Simulated | {' | '.join(options.planes)} |")
+    pairs = [(name, plane) for name in options.examples for plane in options.planes]
+    with concurrent.futures.ThreadPoolExecutor(len(pairs)) as pool:
+        runs = {(name, plane): pool.submit(live, DIRECTORY / name, plane, options) for name, plane in pairs}
+    print("Pods running / pending / evicted / preempted")
+    print("| Example | At | Control plane | Live | Simulated with seed 1 | First seed that matches |")
     differences = 0
-    for name in paths:
-        for i, at in enumerate(CHECKPOINTS):
-            ranges = expected[name, at]
-            cells = [" / ".join(str(low) if low == high else f"{low}–{high}" for low, high in ranges)]
-            for one in runs[name]:
-                if one.exception():
-                    differences += 1
-                    cells.append(f"failed: {str(one.exception())[-200:]!r}")
-                    continue
-                counts = one.result()[i]
-                agrees = all(low <= count <= high for count, (low, high) in zip(counts, ranges, strict=True))
-                differences += not agrees
-                cells.append(" / ".join(map(str, counts)) + ("" if agrees else " (differs)"))
-            print(f"| {name} | {at} s | {' | '.join(cells)} |", flush=True)
+    for (name, plane), one in runs.items():
+        if one.exception():
+            differences += 1
+            print(f"{name} failed on {plane}: {one.exception()}")
+        else:
+            differences += compare(name, plane, *one.result(), options.seeds)
     sys.exit(1 if differences else 0)
 
 
