@@ -94,7 +94,7 @@ FieldErrors validate_update(const api::ResourceInfo& resource, const api::Messag
     // Labels, finalizers and the like may come with a status, too.
     if (subresource.empty() ||
         (subresource == "status" && !has_same_marks(api::meta_of(object), api::meta_of(old)))) {
-        check_meta(rules, api::meta_of(object), at / "metadata");
+        check_meta(rules, api::meta_of(object), at / "metadata", &api::meta_of(old));
         check_meta_update(api::meta_of(object), api::meta_of(old), at / "metadata");
     }
     rules.check_update(resource, object, old, subresource, at);

@@ -105,11 +105,12 @@ void check_managers(const Meta& m, const Place& at) {
 
 }  // namespace
 
-void check_meta(const KindRules& rules, const Meta& m, const Place& at) {
-    check_generated_name(m.generatename(), rules.facts().bad_name, at / "generateName");
+void check_meta(const KindRules& rules, const Meta& m, const Place& at, const Meta* old) {
+    if (old == nullptr || m.generatename() != old->generatename())
+        check_generated_name(m.generatename(), rules.facts().bad_name, at / "generateName");
     if (m.name().empty())
         (at / "name").required("name or generateName is required");
-    else
+    else if (old == nullptr || m.name() != old->name())
         (at / "name").obeys(m.name(), rules.facts().bad_name);
     if (!m.namespace_().empty()) (at / "namespace").obeys(m.namespace_(), api::bad_dns1123_label);
     (at / "generation").is_not_negative(m.generation());

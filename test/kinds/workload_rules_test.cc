@@ -64,6 +64,12 @@ std::string fault_of_change(const std::string& kind, const std::string& before,
     return in_words(validate_update(resource, *now, *old, subresource));
 }
 
+TEST(StatefulSetRules, ANameFromAnEarlierReleaseDoesNotBlockUpdates) {
+    const std::string set = std::string("{metadata: {name: a.b}, spec: {") + kSet + "}}";
+    EXPECT_TRUE(fault_of_new("StatefulSet", set).starts_with("metadata.name"));
+    EXPECT_EQ(fault_of_change("StatefulSet", set, set), "");
+}
+
 TEST(JobRules, SayWhatIsWrongWithANewOne) {
     const std::string pod = kPod;
     const std::string indexed = pod + ", completionMode: Indexed";
