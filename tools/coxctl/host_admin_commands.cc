@@ -128,9 +128,15 @@ base::Status certs_status() {
         return print_json(json::object{{"certificates", std::move(list)}}), base::Status();
     }
     fmt::print("{:<22} {:<30} {:<22} {:>6}  {}\n", "WHAT", "NAME", "ENDS", "DAYS", "FILE");
+    // Scripts compare the JSON values, so only the table has the usual terms.
+    const auto role = [](std::string_view what) -> std::string_view {
+        if (what == "authority of masters") return "cluster CA";
+        if (what == "authority of users") return "user CA";
+        return what == "master" ? "control-plane node" : what;
+    };
     for (const auto& row : rows)
-        fmt::print("{:<22} {:<30} {:<22} {:>6}  {}\n", row.what, row.info.common_name, end(row),
-                   days(row), row.file);
+        fmt::print("{:<22} {:<30} {:<22} {:>6}  {}\n", role(row.what), row.info.common_name,
+                   end(row), days(row), row.file);
     return {};
 }
 
