@@ -1,6 +1,7 @@
 #include "base/huge_pages.h"
 
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -18,7 +19,8 @@
 namespace base {
 namespace {
 
-constexpr int kMadviseCollapse = 25;  // MADV_COLLAPSE, which glibc 2.36 lacks
+constexpr int kMadviseCollapse = 25;            // MADV_COLLAPSE, which glibc 2.36 lacks
+constexpr std::uint64_t kPresent = 1ULL << 63;  // in an entry of the page map
 
 void collapse_heap_and_code() {
     const auto maps = read_file("/proc/self/maps");
@@ -27,9 +29,11 @@ void collapse_heap_and_code() {
         void* begin = nullptr;
         void* end = nullptr;
         if (std::sscanf(line.c_str(), "%p-%p", &begin, &end) != 2) continue;
-        const bool is_anonymous = line.find(" rw-p 00000000 00:00 0") != std::string::npos;
-        if (is_anonymous || line.find(" r-xp ") != std::string::npos)
-            collapse_resident_blocks(begin, static_cast<char*>(end) - static_cast<char*>(begin));
+        const std::size_t bytes = static_cast<char*>(end) - static_cast<char*>(begin);
+        if (line.find(" rw-p 00000000 00:00 0") != std::string::npos)
+            collapse_resident_blocks(begin, bytes);
+        else if (line.find(" r-xp ") != std::string::npos)
+            ::madvise(begin, bytes, kMadviseCollapse);
     }
 }
 
@@ -51,13 +55,18 @@ void collapse_heap_and_code() {
 
 std::size_t collapse_resident_blocks(void* begin, std::size_t bytes) {
     if (std::align(kHugePageBytes, kHugePageBytes, begin, bytes) == nullptr) return 0;
-    std::vector<unsigned char> pages(kHugePageBytes / ::sysconf(_SC_PAGESIZE));
+    // Not mincore(), which systemd's usual system call filter forbids.
+    static const int kPageMap = ::open("/proc/self/pagemap", O_RDONLY | O_CLOEXEC);
+    std::vector<std::uint64_t> pages(kHugePageBytes / ::sysconf(_SC_PAGESIZE));
+    const ssize_t map_bytes = pages.size() * sizeof(pages[0]);
     std::size_t collapsed = 0;
     for (std::size_t at = 0; at + kHugePageBytes <= bytes; at += kHugePageBytes) {
         char* const block = static_cast<char*>(begin) + at;
-        if (::mincore(block, kHugePageBytes, pages.data()) != 0) break;
+        const off_t offset = reinterpret_cast<std::uintptr_t>(block) / kHugePageBytes * map_bytes;
+        if (::pread(kPageMap, pages.data(), map_bytes, offset) != map_bytes) break;
         // The kernel fills the gaps, so they bound what the process grows by.
-        const auto gaps = std::ranges::count_if(pages, [](int page) { return (page & 1) == 0; });
+        const auto gaps =
+            std::ranges::count_if(pages, [](auto page) { return (page & kPresent) == 0; });
         if (gaps <= std::ssize(pages) / 8 &&
             ::madvise(block, kHugePageBytes, kMadviseCollapse) == 0)
             ++collapsed;
