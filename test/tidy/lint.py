@@ -48,7 +48,7 @@ def compiler_flags(build):
         for word in shlex.split(entry["command"]):
             if word.startswith(("-D", "-isystem", "-std=")):
                 flags[word] = None
-    return [f"-I{ROOT}", f"-I{build}", "-w", *flags]
+    return [f"-I{ROOT}", f"-isystem{build}", "-w", *flags]
 
 
 def units_of(files):
@@ -68,9 +68,10 @@ def units_of(files):
 
 
 def clang_tidy(files, build):
+    # Version 22 skips system headers, where earlier ones spend three quarters of their time.
     # An entry without lines admits the whole file, and the filter hides all other files.
     only = json.dumps([{"name": "/" + str(file.relative_to(ROOT))} for file in files])
-    command = ["clang-tidy-16", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--line-filter={only}"]
+    command = ["clang-tidy-22", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--line-filter={only}"]
     flags = compiler_flags(build)
     jobs = int(os.environ.get("JOBS", os.cpu_count()))
     with tempfile.TemporaryDirectory() as scratch, concurrent.futures.ThreadPoolExecutor(jobs) as pool:

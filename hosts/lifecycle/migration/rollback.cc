@@ -80,6 +80,7 @@ base::Status stage_etcd_data(const MigratingNode& node, const MasterHost& host, 
         shell_word(node.options.etcdutl), shell_word(file), shell_word(staging_directory(node)),
         shell_word(own.name), shell_word(own.peer_url), shell_word(members), summary.revision,
         shell_word(log));
+    // NOLINTNEXTLINE(bugprone-command-processor): every word is quoted
     if (std::system(command.c_str()) != 0 ||
         !fs::exists(staging_directory(node) + "/member/snap/db", ignored))
         return base::invalid_argument(
