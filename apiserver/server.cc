@@ -328,7 +328,8 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
     // It costs less than a rejection, and must not wait behind a flood of other probes.
     if (!is_balancer_check(context->info)) {
         const api::ResourceInfo* const resource = resource_named(context->info);
-        CO_TRY_VOID(co_await context->ticket->admit(resource ? resource->qualified() : ""));
+        std::string qualified = resource ? resource->qualified() : "";
+        CO_TRY_VOID(co_await context->ticket->admit(std::move(qualified)));
     }
     if (HeartbeatBatcher::is_heartbeat(context->info)) co_await heartbeats_.wait_for_group();
     // What a load balancer asks must be answered before there are any roles.

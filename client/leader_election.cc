@@ -100,7 +100,8 @@ base::Awaitable<void> LeaderElector::run() {
         if (!won) LOG_DEBUG("election", "{}: {}", options_.name, won.error().to_string());
         // A cluster that only just begins has no namespace for the lease yet.
         const bool too_early = !won && is_not_found(won.error());
-        co_await pause(too_early ? std::min(kSoon, options_.retry) : retry_delay());
+        const base::Millis delay = too_early ? std::min(kSoon, options_.retry) : retry_delay();
+        co_await pause(delay);
     }
 }
 
