@@ -1,6 +1,7 @@
 // What is in use stays: claims while a pod uses them, volumes while a claim is bound to them,
 // classes of attributes while either names them. Claims say since when nobody does.
 
+#include <map>
 #include <set>
 
 #include "api/conditions.h"
@@ -60,6 +61,10 @@ bool blocks_deletion(const Pod& pod, const Claim& claim) {
            });
 }
 
+bool awaits_release(const Claim& claim) {
+    return api::is_deleting(claim) && api::has_finalizer(claim, kOfClaims);
+}
+
 class VolumeProtection final : public api::Controller {
   public:
     VolumeProtection(base::Loop& loop, ProtectionClients clients, api::Informers& informers)
@@ -88,7 +93,8 @@ class VolumeProtection final : public api::Controller {
                     queue().add("a|" + name);
             });
         }
-        claims_.on_change([this](const auto&, const auto& now) {
+        claims_.on_change([this](const auto& before, const auto& now) {
+            if (before != nullptr) listed_unused_.erase(api::meta_of(*before).uid());
             if (now != nullptr && !says_its_use(api::as<Claim>(*now)))
                 queue().add("c|" + api::key_of(*now));
         });
@@ -118,7 +124,7 @@ class VolumeProtection final : public api::Controller {
         if (key[0] == 'c') {
             const auto claim = claims_.get_as<Claim>(name);
             if (claim == nullptr) co_return base::Status();
-            if (api::is_deleting(*claim)) {
+            if (awaits_release(*claim)) {
                 CO_TRY(const bool used, co_await is_used(claim));
                 if (used) co_return base::Status();
             }
@@ -175,15 +181,29 @@ class VolumeProtection final : public api::Controller {
     // By a pod that has a node. The cache may lack one.
     base::Task<bool> is_used(api::Ptr<Claim> claim) {
         const std::string key = api::key_of(*claim);
+        const bool is_listed = listed_unused_.erase(claim->metadata().uid()) > 0;
         for (const auto& pod : pods_.by_index(kByClaim, key))
             if (blocks_deletion(api::as<Pod>(*pod), *claim)) co_return true;
+        if (is_listed) co_return false;
         recheck_uncached(queue(), "c|" + key);
+        // One list decides for all PVCs of the namespace whose deletion began before it.
+        const std::string ns = claim->metadata().namespace_();
+        std::map<std::string, api::Ptr<Claim>> unused;  // by name
+        for (const auto& other : api::Informer::all_as<Claim>(claims_.in_namespace(ns)))
+            if (awaits_release(*other)) unused[other->metadata().name()] = other;
         api::ListOptions all;
-        CO_TRY(const auto fresh, co_await clients_.claims->list(
-                                     api::resource_of<Pod>(), claim->metadata().namespace_(), all));
-        for (const auto& object : fresh.items)
-            if (blocks_deletion(api::as<Pod>(*object), *claim)) co_return true;
-        co_return false;
+        CO_TRY(const auto fresh, co_await clients_.claims->list(api::resource_of<Pod>(), ns, all));
+        for (const auto& pod : api::Informer::all_as<Pod>(fresh.items))
+            for (const auto& volume : pod->spec().volumes())
+                if (const auto it = unused.find(api::claim_name_of(*pod, volume));
+                    it != unused.end() && blocks_deletion(*pod, *it->second))
+                    unused.erase(it);
+        for (const auto& [name, other] : unused)
+            if (other != claim && claims_.get(api::key_of(*other)) == other) {
+                listed_unused_.insert(other->metadata().uid());
+                queue().add("c|" + api::key_of(*other));
+            }
+        co_return !unused.contains(claim->metadata().name());
     }
 
     // Gives the object its finalizer, or takes it off one that is to go.
@@ -206,6 +226,8 @@ class VolumeProtection final : public api::Controller {
     api::Informer& volumes_;
     api::Informer& classes_;
     api::Informer& pods_;
+    // UIDs of queued PVCs that no pod used in a live list. Each entry serves one sync.
+    std::set<std::string> listed_unused_;
 };
 
 }  // namespace

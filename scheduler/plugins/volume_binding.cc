@@ -61,6 +61,15 @@ std::int64_t capacity_score(const VolumePlan& plan, const ScoreShape& shape) {
     return std::llround(static_cast<double>(sum) / static_cast<double>(by_class.size()));
 }
 
+// Whether either names the other. `volume` is a PV or null.
+bool is_linked(const Claim& claim, const api::ObjectPtr& volume) {
+    if (volume == nullptr) return false;
+    const auto& ref = api::as<Volume>(*volume).spec().claimref();
+    return claim.spec().volumename() == api::meta_of(*volume).name() ||
+           (ref.name() == claim.metadata().name() &&
+            ref.namespace_() == claim.metadata().namespace_());
+}
+
 class VolumeBinding final : public FilterPlugin, public ScorePlugin {
   public:
     VolumeBinding(std::chrono::seconds timeout, ScoreShape shape)
@@ -70,8 +79,14 @@ class VolumeBinding final : public FilterPlugin, public ScorePlugin {
     unsigned wakes_on() const override {
         return Change::kNodeAdded | Change::kNodeChanged | Change::kVolume | Change::kAttachment;
     }
-    bool may_help(const Change& change, const PodInfo& pod, const Cluster&) const override {
+    bool may_help(const Change& change, const PodInfo& pod, const Cluster& cluster) const override {
         if (const auto* claim = change.now<Claim>()) return uses_claim(pod, *claim);
+        // Otherwise each provisioned PV would wake every pod that waits for one.
+        if (const auto* volume = change.now<Volume>();
+            volume != nullptr && volume->spec().has_claimref())
+            return std::ranges::any_of(claims_of(pod, cluster.objects()), [&](const auto& claim) {
+                return is_linked(*claim, change.object) || is_linked(*claim, change.old_object);
+            });
         const auto& object = change.object != nullptr ? change.object : change.old_object;
         return object == nullptr ||
                object->GetDescriptor() != api::storage::VolumeAttachment::descriptor();

@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "api/node_affinity.h"
+#include "scheduler/plugins/claims.h"
 #include "scheduler/plugins/plugins.h"
 #include "scheduler/trim.h"
 #include "test/scheduler/objects.h"
@@ -201,6 +202,31 @@ TEST(Trimmer, KeepsPendingPodsAndWhatExtendersNeed) {
     Trimmer for_extenders({.keep_pods = true, .keep_nodes = true});
     EXPECT_EQ(for_extenders.trim(assigned), assigned);
     EXPECT_EQ(for_extenders.trim(node), node);
+}
+
+TEST(VolumeBinding, AReservedVolumeWakesOnlyThePodsOfItsClaim) {
+    scheduler::Cluster cluster;
+    auto claim = std::make_shared<scheduler::Claim>();
+    claim->mutable_metadata()->set_namespace_("default");
+    claim->mutable_metadata()->set_name("mine");
+    cluster.set_object(claim);
+    auto pod = test::pod("waiting", "1");
+    auto* source = pod->mutable_spec()->add_volumes()->mutable_volumesource();
+    source->mutable_persistentvolumeclaim()->set_claimname("mine");
+    auto volume = std::make_shared<scheduler::Volume>();
+    volume->mutable_metadata()->set_name("v");
+    const auto plugin = scheduler::make_volume_binding("").value();
+    const scheduler::Change change{.kind = scheduler::Change::kVolume, .object = volume};
+    const auto wakes = [&] { return plugin->may_help(change, *test::info(pod), cluster); };
+    EXPECT_TRUE(wakes());
+    auto* ref = volume->mutable_spec()->mutable_claimref();
+    ref->set_namespace_("default");
+    ref->set_name("mine");
+    EXPECT_TRUE(wakes());
+    ref->set_name("other");
+    EXPECT_FALSE(wakes());
+    claim->mutable_spec()->set_volumename("v");
+    EXPECT_TRUE(wakes());
 }
 
 TEST(NodeResourcesFit, RoomThatIsReservedWakesOnlyItsPod) {
