@@ -9,6 +9,7 @@
 #include "api/util.h"
 #include "base/random.h"
 #include "scheduler/devices/extended_resources.h"
+#include "scheduler/read_back.h"
 
 namespace scheduler {
 namespace {
@@ -83,6 +84,10 @@ base::Task<void> ClaimWriter::write_reservation(PodPtr pod, ClaimPtr claim, Devi
         consumer->set_uid(pod->metadata().uid());
     }
     const auto written = co_await write_status(std::move(next));
+    if (!written && grant.allocation && api::http_status(written.error()) >= 500) {
+        CO_TRY(const auto live, co_await read_back<ResourceClaim>(client_, claim));
+        if (live != nullptr && live->status().has_allocation()) on_written_(live);
+    }
     if (!written)
         co_return written.error().with_context(fmt::format(
             "add {}reservation to claim {}", grant.allocation ? "allocation and " : "", key));

@@ -77,6 +77,7 @@ class Cluster {
     std::string nominated(const std::string& key) const;
     // Null when there are none.
     const NominatedPods* nominated_to(const std::string& node) const;
+    bool has_nominations() const { return !nominations_.empty(); }
 
     // Pods whose deletion is under way for the sake of others, though nothing shows it yet.
     void set_preempted(const PodInfo& pod, bool preempted);

@@ -8,6 +8,7 @@
 #include "api/conditions.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "scheduler/read_back.h"
 
 namespace scheduler {
 
@@ -76,15 +77,9 @@ base::Task<void> PodWriter::bind(PodPtr pod, std::string node) {
                                      std::string("binding"), std::move(object));
     if (bound) co_return base::Status();
     if (api::http_status(bound.error()) < 500) co_return bound.error();
-    // It may have succeeded, and after an error the caller gives the pod's room to others.
-    for (base::Millis pause{50};; pause = std::min(pause * 2, base::Millis(5000))) {
-        const auto live = co_await client_->get<Pod>(m.namespace_(), m.name());
-        if (live && (*live)->metadata().uid() == m.uid() && (*live)->spec().nodename() == node)
-            co_return base::Status();
-        if (live || (api::http_status(live.error()) < 500 && api::http_status(live.error()) != 429))
-            co_return bound.error();
-        CO_TRY_VOID(co_await base::sleep_for(pause));
-    }
+    CO_TRY(const auto live, co_await read_back<Pod>(client_, pod));
+    if (live != nullptr && live->spec().nodename() == node) co_return base::Status();
+    co_return bound.error();
 }
 
 base::Task<void> PodWriter::nominate(PodPtr pod, std::string node) {

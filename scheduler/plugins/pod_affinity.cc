@@ -208,7 +208,8 @@ class PodAffinity final : public FilterPlugin, public ScorePlugin {
             std::size_t{kMaxListSize})
             return too_many("pod affinity terms");
         auto filter = std::make_unique<AffinityFilter>(*pod.shape, cluster);
-        if (filter->empty()) return {};
+        // A nominated pod may repel it. Otherwise each victim's replacement would take its place.
+        if (filter->empty() && !cluster.has_nominations()) return {};
         return std::unique_ptr<NodeFilter>(std::move(filter));
     }
 
