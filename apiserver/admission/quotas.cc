@@ -32,8 +32,10 @@ std::vector<Quota> quotas_in(CacheSet& caches, const std::string& namespace_name
     std::vector<Quota> out;
     const auto& kind = api::resource_of<core::ResourceQuota>();
     caches.of(kind).for_each(kind.storage_key(namespace_name, ""), [&](const CachedPtr& cached) {
-        auto quota = api::as<core::ResourceQuota>(cached->object());
-        // It holds once its controller has seen it.
+        auto quota =
+            std::make_shared<core::ResourceQuota>(api::as<core::ResourceQuota>(*cached->object()));
+        // A change of the limits takes effect when the controller has copied it to the status.
+        *quota->mutable_spec()->mutable_hard() = quota->status().hard();
         if (!quota->status().hard().empty()) out.push_back(std::move(quota));
         return true;
     });
