@@ -42,7 +42,10 @@ class TrustBundlePublisher final : public api::Controller {
           client_(client),
           bundles_(loop, client, api::resource_of<ClusterTrustBundle>(), of_signer()),
           authority_(authority),
-          listener_(authority.listen([this] { queue().add(kKey); })) {
+          listener_(authority.listen([this] {
+              anchors_.reset();
+              queue().add(kKey);
+          })) {
         bundles_.on_change([this](const auto&, const auto&) { queue().add(kKey); });
     }
 
@@ -58,8 +61,10 @@ class TrustBundlePublisher final : public api::Controller {
 
   private:
     base::Task<void> reconcile(std::string key) override {
-        const std::string anchors = kinds::authorities_in(authority_.pem());
-        if (wait_for(bundles_, queue(), key) || anchors.empty()) co_return base::Status();
+        if (wait_for(bundles_, queue(), key)) co_return base::Status();
+        if (!anchors_) anchors_ = kinds::authorities_in(authority_.pem());
+        const std::string anchors = *anchors_;
+        if (anchors.empty()) co_return base::Status();
         const std::string name = name_of(anchors);
         const auto current = bundles_.get_as<ClusterTrustBundle>(name);
         if (current == nullptr) {
@@ -88,6 +93,7 @@ class TrustBundlePublisher final : public api::Controller {
     api::Informer bundles_;
     const Authority& authority_;
     Authority::Listener listener_;
+    std::optional<std::string> anchors_;  // of the current CA bundle, which is slow to parse
 };
 
 using Clock = std::function<std::chrono::system_clock::time_point()>;

@@ -79,9 +79,27 @@ class Disruption final : public api::Controller {
                 queue().add(key);
         });
         pods_.on_change([this](const auto& before, const auto& now) { on_pod(before, now); });
+        for (auto* workloads : scales_.caches())
+            workloads->on_change(std::bind_front(&Disruption::on_workload, this));
     }
 
   private:
+    // A scale can change without any change of a pod, for example when a quota is exhausted.
+    void on_workload(const api::ObjectPtr& before, const api::ObjectPtr& now) {
+        const auto& meta = api::meta_of(now != nullptr ? *now : *before);
+        const auto controller_uid = [](const api::Message& object) {
+            const auto* owner = api::controller_of(object);
+            return owner != nullptr ? owner->uid() : std::string();
+        };
+        if (before != nullptr && now != nullptr &&
+            api::meta_of(*before).generation() == meta.generation() &&
+            controller_uid(*before) == controller_uid(*now))
+            return;
+        if (const auto readers = readers_.extract(meta.uid()))
+            for (const auto& key : readers.mapped())
+                queue().add_after(key, time_to_collect(members_.cost_of(key)));
+    }
+
     void on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) {
         const auto budgets = members_.on_change(before, now);
         for (const auto& key : budgets)
@@ -156,6 +174,11 @@ class Disruption final : public api::Controller {
             CO_TRY(const auto scale,
                    co_await scales_.of(owner, std::string(budget->metadata().namespace_())));
             scales[scale.uid] = scale.replicas;
+            if (const auto& version = owner.apiversion(); version == "v1" ||
+                                                          version.starts_with("apps/") ||
+                                                          version.starts_with("extensions/"))
+                for (const auto& read : {uid, scale.uid})
+                    readers_[read].insert(api::key_of(*budget));
         }
         if (unmanaged)
             events_.warning(
@@ -208,6 +231,8 @@ class Disruption final : public api::Controller {
     api::Informer& pods_;
     Members members_;
     OwnerScales scales_;
+    // By UID: the PDBs that have read a built-in workload's scale since its last change.
+    std::map<std::string, std::set<std::string>> readers_;
     api::EventRecorder& events_;
 };
 

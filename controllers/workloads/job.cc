@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <unordered_map>
 
+#include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "base/clock.h"
@@ -45,6 +46,7 @@ class Jobs final : public api::Controller {
         : Controller("job-controller", loop, kWorkers),
           client_(client),
           jobs_(informers.of<Job>()),
+          namespaces_(informers.optional(api::resource_of<api::core::Namespace>())),
           events_(events),
           owned_(api::resource_of<Job>(), std::move(client), informers, events, queue(), rules()) {
         jobs_.on_change([this](const auto& before, const auto& now) {
@@ -54,6 +56,11 @@ class Jobs final : public api::Controller {
                 selector = api::LabelSelector::from(api::as<Job>(*now).spec().selector());
             owned_.on_owner(before, now, selector);
             if (now == nullptr) failures_.erase(api::meta_of(*before).uid());
+        });
+        namespaces_.on_change([this](const auto&, const auto& now) {
+            if (now == nullptr || !api::is_deleting(*now)) return;
+            for (const auto& job : jobs_.in_namespace(api::key_of(*now)))
+                queue().add(api::key_of(*job));
         });
     }
 
@@ -79,6 +86,7 @@ class Jobs final : public api::Controller {
 
     std::shared_ptr<api::Client> client_;
     api::Informer& jobs_;
+    api::Informer& namespaces_;
     api::EventRecorder& events_;
     OwnedPods owned_;
     Written written_;
@@ -122,6 +130,9 @@ base::Task<void> Jobs::reconcile(std::string key) {
     const JobFailures failures =
         failures_after(known == failures_.end() ? JobFailures() : known->second, tally);
     JobStep step = next_step(view, tally, failures, may_act);
+    // No replacement can be created, and the namespace deletes the Job only after its pods.
+    if (const auto ns = namespaces_.get(job->metadata().namespace_()); ns && api::is_deleting(*ns))
+        tally.kept.clear();
     if (step.again) {
         const auto wait = std::chrono::ceil<base::Millis>(*step.again - view.now);
         queue().add_after(key, std::max(wait, base::Millis(1000)));

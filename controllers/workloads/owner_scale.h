@@ -22,6 +22,8 @@ class OwnerScales {
 
     // NotFound when the owner is gone; InvalidArgument when its kind does not scale.
     base::Task<OwnerScale> of(api::meta::OwnerReference owner, std::string namespace_name);
+    // The caches that of() reads scales from.
+    const std::vector<api::Informer*>& caches() const { return cached_; }
 
   private:
     // Of the owner's kind; null when there is none.
@@ -31,7 +33,7 @@ class OwnerScales {
                                     api::meta::OwnerReference owner, std::string namespace_name);
 
     std::shared_ptr<api::Client> client_;
-    std::vector<const api::Informer*> cached_;
+    std::vector<api::Informer*> cached_;
     api::CustomResources custom_;
 };
 

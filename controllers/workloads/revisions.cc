@@ -84,10 +84,12 @@ Revisions::Revisions(const api::ResourceInfo& owners, std::shared_ptr<api::Clien
     revisions_.on_change([this, &queue](const auto& before, const auto& now) {
         for (const auto& key : orphans_.on_change(before, now))
             queue.add(key);
-        // One that is gone may have been the present one.
-        const auto* owner = now == nullptr ? api::controller_of(*before) : nullptr;
-        if (owner != nullptr && owner->kind() == resource_.kind)
-            queue.add(api::key_of(api::meta_of(*before).namespace_(), owner->name()));
+        // The owner may have to create it again, renumber it, or prune the history.
+        for (const auto& revision : {before, now}) {
+            const auto* owner = revision != nullptr ? api::controller_of(*revision) : nullptr;
+            if (owner != nullptr && owner->kind() == resource_.kind)
+                queue.add(api::key_of(api::meta_of(*revision).namespace_(), owner->name()));
+        }
     });
 }
 

@@ -22,6 +22,14 @@ using api::core::PersistentVolumeClaim;
 using api::core::Pod;
 using SetPtr = api::Ptr<StatefulSet>;
 constexpr int kWorkers = 8;
+constexpr base::Millis kClaimBatchPeriod{200};
+
+std::string owner_uids_of(const api::Message& object) {
+    std::string out;
+    for (const auto& owner : api::meta_of(object).ownerreferences())
+        out += owner.uid();
+    return out;
+}
 
 std::string text_of(const api::Message& set, const std::string& pod, bool made,
                     const base::Error* error) {
@@ -63,9 +71,24 @@ class StatefulSets final : public api::Controller {
             revisions_.on_owner(before, now, selector);
             owned_.on_owner(before, now, selector);
         });
+        // The retention policy is applied to cached PVCs, which may arrive after their pods.
+        claims_.on_change([this](const auto& before, const auto& now) {
+            if (before == nullptr || now == nullptr ||
+                owner_uids_of(*before) != owner_uids_of(*now))
+                enqueue_sets_of(api::meta_of(now != nullptr ? *now : *before));
+        });
     }
 
   private:
+    // A PVC is named <template>-<set>-<ordinal>, and both names may contain dashes.
+    void enqueue_sets_of(const api::meta::ObjectMeta& claim) {
+        const std::string stem = claim.name().substr(0, claim.name().rfind('-'));
+        for (auto at = stem.find('-'); at != std::string::npos; at = stem.find('-', at + 1))
+            if (const auto key = api::key_of(claim.namespace_(), stem.substr(at + 1));
+                sets_.get(key) != nullptr)
+                queue().add_after(key, kClaimBatchPeriod);
+    }
+
     base::Task<void> reconcile(std::string key) override;
     base::Task<void> act(std::string key, StatefulView view, RevisionHistory history);
     // Pods whose claims are there, too, answered in `step.create`.
