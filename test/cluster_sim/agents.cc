@@ -151,9 +151,10 @@ void Agents::sync_pod(const Node& node, const Pod& pod) {
     Worker& worker = workers_[uid];
     const auto& behavior =
         worker.behavior.empty() ? pod.spec().containers(0).image() : worker.behavior;
-    Pod next = pod;
+    Pod next;
     if (api::is_deleting(pod)) {
         if (!has_waited(uid + " stop", grace * 1s)) return;
+        next = pod;
         terminate(&next, 137);
     } else if (pod.status().phase() != "Running") {
         const auto volumes = state_.volumes_of(pod);
@@ -164,6 +165,7 @@ void Agents::sync_pod(const Node& node, const Pod& pod) {
             if (!is_attached(node, volume) ||
                 std::ranges::count(node.status().volumesinuse(), volume) == 0)
                 return;
+        next = pod;
         auto* status = next.mutable_status();
         status->set_phase("Running");
         ++addresses_;
@@ -174,9 +176,11 @@ void Agents::sync_pod(const Node& node, const Pod& pod) {
         reset_container(&next)->mutable_running();
         set_ready(&next, behavior != "unready");
     } else if (behavior.starts_with("exit-") && has_waited(uid + " exit", 4s)) {
+        next = pod;
         terminate(&next, behavior == "exit-0" ? 0 : 1);
     } else {
         if (has_condition(pod, "Ready") == (behavior != "unready")) return;
+        next = pod;
         set_ready(&next, behavior != "unready");
     }
     update(pod, next, "status");
@@ -205,14 +209,17 @@ void Agents::sync_storage() {
         if (driver.empty() || !of_class || !pvc->spec().volumename().empty() ||
             state_.get<Pv>(name))
             continue;
+        const auto& attributes = pvc->spec().volumeattributesclassname();
         create(fmt::format(R"({{kind: PersistentVolume, metadata: {{name: {0}, annotations: {{
-            pv.kubernetes.io/provisioned-by: {1}}}}}, spec: {{capacity: {{storage: 1Gi}},
+            pv.kubernetes.io/provisioned-by: {1}}}}}, spec: {{capacity: {{storage: {9}}},
             csi: {{driver: {1}, volumeHandle: {0}}}, accessModes: [{2}], volumeMode: {3},
-            storageClassName: {4}, persistentVolumeReclaimPolicy: {5},
+            storageClassName: {4}, persistentVolumeReclaimPolicy: {5}, volumeAttributesClassName: {10},
             claimRef: {{namespace: {6}, name: {7}, uid: "{8}"}}}}}})",
                            name, driver, pvc->spec().accessmodes(0), pvc->spec().volumemode(),
                            of_class->metadata().name(), of_class->reclaimpolicy(), kNamespace,
-                           meta.name(), meta.uid()));
+                           meta.name(), meta.uid(),
+                           pvc->spec().resources().requests().at("storage").string(),
+                           attributes.empty() ? "null" : attributes));
     }
     for (const auto& pv : state_.all<Pv>())
         if (pv->status().phase() == "Released" && !api::is_deleting(*pv) &&

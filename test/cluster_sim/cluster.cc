@@ -1,5 +1,7 @@
 #include "test/cluster_sim/cluster.h"
 
+#include <thread>
+
 #include "api/codec/yaml.h"
 #include "apiserver/admission/allocation.h"
 #include "apiserver/admission/config.h"
@@ -46,6 +48,25 @@ profiles:
       scoringStrategy:
         type: RequestedToCapacityRatio
         requestedToCapacityRatio: {shape: [{utilization: 0, score: 0}, {utilization: 100, score: 9}]}
+- schedulerName: custom
+  plugins: {score: {enabled: [{name: NodeAffinity, weight: 5}], disabled: [{name: ImageLocality}]}}
+  pluginConfig:
+  - name: NodeResourcesFit
+    args: {scoringStrategy: {type: LeastAllocated, resources: [{name: cpu}, {name: example.com/gpu}]}}
+  - name: NodeResourcesBalancedAllocation
+    args: {resources: [{name: cpu}, {name: memory}, {name: example.com/gpu}]}
+  - name: PodTopologySpread
+    args:
+      defaultingType: List
+      defaultConstraints:
+      - {maxSkew: 2, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule}
+  - name: NodeAffinity
+    args:
+      addedAffinity:
+        requiredDuringSchedulingIgnoredDuringExecution:
+          nodeSelectorTerms:
+          - matchExpressions: [{key: rack, operator: DoesNotExist}]
+          - matchFields: [{key: metadata.name, operator: In, values: [n1]}]
 )";
 
 apiserver::ApiServerOptions server_options() {
@@ -91,6 +112,15 @@ class Cluster {
         return {store_->trace_hash(), revisions_, (time_.steady_now() - began) / 1s};
     }
 
+    // Performs the steps without checks, and does not wait for the cluster to settle.
+    void rehearse(const Story& story) {
+        invariants_.clear();
+        for (const auto& step : story) {
+            perform(step);
+            time_.run_for(200ms);
+        }
+    }
+
   private:
     struct Leader {
         std::shared_ptr<Process> process = std::make_shared<Process>();
@@ -107,10 +137,15 @@ class Cluster {
         for (auto& invariant : invariants_)
             invariant(*change);
         if (change->kind == "Lease") return;
-        // As upstream, each leader starts a new stabilization window, and reports that.
-        if (expects_silence_ && change->kind != "HorizontalPodAutoscaler")
+        // As upstream, each leader starts a new stabilization window and a new count of evicted
+        // pods, and reports that.
+        if (expects_silence_ && change->kind != "HorizontalPodAutoscaler" &&
+            change->kind != "DeviceTaintRule")
             violated("missed-work", "only a new leader does this: " + change->describe());
         if (++revisions_ > kMaxRevisions) violated("write-loop", change->describe());
+        if (change->starts_deletion() && (change->actor == "node-controller" ||
+                                          change->actor == "device-taint-eviction-controller"))
+            faults_.count_taint_eviction();
         last_change_ = *change;
         last_write_ = time_.steady_now();
         agents_.wake();
@@ -258,7 +293,7 @@ class Cluster {
         const auto limit = time_.steady_now() + kSettleLimit + quiet;
         for (base::Millis pause = 5s;; pause = std::min<base::Millis>(pause * 2, 3min)) {
             time_.run_for(pause);
-            tasks_.spawn("user", user_.withdraw());
+            tasks_.spawn("user", user_.withdraw(faults_.has_eviction_loop()));
             time_.run_for(2s);
             const auto now = time_.steady_now();
             const bool is_quiet = now > std::max(last_write_, faults_.end()) + quiet;
@@ -299,6 +334,14 @@ class Cluster {
 };
 
 }  // namespace
+
+void warm_up(const Story& story) {
+    // A thread has only one virtual clock.
+    std::thread([&] {
+        static auto* cluster = new Cluster();
+        cluster->rehearse(story);
+    }).join();
+}
 
 std::function<Totals(const Story&)> start_cluster() {
     static auto* cluster = new Cluster();

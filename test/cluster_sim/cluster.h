@@ -13,7 +13,11 @@ struct Totals {
     std::int64_t virtual_seconds = 0;
 };
 
-// Starts the process's only cluster. The result plays one story, waits for the cluster to settle,
+// Plays the story in a cluster of its own, so that later forks inherit what the process initializes
+// lazily: descriptors, schemas and metrics. Changes no trace. Call it at most once.
+void warm_up(const Story& story);
+
+// Starts the cluster for all stories. The result plays one story, waits for the cluster to settle,
 // and returns unless a rule was violated(). Call it once, in a forked child.
 std::function<Totals(const Story&)> start_cluster();
 

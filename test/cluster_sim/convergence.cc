@@ -8,6 +8,11 @@ namespace {
 
 using api::apps::DaemonSet;
 
+// The pod garbage collector marks a pod Failed and leaves its Ready condition.
+bool is_serving(const Pod& pod) {
+    return is_healthy(pod) && is_active(pod);
+}
+
 class Audit {
   public:
     Audit(const State& state, const Faults& faults) : state_(state), faults_(faults) {}
@@ -52,19 +57,34 @@ class Audit {
         return false;
     }
 
+    bool serves_widgets() const { return !state_.of("CustomResourceDefinition").empty(); }
+
+    bool has_deletion_cycle(std::string_view kind) const {
+        return std::ranges::any_of(state_.of(kind), [&](const auto& entry) {
+            return is_in_deletion_cycle(state_, *entry.second);
+        });
+    }
+
     void check_deletion(const std::string& kind, const api::Message& object) {
         const auto& meta = api::meta_of(object);
+        // As upstream, an object that is created just as its CRD is deleted may stay in storage.
+        if (kind == "Widget" && !serves_widgets()) return;
         if (!api::is_deleting(object)) {
             // An owner whose kind is not served counts as alive.
             for (const auto& reference : meta.ownerreferences())
-                expect(state_.owner(reference) || (reference.kind() == "Widget" &&
-                                                   state_.of("CustomResourceDefinition").empty()),
-                       "not-collected");
+                expect(
+                    state_.owner(reference) || (reference.kind() == "Widget" && !serves_widgets()),
+                    "not-collected");
             return;
         }
         expect(!api::has_finalizer(object, "orphan"), "deletion-stuck");
         if (api::has_finalizer(object, "foregroundDeletion"))
             return expect(has_dependent(meta.uid()), "deletion-stuck");
+        // As upstream, a cycle of owners that are all in foreground deletion stays for ever.
+        if (kind == "Namespace" || kind == "CustomResourceDefinition")
+            return expect(has_deletion_cycle("Widget") ||
+                              (kind == "Namespace" && has_deletion_cycle("ConfigMap")),
+                          "deletion-stuck");
         // These wait for their users.
         if (kind == "PersistentVolumeClaim" || kind == "ResourceClaim")
             return expect(!state_.of("Pod").empty(), "deletion-stuck");
@@ -96,7 +116,9 @@ class Audit {
     void check(const Pvc& pvc) {
         const auto pv = state_.get<Pv>(pvc.spec().volumename());
         const auto& phase = pvc.status().phase();
-        const bool is_bound = pv && pv->spec().claimref().uid() == pvc.metadata().uid();
+        const bool is_bound = pv && pv->spec().claimref().uid() == pvc.metadata().uid() &&
+                              pv->spec().claimref().namespace_() == kNamespace &&
+                              pv->spec().claimref().name() == pvc.metadata().name();
         expect(is_bound == (phase == "Bound"), "claim-phase");
         expect(phase != "Lost" || !pv || pv->spec().has_claimref(), "claim-phase");
     }
@@ -145,7 +167,7 @@ class Audit {
         const auto active = count_pods(set, is_active);
         expect(active == set.spec().replicas() || has_condition(set, "ReplicaFailure"), "replicas");
         expect(set.status().replicas() == active &&
-                   set.status().readyreplicas() == count_pods(set, is_healthy) &&
+                   set.status().readyreplicas() == count_pods(set, is_serving) &&
                    set.status().observedgeneration() == set.metadata().generation(),
                "replica-status");
     }
@@ -172,7 +194,7 @@ class Audit {
             status.observedgeneration() == set.metadata().generation() && status.replicas() == pods,
             "stateful-status");
         if (set.spec().minreadyseconds() <= 30 && !faults_.had("clock", "", {}))
-            expect(status.availablereplicas() == count_pods(set, is_healthy), "stateful-status");
+            expect(status.availablereplicas() == count_pods(set, is_serving), "stateful-status");
         // Another pod may have the name, or use a terminating PVC.
         if (status.availablereplicas() == pods && pods == std::ssize(state_.of("Pod")) &&
             set.spec().ordinals().start() < 100)
@@ -193,7 +215,10 @@ class Audit {
         const auto active = count_pods(job, is_active);
         if (has_condition(job, "Complete") || has_condition(job, "Failed")) return;
         const int most = job.spec().suspend() ? 0 : job.spec().parallelism();
-        expect(job.status().active() == active && active <= most &&
+        // As upstream, the pods of a work queue run on after the first success.
+        const bool drains =
+            !job.spec().suspend() && !job.spec().has_completions() && job.status().succeeded() > 0;
+        expect(job.status().active() == active && (active <= most || drains) &&
                    job.status().uncountedterminatedpods().ByteSizeLong() == 0,
                "job-status");
         expect(active > 0 || most == 0 || faults_.was_rejected("job-controller"), "job-stalled");
@@ -204,7 +229,7 @@ class Audit {
         const auto selector = api::LabelSelector::from_set(service.spec().selector());
         std::multiset<std::string> ready;
         for (const auto& pod : state_.all<Pod>())
-            if (is_healthy(*pod) && selector.matches(pod->metadata().labels()))
+            if (is_serving(*pod) && selector.matches(pod->metadata().labels()))
                 ready.insert(pod->status().podip());
         std::multiset<std::string> published;
         for (const auto& slice : state_.all<api::discovery::EndpointSlice>(&service))
@@ -231,6 +256,20 @@ class Audit {
 };
 
 }  // namespace
+
+bool is_in_deletion_cycle(const State& state, const api::Message& object) {
+    std::set<const api::Message*> blocked;
+    for (std::vector pending = {&object}; !pending.empty();) {
+        const auto* next = pending.back();
+        pending.pop_back();
+        if (!api::has_finalizer(*next, "foregroundDeletion")) continue;
+        for (const auto& reference : api::meta_of(*next).ownerreferences())
+            if (const auto owner = state.owner(reference);
+                owner && reference.blockownerdeletion() && blocked.insert(owner.get()).second)
+                pending.push_back(owner.get());
+    }
+    return blocked.contains(&object);
+}
 
 std::optional<Unsettled> find_unsettled(const State& state, const Faults& faults) {
     return Audit(state, faults).run();

@@ -13,11 +13,16 @@ struct GarbageCollection {
     std::set<std::string> cascading;        // owners' UIDs
     std::map<std::string, Time> orphaning;  // since when, by owner's UID
     std::map<std::string, Time> referring;  // since when, by dependent's and owner's UID
+    Time last_edit;                         // by the user
+    Time previous_edit;
 
     void operator()(const Change& change) {
         const auto& meta = api::meta_of(change.object());
         for (const auto& reference : meta.ownerreferences())
-            referring.try_emplace(meta.uid() + reference.uid(), base::steady_now());
+            if (!change.before ||
+                std::ranges::count(api::meta_of(*change.before).ownerreferences(), reference.uid(),
+                                   &api::meta::OwnerReference::uid) == 0)
+                referring[meta.uid() + reference.uid()] = base::steady_now();
         if (api::is_deleting(change.object())) {
             if (api::has_finalizer(change.object(), "foregroundDeletion"))
                 cascading.insert(meta.uid());
@@ -28,7 +33,17 @@ struct GarbageCollection {
                 (!change.after || !api::has_finalizer(*change.after, "orphan")))
                 orphaning.erase(meta.uid());
         }
-        if (change.actor == kCollector && change.starts_deletion()) check(change);
+        if (change.actor == "user") previous_edit = std::exchange(last_edit, base::steady_now());
+        if (change.actor != kCollector || !change.starts_deletion()) return;
+        check(change);
+        // The collector has to break a cycle that it enters, unless two edits race with it.
+        if (change.after && !faults.may_be_unseen(previous_edit) &&
+            is_in_deletion_cycle(state, *change.after))
+            violated("deletion-cycle", change.what());
+    }
+
+    bool has_lagged(std::string_view kind, Time since) const {
+        return faults.had("lag", kind, since) || faults.had("expire", kind, since);
     }
 
     void check(const Change& change) {
@@ -41,7 +56,8 @@ struct GarbageCollection {
             if (state.owner(reference)) violated("collected-with-owner", detail);
             const Time since = referring[meta.uid() + reference.uid()];
             if (orphaning.contains(reference.uid()) && since < orphaning[reference.uid()] &&
-                !faults.had("lag", change.kind, since) && !faults.had("expire", change.kind, since))
+                !has_lagged(change.kind, since) &&
+                !(change.kind == "Widget" && has_lagged("CustomResourceDefinition", since)))
                 violated("collected-orphan", detail);
         }
     }
@@ -87,7 +103,9 @@ struct VolumeData {
         // An administrator may reassign a volume.
         if (change.actor == "user" && (change.before || pv.spec().has_claimref()))
             holders.erase(name);
-        const auto pvc = state.get<Pvc>(pv.spec().claimref().name());
+        const auto pvc = api::as<Pvc>(state.find(
+            "PersistentVolumeClaim",
+            api::key_of(pv.spec().claimref().namespace_(), pv.spec().claimref().name())));
         if (change.actor == "persistent-volume-binder" && pv.status().phase() == "Released" &&
             pvc && pvc->metadata().uid() == pv.spec().claimref().uid() &&
             (pvc->spec().volumename().empty() || pvc->spec().volumename() == name))

@@ -141,6 +141,8 @@ class Faults::Client final : public api::Client {
     }
 
     base::Millis latency(const Request& request) const {
+        if (request.verb == kCreate && request.kind == "Pod" && faults_.has_eviction_loop())
+            return std::min(500ms * (faults_.taint_evictions_ - kManyEvictions), 8000ms);
         // Custom resources have the slowest lists in real clusters.
         const bool is_slow =
             suffers("slow", request) || (request.verb == kList && request.kind == "Widget");
@@ -152,7 +154,9 @@ class Faults::Client final : public api::Client {
     base::Task<std::shared_ptr<std::string>> deliver(const Request& request) {
         const bool hangs = (request.verb >= kCreate && suffers("webhook", request)) ||
                            (request.kind == kAggregated && suffers("aggregated", request));
-        CO_TRY_VOID(co_await base::sleep_for(hangs ? 10'000ms : latency(request)));
+        // Named, because GCC 12 evaluates both branches of a conditional inside co_await.
+        const base::Millis delay = hangs ? 10'000ms : latency(request);
+        CO_TRY_VOID(co_await base::sleep_for(delay));
         if (process_->is_dead || suffers("outage", request))
             co_return base::unavailable("connection refused");
         if (hangs || (request.verb == kList && suffers("unlistable", request)))
@@ -239,6 +243,10 @@ bool Faults::may_be_unseen(Time happened) const {
 }
 
 std::string Faults::actor_of(const Change& change) const {
+    // The API server deletes the objects of a terminating CRD, whoever else is writing them.
+    if (change.kind == "Widget" && change.starts_deletion())
+        for (const auto& [name, crd] : state_.of("CustomResourceDefinition"))
+            if (api::is_deleting(*crd)) return "";
     const auto generated = change.before ? "*" : api::key_of(kNamespace, "");
     for (const auto& what : {change.what(), change.kind + " " + generated})
         if (const auto it = writers_.find(what); it != writers_.end() && !it->second.expired())

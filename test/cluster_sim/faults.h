@@ -44,12 +44,17 @@ class Faults {
     bool may_be_unseen(Time happened) const;
     // Whether validation or admission has ever rejected one of the actor's creations.
     bool was_rejected(const std::string& actor) const { return rejected_.contains(actor); }
+    // Whether taints have evicted so many pods that the replacements must be going the same way.
+    // Pods are then created ever more slowly, or such a loop would take most of a run's CPU time.
+    bool has_eviction_loop() const { return taint_evictions_ > kManyEvictions; }
+    void count_taint_eviction() { ++taint_evictions_; }
     // Whose request is making this change; "" if it is a side effect in the API server.
     std::string actor_of(const Change& change) const;
 
   private:
     class Client;
     class Stream;
+    static constexpr int kManyEvictions = 10;
 
     // Zero unless such a fault is in force.
     base::Millis remaining(std::string_view name, std::string_view role,
@@ -59,6 +64,7 @@ class Faults {
     std::vector<Fault> faults_;
     std::map<std::string, std::weak_ptr<std::string>> writers_;  // by Change::what()
     std::set<std::string> rejected_;
+    int taint_evictions_ = 0;
     std::int64_t load_milli_ = 700;  // the value of every metric
 };
 

@@ -67,6 +67,14 @@ themes:
     - {replace: (PersistentVolume|PersistentVolume|PersistentVolumeClaim)}
     - {patch: PersistentVolumeClaim, with: {spec: {resources: {requests: {storage: 3Gi}}}}}
     - $(podStep|nodeStep)
+  provisioning:
+    kinds: [Pod, PersistentVolume, PersistentVolumeClaim, VolumeAttachment, CSINode]
+    setup:
+    - {apply: {...: $storageClass, provisioner: csi.example.com}}
+    - {apply: $csiDriver}
+    - {apply: $capacity}
+    - {apply: {...: $csiNode, metadata: {name: n3}}}
+    steps: [{apply: $volumePod}, {apply: $volumePod}, {apply: $(claim|capacity|csiNode)}, {delete: (Pod|CSINode|CSIStorageCapacity)}]
   nodes:
     kinds: [Pod, Node, Lease]
     setup: [{apply: $(pod|replicaSet)}]
@@ -74,7 +82,7 @@ themes:
   scheduling:
     kinds: [Pod, Node]
     setup: [{apply: $priorityClass}, {apply: $replicaSet}]
-    steps: [{apply: $pod}, {apply: $pod}, {apply: $replicaSet}, {patch: Pod, with: {spec: {schedulingGates: null}}}, $nodeStep, $podStep]
+    steps: [{apply: $pod}, {apply: $pod}, {apply: $(replicaSet|replicaSet|budget)}, {patch: Pod, with: {spec: {schedulingGates: null}}}, $nodeStep, $podStep]
   devices:
     kinds: [Pod, ResourceClaim, ResourceSlice]
     setup: [{apply: $deviceClass}, {apply: $slice}, {apply: $deviceClaim}, {apply: $claimTemplate}, {apply: $pod}]
@@ -171,10 +179,13 @@ rules:
     volumes~storage: [$podVolume]
     resourceClaims~devices: [{name: gpu, (resourceClaimName|resourceClaimTemplateName): NAME}]
     priorityClassName~scheduling: high
-    schedulerName~scheduling: (default-scheduler|packing|ratio)
+    schedulerName~scheduling: (default-scheduler|packing|ratio|custom)
+    ...~devices: $devicePodOption
     ...~scheduling: $placement
     ...~: $placement
+  devicePodOption: [{}, {schedulerName: custom}, {initContainers: [{name: init, image: exit-0, resources: {limits: $extended}, restartPolicy~: Always}]}]
   placement:
+  - {initContainers~: [{name: init, image: exit-0, restartPolicy: Never, restartPolicyRules: [{action: RestartAllContainers, exitCodes: {operator: In, values: [1]}}]}]}
   - {nodeSelector: {topology.kubernetes.io/zone: (z1|z2)}}
   - {schedulingGates~: [{name: example.com/gate}]}
   - {affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: $nodeSelector}}}
@@ -197,6 +208,14 @@ rules:
   - {iscsi: {targetPortal: 192.0.2.1, iqn: "iqn.2001-04.com.example:inline", lun: 0}}
   template: {metadata: {labels: {app: NAME}}, spec: $podSpec}
   pod: {kind: Pod, metadata: {name: NAME-(0|1|2|3), labels: {app: NAME}}, spec: $podSpec}
+  volumePod:
+    ...: $pod
+    spec: {containers: [$container], nodeSelector~provisioning: {kubernetes.io/hostname: n3}, volumes: [$ownVolume]}
+  ownVolume:
+  - {name: v, ephemeral: {volumeClaimTemplate: {spec: $claimSpec}}}
+  - {name: v, ephemeral: {volumeClaimTemplate: {spec: $claimSpec}}}
+  - {name: v, rbd: {monitors: [192.0.2.1], image: NAME, readOnly~: true}}
+  - $podVolume
   priorityClass: {kind: PriorityClass, metadata: {name: high}, value: 100, preemptionPolicy~: Never}
 
   # Workloads
@@ -383,15 +402,16 @@ rules:
   deviceOption:
   - {capacity: {memory: {value: 2Gi}}}
   - {taints: [{key: t1, effect: (NoSchedule|NoExecute)}]}
-  - {allowMultipleAllocations: true, capacity: {memory: {value: 2Gi, requestPolicy~: {default: 1Gi, validRange: {min: 1Gi, step: 1Gi}}}}}
+  - {allowMultipleAllocations: true, capacity: {memory: {value: 2Gi, requestPolicy~devices: $requestPolicy}}}
   - {consumesCounters~: [{counterSet: c, counters: {memory: {value: 1}}}]}
   - {bindsToNode: true, bindingConditions: [Attached], bindingFailureConditions: [Failed]}
+  requestPolicy: [{default: 1Gi, validRange: {min: 1Gi, step: 1Gi}}, {default: 1Gi, validValues: [1Gi, 2Gi]}]
   deviceRequest:
     deviceClassName: gpu
-    ...~: $deviceCount
+    ...~devices: $deviceCount
     selectors~: [$cel]
     tolerations~: [{operator: Exists, effect: NoExecute, tolerationSeconds~: 10}]
-  deviceCount: [{count: 2}, {allocationMode: All}, {capacity: {requests: {memory: 1Gi}}}]
+  deviceCount: [{}, {count: 2}, {allocationMode: All}, {capacity: {requests: {memory: 1Gi}}}]
   request: [{name: r, exactly: $deviceRequest}, {name: r, firstAvailable: [{name: one, ...: $deviceRequest}, {name: two, ...: $deviceRequest}]}]
   devices: {devices: {requests: [$request], config~: [$opaque], constraints~: [{(matchAttribute|distinctAttribute): gpu.example.com/numa}]}}
   deviceClaim: {kind: ResourceClaim, metadata: $meta, spec: $devices}

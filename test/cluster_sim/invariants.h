@@ -17,6 +17,9 @@ std::vector<Invariant> data_invariants(const State& state, const Faults& faults,
                                        const Agents& agents);
 std::vector<Invariant> workload_invariants(const State& state, const Faults& faults);
 
+// Whether the object is in a cycle of owners in foreground deletion that block each other.
+bool is_in_deletion_cycle(const State& state, const api::Message& object);
+
 struct Unsettled {
     std::string rule;
     std::string detail;

@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include <charconv>
+#include <filesystem>
+#include <set>
 
 #include "api/codec/yaml.h"
 #include "base/check.h"
@@ -32,6 +34,7 @@ Plays random stories, or those in the files, and prints TAP.
   --twice       Play each story twice, and compare the traces.
   --plant BUG   Plant a known bug. Requires -Dplanted_bugs=true.
   --planted     Check that the seeds find each known bug, or that of --plant.
+                A story file must fail with the bug that it is named after.
 )";
 
 // Written by the child.
@@ -117,28 +120,40 @@ class Runner {
 
     // Returns whether everything passed.
     bool run() {
+        if (options_.files.empty() && options_.seeds >= kSeedsWorthWarmUp)
+            warm_up(one_of_each_kind());
         if (!options_.theme.empty()) {
             if (!grammar_.at("themes").as_object().contains(options_.theme))
                 usage_error("--theme: " + options_.theme + " is not in " + grammar_file_);
             grammar_.as_object()["only"] = options_.theme;
         }
-        if (options_.all_planted && !options_.bug.empty())
+        if (!options_.files.empty())
+            run_files();
+        else if (options_.all_planted && !options_.bug.empty())
             find_planted(options_.bug);
         else if (options_.all_planted)
             for (const auto bug : base::kClusterBugs)
                 find_planted(bug);
-        else if (options_.files.empty())
+        else
             run_seeds();
-        for (const auto& file : options_.files) {
-            const auto story = or_exit(parse_story(or_exit(base::read_file(file), file)), file);
-            const auto outcome = play(story, options_.bug);
-            report(!*outcome.rule, fmt::format("{} {} {}", file, outcome.rule, outcome.detail));
-        }
         fmt::print("1..{}\n", reported_);
         return passed_;
     }
 
   private:
+    static constexpr std::uint64_t kSeedsWorthWarmUp = 100;
+
+    Story one_of_each_kind() const {
+        Story out;
+        std::set<std::string> kinds = {"ResourceQuota"};  // would reject the others
+        for (std::uint64_t seed = 1; seed <= kSeedsWorthWarmUp; ++seed)
+            for (const auto& step : generate(grammar_, seed))
+                if (step.contains("apply") &&
+                    kinds.insert(text_at(step.at("apply").as_object(), "kind")).second)
+                    out.push_back(step);
+        return out;
+    }
+
     void report(bool ok, const std::string& text) {
         passed_ = passed_ && ok;
         fmt::print("{} {} - {}\n", ok ? "ok" : "not ok", ++reported_, text);
@@ -164,6 +179,17 @@ class Runner {
         if (WIFSIGNALED(status) && WTERMSIG(status) == SIGXCPU)
             return {"hang", "no end in 120 CPU-seconds"};
         return {"crash", "the process died"};
+    }
+
+    void run_files() {
+        for (const auto& file : options_.files) {
+            const auto story = or_exit(parse_story(or_exit(base::read_file(file), file)), file);
+            const bool must_fail = options_.all_planted;
+            const auto bug = must_fail ? std::filesystem::path(file).stem().string() : options_.bug;
+            const auto outcome = play(story, bug, must_fail);
+            report((*outcome.rule != 0) == must_fail,
+                   fmt::format("{} {} {}", file, outcome.rule, outcome.detail));
+        }
     }
 
     void run_seeds() {

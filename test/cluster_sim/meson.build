@@ -6,6 +6,12 @@ cluster_sim = executable('cluster_sim', joined ? run_command(join, sources, chec
   cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
   override_options: cold, dependencies: [apiserver_dep, controllers_dep, scheduler_dep, simulate_store_dep, dep_jemalloc])
 stories = run_command('sh', '-c', 'ls stories/*.yaml', check: true).stdout().split()
+planted = run_command('sh', '-c', 'ls planted/*.yaml', check: true).stdout().split()
+if get_option('planted_bugs')
+  test('cluster-sim-planted', cluster_sim, suite: 'sim', args: ['--planted', files(planted)], protocol: 'tap', timeout: 600)
+else
+  stories += planted
+endif
 test('cluster-sim-stories', cluster_sim, suite: 'sim', args: files(stories), protocol: 'tap', timeout: 600)
 seeds = get_option('optimization') == '0' ? ['--seeds', '40'] : ['--seeds', '150', '--twice']
 test('cluster-sim', cluster_sim, suite: 'sim', args: seeds + ['--no-shrink'], protocol: 'tap', timeout: 900)

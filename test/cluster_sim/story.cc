@@ -62,7 +62,11 @@ class Generator {
         if (out.contains("apply") && includes("mutations~"))
             out["mutations"] = static_cast<int>(random_.between(1, 3));
         out["wait"] = expand("$wait");
-        out["seed"] = static_cast<int>(random_.below(1000));
+        // Two steps with one seed could give two objects the same UID.
+        int seed = static_cast<int>(random_.below(1000));
+        while (!seeds_.insert(seed).second)
+            ++seed;
+        out["seed"] = seed;
         return out;
     }
 
@@ -128,6 +132,7 @@ class Generator {
     base::Random random_;
     std::set<std::string> themes_;
     std::map<std::string, bool> enabled_;  // by optional key
+    std::set<int> seeds_ = {0, 1};         // those of the steps, and of the cluster's start
     std::string name_;
 };
 

@@ -141,11 +141,37 @@ base::Task<void> User::write_mutated(Target target, std::int64_t mutations, base
     }
 }
 
-base::Awaitable<void> User::withdraw() {
+std::vector<User::Target> User::causes_of_churn(bool has_eviction_loop) const {
+    std::vector<Target> out;
+    // The pod garbage collector deletes each pod of a template that names an unknown node.
+    for (const char* kind :
+         {"Deployment", "ReplicaSet", "ReplicationController", "StatefulSet", "Job"})
+        for (const auto& [key, object] : state_.of(kind)) {
+            const auto manifest = api::to_value(*object);
+            const auto node =
+                text_at(manifest.at_pointer("/spec/template/spec").as_object(), "nodeName");
+            if (!node.empty() && !state_.get<Node>(node))
+                out.push_back({resource_named(kind), object});
+        }
+    // The scheduler allocates a tainted device that the claim tolerates only for a while.
+    for (const char* kind : {"DeviceTaintRule", "ResourceSlice"})
+        for (const auto& [key, object] : state_.of(kind))
+            if (has_eviction_loop &&
+                api::to_json(*object).find(R"("effect":"NoExecute")") != std::string::npos)
+                out.push_back({resource_named(kind), object});
+    return out;
+}
+
+base::Awaitable<void> User::withdraw(bool has_eviction_loop) {
     std::vector<base::Task<void>> patches;
+    for (const auto& [resource, object] : causes_of_churn(has_eviction_loop)) {
+        const auto& meta = api::meta_of(*object);
+        patches.push_back(client_->remove(*resource, meta.namespace_(), meta.name(), {}));
+    }
     for (const auto& [kind, objects] : state_.kinds())
         for (const auto& [key, object] : objects) {
             const auto& meta = api::meta_of(*object);
+            if (meta.finalizers().empty() && kind != "CronJob") continue;
             const auto add = [&, resource = std::string_view(kind),
                               target = object](json::value body) {
                 patches.push_back(patch({resource_named(resource), target}, std::move(body)));

@@ -28,7 +28,7 @@ class User {
 
     base::Awaitable<void> perform(Step step);
     // Withdraws what would rightly keep the cluster busy or blocked for ever.
-    base::Awaitable<void> withdraw();
+    base::Awaitable<void> withdraw(bool has_eviction_loop);
 
   private:
     base::Task<void> request(Step step);
@@ -36,6 +36,8 @@ class User {
     base::Task<void> patch(Target target, boost::json::value body, std::string subresource = {});
     base::Task<void> write_mutated(Target target, std::int64_t mutations, base::Random* random);
     base::Task<void> recreate(Target target);
+    // Objects that make the control plane create and delete pods for ever, as in Kubernetes.
+    std::vector<Target> causes_of_churn(bool has_eviction_loop) const;
     boost::json::value with_owner(boost::json::value object, const Step& step,
                                   base::Random* random) const;
 

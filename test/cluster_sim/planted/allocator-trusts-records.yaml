@@ -1,0 +1,3 @@
+- {"apply":{"kind":"Service","metadata":{"name":"a"},"spec":{"ports":[{"port":80}],"type":"LoadBalancer"}},"wait":100,"seed":560}
+- {"fault":"migration","seed":62}
+- {"apply":{"kind":"Service","metadata":{"name":"b"},"spec":{"ports":[{"port":80}],"type":"NodePort"}},"seed":328}

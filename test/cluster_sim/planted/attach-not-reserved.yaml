@@ -1,0 +1,3 @@
+- {"apply":{"kind":"StorageClass","metadata":{"name":"a"},"provisioner":"csi.example.com"},"seed":341}
+- {"apply":{"kind":"PersistentVolumeClaim","metadata":{"name":"a"},"spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Gi"}},"storageClassName":"a"}},"seed":496}
+- {"apply":{"kind":"ReplicaSet","metadata":{"name":"a"},"spec":{"replicas":3,"selector":{"matchLabels":{"app":"a"}},"template":{"metadata":{"labels":{"app":"a"}},"spec":{"containers":[{"name":"main","image":"serve:2"}],"volumes":[{"name":"v","persistentVolumeClaim":{"claimName":"a"}}]}}}},"seed":229}

@@ -1,0 +1,5 @@
+- {"apply":{"kind":"Deployment","metadata":{"name":"a"},"spec":{"replicas":3,"selector":{"matchLabels":{"app":"a"}},"template":{"metadata":{"labels":{"app":"a"}},"spec":{"containers":[{"name":"main","image":"serve:4"}]}}}},"seed":210}
+- {"apply":{"kind":"PodDisruptionBudget","metadata":{"name":"a"},"spec":{"selector":{},"maxUnavailable":1}},"wait":3000,"seed":625}
+- {"fault":"unlistable","kind":"Pod","ms":60000,"seed":211}
+- {"evict":"Pod","wait":11123,"seed":206}
+- {"evict":"Pod","seed":618}

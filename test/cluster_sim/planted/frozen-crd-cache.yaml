@@ -1,0 +1,7 @@
+- {"apply":{"kind":"ServiceAccount","metadata":{"name":"a"}},"wait":100,"seed":332}
+- {"apply":{"kind":"CustomResourceDefinition","metadata":{"name":"widgets.example.com"},"spec":{"group":"example.com","scope":"Namespaced","names":{"plural":"widgets","kind":"Widget"},"versions":[{"name":"v1","schema":{"openAPIV3Schema":{"x-kubernetes-preserve-unknown-fields":true}}},{"name":"v2","storage":true,"served":true,"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}},"seed":855}
+- {"apply":{"kind":"ConfigMap","metadata":{"name":"a"}},"wait":10,"seed":872}
+- {"delete":"ConfigMap","policy":"Orphan","seed":810}
+- {"apply":{"kind":"Secret","metadata":{"name":"b"}},"wait":3,"seed":811}
+- {"patch":"ConfigMap","owner":"ConfigMap","wait":3,"seed":52}
+- {"delete":"any","seed":747}

@@ -1,0 +1,4 @@
+- {"apply":{"kind":"StorageClass","metadata":{"name":"a"},"provisioner":"csi.example.com"},"seed":768}
+- {"apply":{"kind":"StatefulSet","metadata":{"name":"a"},"spec":{"selector":{"matchLabels":{"app":"a"}},"template":{"metadata":{"labels":{"app":"a"}},"spec":{"containers":[{"name":"main","image":"serve:2"}],"volumes":[{"name":"v","persistentVolumeClaim":{"claimName":"a"}}]}}}},"seed":211}
+- {"apply":{"kind":"PersistentVolume","metadata":{"name":"a"},"spec":{"accessModes":["ReadWriteOnce"],"capacity":{"storage":"1Gi"},"storageClassName":"a","awsElasticBlockStore":{"volumeID":"vol-a"}}},"seed":900}
+- {"apply":{"kind":"PersistentVolumeClaim","metadata":{"name":"a"},"spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Gi"}},"storageClassName":"a"}},"seed":308}

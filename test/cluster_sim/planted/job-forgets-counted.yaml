@@ -1,0 +1,4 @@
+- {"fault":"lag","ms":60000,"seed":303,"wait":3000}
+- {"apply":{"kind":"Job","metadata":{"name":"a"},"spec":{"parallelism":2,"template":{"metadata":{},"spec":{"containers":[{"name":"main","image":"serve"}],"restartPolicy":"Never"}}}},"wait":3000,"seed":721}
+- {"delete":"Pod","seed":838}
+- {"delete":"Pod","seed":578}

@@ -1,0 +1,3 @@
+- {"apply":{"kind":"PersistentVolume","metadata":{"name":"a"},"spec":{"accessModes":["ReadWriteOnce"],"capacity":{"storage":"2Gi"},"storageClassName":"a","csi":{"driver":"csi.example.com","volumeHandle":"a"}}},"seed":702}
+- {"apply":{"kind":"PersistentVolumeClaim","metadata":{"name":"a"},"spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Gi"}},"storageClassName":"a"}},"wait":20103,"seed":12}
+- {"replace":"PersistentVolume","seed":292}

@@ -1,0 +1,2 @@
+- {"apply":{"kind":"ReplicaSet","metadata":{"name":"a"},"spec":{"selector":{"matchLabels":{"app":"a"}},"template":{"metadata":{"labels":{"app":"a"}},"spec":{"containers":[{"name":"main","image":"serve:4"}],"tolerations":[{"operator":"Exists","effect":"NoExecute","tolerationSeconds":60}]}}}},"wait":32110,"seed":626}
+- {"patch":"Node","with":{"spec":{"taints":[{"key":"t2","effect":"NoExecute","timeAdded":"2030-01-01T00:00:00Z"}]}},"wait":14000,"seed":581}

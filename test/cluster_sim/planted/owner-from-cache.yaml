@@ -1,0 +1,4 @@
+- {"apply":{"kind":"CustomResourceDefinition","metadata":{"name":"widgets.example.com"},"spec":{"group":"example.com","scope":"Namespaced","names":{"plural":"widgets","kind":"Widget"},"versions":[{"name":"v1","storage":true,"served":true,"schema":{"openAPIV3Schema":{"x-kubernetes-preserve-unknown-fields":true}}},{"name":"v2","storage":false,"served":true,"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}},"wait":1000,"seed":96}
+- {"apply":{"kind":"Widget","metadata":{"name":"a-1"},"spec":{}},"seed":297}
+- {"apply":{"kind":"CustomResourceDefinition","metadata":{"name":"widgets.example.com"},"spec":{"names":{"kind":"Widget","shortNames":["w"]}}},"wait":100,"seed":152}
+- {"apply":{"kind":"ConfigMap","metadata":{"name":"b"}},"owner":"Widget","seed":546}

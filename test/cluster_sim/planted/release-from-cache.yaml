@@ -1,0 +1,5 @@
+- {"fault":"lag","ms":60000,"seed":122}
+- {"apply":{"kind":"StorageClass","metadata":{"name":"a"},"provisioner":"csi.example.com","volumeBindingMode":"WaitForFirstConsumer"},"wait":8000,"seed":259}
+- {"apply":{"kind":"PersistentVolume","metadata":{"name":"a"},"spec":{"accessModes":["ReadWriteOnce"],"capacity":{"storage":"1Gi"},"claimRef":{"namespace":"test","name":"a"},"iscsi":{"targetPortal":"192.0.2.1","iqn":"iqn.2001-04.com.example:a"}}},"wait":1000,"seed":482}
+- {"apply":{"kind":"PersistentVolumeClaim","metadata":{"name":"a"},"spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Gi"}}}},"mutations":2,"wait":3,"seed":737}
+- {"apply":{"kind":"ReplicaSet","metadata":{"name":"a"},"spec":{"selector":{"matchLabels":{"app":"a"}},"template":{"metadata":{"labels":{"app":"a"}},"spec":{"containers":[{"name":"main","image":"serve"}],"volumes":[{"name":"v","persistentVolumeClaim":{"claimName":"a"}}]}}}},"seed":230}

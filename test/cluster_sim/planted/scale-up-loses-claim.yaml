@@ -1,0 +1,5 @@
+- {"apply":{"kind":"StorageClass","metadata":{"name":"a"},"provisioner":"csi.example.com"},"seed":768}
+- {"apply":{"kind":"StatefulSet","metadata":{"name":"a"},"spec":{"replicas":2,"selector":{"matchLabels":{"app":"a"}},"template":{"metadata":{"labels":{"app":"a"}},"spec":{"containers":[{"name":"main","image":"serve:2"}]}},"serviceName":"a","podManagementPolicy":"Parallel","volumeClaimTemplates":[{"metadata":{"name":"data"},"spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Gi"}},"storageClassName":"a"}}]}},"seed":211}
+- {"apply":{"kind":"PersistentVolumeClaim","metadata":{"name":"a"},"spec":{}},"wait":8000,"seed":308}
+- {"patch":"StatefulSet","with":{"spec":{"replicas":2}},"seed":566}
+- {"apply":{"kind":"StatefulSet","metadata":{"name":"a"},"spec":{"replicas":1,"template":{"metadata":{},"spec":{"containers":[{"name":"main","image":"unready"}]}},"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Delete"}}},"seed":712}

@@ -1,0 +1,6 @@
+- {"apply":{"kind":"DeviceClass","metadata":{"name":"gpu"},"spec":{"extendedResourceName":"example.com/gpu"}},"seed":202}
+- {"apply":{"kind":"ResourceSlice","metadata":{"name":"a"},"spec":{"driver":"gpu.example.com","pool":{"name":"a","resourceSliceCount":1},"nodeSelector":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"topology.kubernetes.io/zone","operator":"NotIn","values":["z2"]}]}]},"devices":[{"name":"d0"},{"name":"d1","attributes":{"numa":{"int":1}}}]}},"seed":847}
+- {"apply":{"kind":"ResourceClaimTemplate","metadata":{"name":"a"},"spec":{"spec":{}}},"seed":109}
+- {"apply":{"kind":"PriorityClass","metadata":{"name":"high"}},"seed":307}
+- {"apply":{"kind":"ReplicaSet","metadata":{"name":"a"},"spec":{"replicas":3,"selector":{"matchLabels":{"app":"a"}},"template":{"metadata":{"labels":{"app":"a"}},"spec":{"containers":[{"name":"main","image":"serve"}],"resourceClaims":[{"name":"gpu","resourceClaimTemplateName":"a"}],"initContainers":[{"name":"init","image":"exit-0","resources":{"limits":{"example.com/gpu":1}}}],"topologySpreadConstraints":[{"maxSkew":1,"topologyKey":"topology.kubernetes.io/zone","whenUnsatisfiable":"DoNotSchedule","labelSelector":{"matchLabels":{"app":"a"}}}]}}}},"seed":593}
+- {"apply":{"kind":"Pod","metadata":{"name":"a-2"},"spec":{"containers":[{"name":"main","image":"unready"}]}},"seed":591}
