@@ -128,17 +128,23 @@ class Quotas final : public api::Controller {
         for (const auto& [name, limit] : quota->spec().hard())
             used[name] = api::Quantity::of(0, api::Quantity::from(limit).format());
         auto uncached = custom_.preferred();
+        std::vector<const api::Informer*> cached;
         for (const auto* informer : counted_) {
             // A cache that is unsynced or frozen would understate the usage.
             if (!informer->is_watching())
                 uncached.push_back(&informer->resource());
             else if (counts(*quota, informer->resource()))
-                informer->cache().for_each(quota->metadata().namespace_() + "/",
-                                           [&](const auto& object) {
-                                               count(*quota, informer->resource(), *object, &used);
-                                           });
+                cached.push_back(informer);
         }
-        const auto listed = co_await count_live(quota, std::move(uncached), &used);
+        std::vector<const api::ResourceInfo*> unknown;
+        const auto listed = co_await count_live(quota, std::move(uncached), &used, &unknown);
+        // Last, because admission does not charge a new quota for what is created during the lists.
+        for (const auto* informer : cached)
+            informer->cache().for_each(
+                quota->metadata().namespace_() + "/",
+                [&](const auto& object) { count(*quota, informer->resource(), *object, &used); });
+        for (const auto* resource : unknown)
+            keep_last_usage(*quota, *resource, &used);
         queue().add_after(key, !listed || *listed ? kCountLiveAgain : kCountAgain);
         CO_TRY_VOID(co_await write(quota, std::move(used)));
         CO_TRY_VOID(listed);
@@ -171,11 +177,12 @@ class Quotas final : public api::Controller {
             (*used)[name] += amount;
     }
 
-    // Returns whether the quota counts any of the resources. One that cannot be listed keeps its
-    // last usage, so that the others are still updated, and its error is returned.
+    // Returns whether the quota counts any of the resources. One that cannot be listed is added to
+    // `unknown`, so that the others are still updated, and its error is returned.
     base::Task<bool> count_live(api::Ptr<ResourceQuota> quota,
                                 std::vector<const api::ResourceInfo*> resources,
-                                kinds::QuotaAmounts* used) {
+                                kinds::QuotaAmounts* used,
+                                std::vector<const api::ResourceInfo*>* unknown) {
         base::Result<bool> out = false;
         for (const auto* resource : resources) {
             if (!resource->namespaced || !counts(*quota, *resource)) continue;
@@ -189,16 +196,21 @@ class Quotas final : public api::Controller {
                 continue;
             }
             out = found.error().with_context("listing " + resource->qualified());
-            const auto& last = quota->status().used();
-            for (const auto& [name, limit] : quota->spec().hard()) {
-                if (!kinds::counts(name, *resource)) continue;
-                if (const auto it = last.find(name); it != last.end())
-                    (*used)[name] = api::Quantity::from(it->second);
-                else
-                    used->erase(name);
-            }
+            unknown->push_back(resource);
         }
         co_return out;
+    }
+
+    static void keep_last_usage(const ResourceQuota& quota, const api::ResourceInfo& resource,
+                                kinds::QuotaAmounts* used) {
+        const auto& last = quota.status().used();
+        for (const auto& [name, limit] : quota.spec().hard()) {
+            if (!kinds::counts(name, resource)) continue;
+            if (const auto it = last.find(name); it != last.end())
+                (*used)[name] = api::Quantity::from(it->second);
+            else
+                used->erase(name);
+        }
     }
 
     base::Task<void> write(api::Ptr<ResourceQuota> quota, kinds::QuotaAmounts used) {

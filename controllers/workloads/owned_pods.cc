@@ -200,8 +200,10 @@ base::Awaitable<OwnedPods::Done> OwnedPods::remove(std::string key, api::ObjectP
                                                    Pods pods) {
     Done done;
     std::set<std::string> keys;
+    // `pods` may be stale. No event will report a deletion that the cache has seen already.
     for (const auto& pod : pods)
-        keys.insert(api::key_of(*pod));
+        if (const auto cached = pods_.get(api::key_of(*pod)); cached && !api::is_deleting(*cached))
+            keys.insert(api::key_of(*pod));
     expectations_.expect_deletions(key, std::move(keys), steady_now());
     for (std::size_t at = 0; at < pods.size();) {
         std::vector<base::Task<void>> batch;

@@ -1,0 +1,5 @@
+# A new quota counts the pods that are created while its custom resources are listed.
+- {apply: {kind: CustomResourceDefinition, metadata: {name: widgets.example.com}, spec: {group: example.com, scope: Namespaced, names: {plural: widgets, kind: Widget}, versions: [{name: v1, storage: true, schema: {openAPIV3Schema: {x-kubernetes-preserve-unknown-fields: true}}}, {name: v2, storage: false, served: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}, seed: 301}
+- {apply: {kind: ResourceQuota, metadata: {name: a}, spec: {hard: {pods: 2, count/widgets.example.com: 2}}}, seed: 482}
+- {apply: {kind: ReplicaSet, metadata: {name: a}, spec: {selector: {matchLabels: {app: a}}, template: {metadata: {labels: {app: a}}, spec: {containers: [{name: main, image: serve}]}}}}, wait: 1000, seed: 38}
+- {apply: {kind: ReplicaSet, metadata: {name: b}, spec: {replicas: 4, selector: {matchLabels: {app: b}}, template: {metadata: {labels: {app: b}}, spec: {containers: [{name: main, image: serve}]}}}}, seed: 417}
