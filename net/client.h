@@ -179,8 +179,8 @@ class GrpcChannel {
     GrpcChannel(const GrpcChannel&) = delete;
     GrpcChannel& operator=(const GrpcChannel&) = delete;
 
-    // A unary call: the response's message, or the call's status as the error. Not sent again by
-    // itself once it may have been processed.
+    // A unary call: the response's message, or the call's status as the error. A call that the
+    // server refuses is retried once, on a new connection; one that may have been processed, never.
     base::Task<std::string> call(std::string path, std::string message, base::Millis deadline,
                                  Headers metadata = {});
     // The same without a coroutine: `done` runs once, on the loop, never inside this call.

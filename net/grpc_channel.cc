@@ -107,7 +107,7 @@ class UnaryCall final : public Call {
           done_(std::move(done)) {}
 
     void begin() override {
-        push_body(std::move(frame_));
+        push_body(frame_);
         end_body(kNoTail);
     }
     void fail(base::Error error) override {
@@ -129,10 +129,18 @@ class UnaryCall final : public Call {
     }
 
     base::UniqueFunction<void(Call&)> on_over;
+    // Takes a copy of the call, if the server cannot have seen it.
+    base::UniqueFunction<void(std::shared_ptr<UnaryCall>, const H2ClientConnection*)> on_refused;
 
   private:
     void on_closed(base::Status status, Headers trailers) override {
         if (!done_) return;
+        if (!status && !maybe_processed(status.error()) && on_refused) {
+            on_over(*this);
+            return on_refused(std::make_shared<UnaryCall>(path, metadata, frame_, limit_,
+                                                          std::exchange(done_, nullptr)),
+                              last_connection);
+        }
         const base::Status final = final_status(status, std::move(trailers));
         if (!final) return fail(final.error());
         std::string_view rest = body_;
@@ -251,6 +259,9 @@ struct GrpcChannel::Impl : std::enable_shared_from_this<GrpcChannel::Impl> {
     }
 
     void submit(const std::shared_ptr<Call>& call, base::Millis deadline);
+    void submit_unary(const std::shared_ptr<UnaryCall>& call, base::Millis deadline);
+    void retry(std::shared_ptr<UnaryCall> call, const H2ClientConnection* refusing,
+               steady_clock::time_point until);
     void start(const std::shared_ptr<Call>& call);
     void expire(Call& call);
     void pump();
@@ -292,6 +303,30 @@ void GrpcChannel::Impl::submit(const std::shared_ptr<Call>& call, base::Millis d
     call->waiting_place = waiting.insert(waiting.end(), call);
     call->waiting = true;
     pump();
+}
+
+void GrpcChannel::Impl::submit_unary(const std::shared_ptr<UnaryCall>& call,
+                                     base::Millis deadline) {
+    call->timeout = grpc_format_timeout(deadline);
+    call->on_over = [weak = weak_from_this()](Call& over) {
+        if (auto impl = weak.lock()) impl->unlist(over);
+    };
+    submit(call, deadline);
+}
+
+// On a new connection: the server may have refused the certificate of the old one's handshake.
+void GrpcChannel::Impl::retry(std::shared_ptr<UnaryCall> call, const H2ClientConnection* refusing,
+                              steady_clock::time_point until) {
+    if (closed) return call->fail(not_processed(base::cancelled("the channel is closed")));
+    loop.post([self = shared_from_this(), call, refusing, until] {
+        if (self->closed) return self->retry(call, refusing, until);
+        if (self->connection && self->connection.get() == refusing) {
+            self->connection->retire();
+            self->connection_changed();
+        }
+        const auto left = std::chrono::floor<base::Millis>(until - steady_clock::now());
+        self->submit_unary(call, std::max(left, base::Millis(1)));
+    });
 }
 
 void GrpcChannel::Impl::expire(Call& call) {
@@ -495,11 +530,10 @@ void GrpcChannel::call_async(std::string path, std::string_view message, base::M
     }
     auto call = std::make_shared<UnaryCall>(std::move(path), metadata, share(grpc_frame(message)),
                                             impl_->options.max_message, std::move(done));
-    call->timeout = grpc_format_timeout(deadline);
-    call->on_over = [weak = std::weak_ptr<Impl>(impl_)](Call& over) {
-        if (auto impl = weak.lock()) impl->unlist(over);
-    };
-    impl_->submit(call, deadline);
+    // The channel ends all of its calls before it is destroyed.
+    call->on_refused = [impl = impl_.get(), until = base::later(steady_clock::now(), deadline)](
+                           auto copy, const auto* refusing) { impl->retry(copy, refusing, until); };
+    impl_->submit_unary(call, deadline);
 }
 
 base::Task<std::string> GrpcChannel::call(std::string path, std::string message,

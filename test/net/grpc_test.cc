@@ -4,6 +4,7 @@
 
 #include <future>
 
+#include "base/file.h"
 #include "test/net/support.h"
 
 namespace net::test {
@@ -302,6 +303,32 @@ TEST(GrpcChannel, ABrokenConnectionFailsCallsThatMayHaveBeenProcessed) {
     const auto r = waiting.get();
     ASSERT_FALSE(r);
     EXPECT_TRUE(maybe_processed(r.error()));
+}
+
+TEST(GrpcChannel, RetriesWithTheRenewedCertificateWhenTheOldOneHasExpired) {
+    ServerOptions so;
+    so.tls = server_tls(ClientAuth::kRequire);
+    TestServer s(so);
+    const std::string file = pki().dir + "/renewed.pem";
+    const auto show = [&](const KeyPair& pair) {
+        ASSERT_TRUE(base::write_file_atomic(file, pair.certificate + pair.key));
+    };
+    CertificateSpec spec;
+    spec.common_name = "alice";
+    spec.client = true;
+    spec.validity = std::chrono::seconds(4);
+    show(issue_certificate(pki().ca, spec).value());
+    GrpcChannelOptions o = to(s);
+    o.tls = client_tls();
+    o.tls->certificate = o.tls->key = PemSource::from_file(file);
+    LoopChannel c(s.loop, o);
+    ASSERT_TRUE(c.call("/t.T/Echo", "1"));
+    show(pki().alice);
+    EXPECT_TRUE(eventually([&] {
+        const auto echoed = c.call("/t.T/Echo", "2");
+        EXPECT_EQ(echoed ? *echoed : echoed.error().message, "2");
+        return s.stats().accepted == 2;
+    }));
 }
 
 TEST(GrpcChannel, NoticesAPeerThatDoesNotAnswer) {
