@@ -42,10 +42,10 @@ class FakeStore final : public test::MemoryStore {
             }
             auto* kv = out.add_kvs();
             kv->set_key(key);
-            kv->set_value(std::string(object_bytes, 'v'));
+            if (!request.keys_only()) kv->set_value(std::string(object_bytes, 'v'));
         }
         largest_answer = std::max(largest_answer, out.ByteSizeLong());
-        seen += out.kvs_size();
+        if (!request.keys_only()) seen += out.kvs_size();
         co_return out;
     }
     base::Task<etcdserverpb::StatusResponse> status() override {
