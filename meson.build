@@ -50,8 +50,9 @@ generated = ['warning_level=0', 'werror=false', 'b_sanitize=none', 'b_ndebug=tru
 
 if get_option('fuzz')
   # A relative path, so that ccache can share objects between checkouts.
-  unreached = run_command('realpath', '--relative-to', meson.project_build_root(), 'test/fuzz/unreached.txt', check: true)
-  add_project_arguments('-fsanitize-coverage-ignorelist=' + unreached.stdout().strip(), language: 'cpp')
+  test_dir = run_command('realpath', '--relative-to', meson.project_build_root(), 'test', check: true).stdout().strip()
+  add_project_arguments('-fsanitize-coverage-ignorelist=' + test_dir / 'fuzz/unreached.txt',
+    '-fsanitize-ignorelist=' + test_dir / 'unsanitized.txt', language: 'cpp')
 endif
 
 if get_option('planted_bugs')

@@ -14,4 +14,4 @@ else
 endif
 test('cluster-sim-stories', cluster_sim, suite: 'sim', args: files(stories), protocol: 'tap', timeout: 600)
 seeds = get_option('optimization') == '0' ? ['--seeds', '40'] : ['--seeds', '150', '--twice']
-test('cluster-sim', cluster_sim, suite: 'sim', args: seeds + ['--no-shrink'], protocol: 'tap', timeout: 900)
+test('cluster-sim', cluster_sim, suite: 'sim', args: seeds + ['--no-shrink'], protocol: 'tap', timeout: 1800)

@@ -31,7 +31,7 @@ dep_grpc = dependency('grpc++', required: false, include_type: 'system')
 if dep_grpc.found() and grpc_cpp_plugin.found()
   grpc_client = executable('grpc_client', 'grpc_client.cc', kv_grpc_sources, build_by_default: false,
     dependencies: [kv_proto_dep, dep_grpc],
-    override_options: ['warning_level=0', 'werror=false', 'b_sanitize=none', 'optimization=1'])
+    override_options: ['warning_level=0', 'werror=false', 'b_sanitize=none', 'optimization=0'])
   alias_target('clients', grpc_client, chaos_client, check_history, contract_test, differential_test)
 else
   alias_target('clients', chaos_client, check_history, contract_test, differential_test)

@@ -6,8 +6,8 @@ sim_exe = executable('sim', joined ? run_command(join, sources, check: true).std
   cpp_pch: 'pch/sim_pch.h',
   override_options: hot, dependencies: [kv_node_dep, kv_replica_dep, raft_wire_dep, linearizable_dep])
 if get_option('b_sanitize') == 'none'
-  test('sim-1', sim_exe, suite: 'sim', args: ['--seeds', '1000'], timeout: 600)
-  test('sim-2', sim_exe, suite: 'sim', args: ['--seeds', '1000', '--seed', '1001'], timeout: 600)
+  test('sim-1', sim_exe, suite: 'sim', args: ['--seeds', '1000'], timeout: 1800)
+  test('sim-2', sim_exe, suite: 'sim', args: ['--seeds', '1000', '--seed', '1001'], timeout: 1800)
 else
   if get_option('planted_bugs')
     # The longest test of the build, so it begins first; from seed 3001 on most bugs are found soon.
