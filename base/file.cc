@@ -154,15 +154,18 @@ Result<std::string> read_file(const std::string& path) {
 }
 
 Status write_file_atomic(const std::string& path, std::string_view content, unsigned mode) {
-    const std::string temporary = path + ".tmp";
-    {
-        Fd fd(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode));
-        if (fd.get() < 0) return errno_error(errno, "create " + temporary);
-        TRY_VOID(write_all(fd.get(), content, temporary));
-        if (sync_file(fd.get()) != 0) return errno_error(errno, "fsync " + temporary);
+    // Unique, because coxctl and the server may replace the same file at the same time.
+    const std::string temporary = path + "." + random_uuid().substr(0, 8) + ".tmp";
+    const Fd fd(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
+    if (fd.get() < 0) return errno_error(errno, "create " + path);
+    Status done = write_all(fd.get(), content, path);
+    if (done && sync_file(fd.get()) != 0) done = errno_error(errno, "fsync " + path);
+    if (done && ::rename(temporary.c_str(), path.c_str()) != 0)
+        done = errno_error(errno, "replace " + path);
+    if (!done) {
+        ::unlink(temporary.c_str());
+        return done;
     }
-    if (::rename(temporary.c_str(), path.c_str()) != 0)
-        return errno_error(errno, "rename " + temporary);
     return sync_directory(std::filesystem::path(path).parent_path());
 }
 

@@ -1,0 +1,27 @@
+#include "base/file.h"
+
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <thread>
+
+#include "base/random.h"
+
+namespace {
+
+TEST(WriteFileAtomic, ConcurrentWritersNeitherFailNorMixTheirContents) {
+    const std::string path = testing::TempDir() + "coxswain-test-" + base::random_uuid();
+    const auto write_often = [&](std::string_view content) {
+        for (int i = 0; i < 50; ++i) {
+            ASSERT_TRUE(base::write_file_atomic(path, content));
+            const std::string found = base::read_file(path).value();
+            ASSERT_TRUE(found == "short" || found == "much longer") << found;
+        }
+    };
+    std::thread other(write_often, "short");
+    write_often("much longer");
+    other.join();
+    std::filesystem::remove(path);
+}
+
+}  // namespace
