@@ -20,6 +20,7 @@ using devices::ResourceClaim;
 constexpr const char* kFinalizer = "resource.kubernetes.io/delete-protection";
 // Others write claims, too.
 constexpr int kTries = 5;
+constexpr base::Millis kLongestPause{20'000};
 
 // False when the pod had no part in it.
 bool take_back(const api::core::Pod& pod, const DeviceGrant& grant, ResourceClaim* claim) {
@@ -50,9 +51,14 @@ base::Task<ClaimWriter::ClaimPtr> ClaimWriter::protect(ClaimPtr claim) {
     co_return std::move(*written);
 }
 
+bool ClaimWriter::is_cached(const ResourceClaim& claim) const {
+    const auto known = cluster_->objects().known(claim);
+    return known != nullptr && api::meta_of(*known).uid() == claim.metadata().uid();
+}
+
 base::Task<void> ClaimWriter::write_status(std::shared_ptr<ResourceClaim> claim) {
     CO_TRY(const auto written, co_await client_->update_status<ResourceClaim>(std::move(claim)));
-    on_written_(written);
+    if (is_cached(*written)) cluster_->set_object(written);
     co_return base::Status();
 }
 
@@ -86,7 +92,8 @@ base::Task<void> ClaimWriter::write_reservation(PodPtr pod, ClaimPtr claim, Devi
     const auto written = co_await write_status(std::move(next));
     if (!written && grant.allocation && api::http_status(written.error()) >= 500) {
         CO_TRY(const auto live, co_await read_back<ResourceClaim>(client_, claim));
-        if (live != nullptr && live->status().has_allocation()) on_written_(live);
+        if (live != nullptr && live->status().has_allocation() && is_cached(*live))
+            cluster_->set_object(live);
     }
     if (!written)
         co_return written.error().with_context(fmt::format(
@@ -105,6 +112,12 @@ base::Task<void> ClaimWriter::create_reserved(PodPtr pod, DeviceGrant grant) {
     const auto created = co_await client_->create<ResourceClaim>(std::move(wanted));
     if (!created) co_return created.error().with_context("create claim for extended resources");
     grant.claim = *created;
+    for (base::Millis pause(1); !is_cached(*grant.claim); pause *= 2) {
+        if (pause > kLongestPause)
+            co_return base::deadline_exceeded(fmt::format(
+                "claim {} did not reach the scheduler's cache", api::key_of(*grant.claim)));
+        CO_TRY_VOID(co_await base::sleep_for(pause));
+    }
     CO_TRY_VOID(co_await reserve_existing(pod, grant));
     co_return co_await record(pod, grant);
 }

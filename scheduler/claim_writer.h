@@ -1,20 +1,19 @@
 #pragma once
 // What the scheduler writes about ResourceClaims. Used on the client's loop.
 
-#include <functional>
 #include <memory>
 
 #include "client/client.h"
+#include "scheduler/cluster.h"
 #include "scheduler/devices/pod_claims.h"
 
 namespace scheduler {
 
 class ClaimWriter {
   public:
-    // `on_written` is told of each claim as it is then.
-    using OnWritten = std::function<void(const api::ObjectPtr&)>;
-    ClaimWriter(std::shared_ptr<api::Client> client, OnWritten on_written)
-        : client_(std::move(client)), on_written_(std::move(on_written)) {}
+    // `cluster` learns of each write before its watch does.
+    ClaimWriter(std::shared_ptr<api::Client> client, Cluster* cluster)
+        : client_(std::move(client)), cluster_(cluster) {}
 
     // The claim gets its devices, if it has none yet, and is kept for the pod. A claim for extended
     // resources is created first, and recorded in the pod's status last.
@@ -35,9 +34,11 @@ class ClaimWriter {
     base::Task<void> record(PodPtr pod, std::optional<DeviceGrant> grant);
     base::Task<ClaimPtr> protect(ClaimPtr claim);
     base::Task<void> write_status(std::shared_ptr<devices::ResourceClaim> claim);
+    // Only these are updated in the cache, so that a late response cannot revive a deleted claim.
+    bool is_cached(const devices::ResourceClaim& claim) const;
 
     std::shared_ptr<api::Client> client_;
-    OnWritten on_written_;
+    Cluster* cluster_;
 };
 
 }  // namespace scheduler

@@ -84,7 +84,7 @@ class Term {
                 {[this](const Pod& pod) { return profile_of(pod) != nullptr; }, [this] { wake(); },
                  [this](const std::string& key) { told_.erase(key); }}),
           writer_(client),
-          claims_(client, [this](const auto& claim) { view_.cluster().set_object(claim); }),
+          claims_(client, &view_.cluster()),
           volumes_(client, &view_.cluster()),
           binder_(client, &claims_, &extenders_),
           random_(base::entropy64()) {

@@ -11,6 +11,7 @@
 #include "base/planted_cluster.h"
 #include "controllers/patches.h"
 #include "controllers/selector_index.h"
+#include "controllers/uncached.h"
 #include "controllers/workloads/owner_scale.h"
 
 namespace controllers {
@@ -174,6 +175,7 @@ class Disruption final : public api::Controller {
             CO_TRY(const auto scale,
                    co_await scales_.of(owner, std::string(budget->metadata().namespace_())));
             scales[scale.uid] = scale.replicas;
+            if (!scale.is_cached) recheck_uncached(queue(), api::key_of(*budget));
             if (const auto& version = owner.apiversion(); version == "v1" ||
                                                           version.starts_with("apps/") ||
                                                           version.starts_with("extensions/"))

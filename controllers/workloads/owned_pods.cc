@@ -79,7 +79,7 @@ void OwnedPods::on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) 
     const auto* was = owner_of(before);
     const auto* is = owner_of(now);
     if (was != nullptr && (is == nullptr || is->uid() != was->uid()))
-        on_pod_of(*was, *before, false, now == nullptr);
+        on_pod_of(*was, *before, false, true);
     else if (was != nullptr && options_.matters != nullptr &&
              !options_.matters(api::as<Pod>(*before), api::as<Pod>(*now)))
         return;
@@ -200,10 +200,14 @@ base::Awaitable<OwnedPods::Done> OwnedPods::remove(std::string key, api::ObjectP
                                                    Pods pods) {
     Done done;
     std::set<std::string> keys;
-    // `pods` may be stale. No event will report a deletion that the cache has seen already.
-    for (const auto& pod : pods)
-        if (const auto cached = pods_.get(api::key_of(*pod)); cached && !api::is_deleting(*cached))
+    // `pods` may be stale. No event will report a deletion that the cache has seen already, or that
+    // of a pod which has left its owner since.
+    for (const auto& pod : pods) {
+        const auto cached = pods_.get(api::key_of(*pod));
+        if (cached != nullptr && !api::is_deleting(*cached) &&
+            (cached == pod || api::is_controlled_by(*cached, api::meta_of(*owner).uid())))
             keys.insert(api::key_of(*pod));
+    }
     expectations_.expect_deletions(key, std::move(keys), steady_now());
     for (std::size_t at = 0; at < pods.size();) {
         std::vector<base::Task<void>> batch;

@@ -1,5 +1,7 @@
 #include "controllers/workloads/owner_scale.h"
 
+#include <algorithm>
+
 #include "api/proto/apps_v1.pb.h"
 #include "api/proto/autoscaling_v1.pb.h"
 #include "api/proto/core_v1_replicationcontroller.pb.h"
@@ -67,17 +69,22 @@ base::Task<OwnerScale> OwnerScales::of(api::meta::OwnerReference owner,
         co_return base::invalid_argument(resource->qualified() +
                                          " does not implement the scale subresource");
     CO_TRY(const auto object, co_await find(resource, owner, namespace_name));
+    const bool is_cached = std::ranges::any_of(cached_, [&](const auto* informer) {
+        return informer->get(api::key_of(*object)) == object;
+    });
     const auto* type = object->GetDescriptor();
     if (type == ReplicaSet::descriptor()) {
         const auto* above = api::controller_of(*object);
         if (above != nullptr && resource_of_owner(*above) == &api::resource_of<Deployment>()) {
             auto scale = co_await of(*above, namespace_name);
+            if (scale && !is_cached) scale->is_cached = false;
             // A ReplicaSet that has outlived its Deployment counts with its own scale.
             if (scale || !api::is_not_found(scale.error())) co_return scale;
         }
     }
     OwnerScale out;
     out.uid = owner.uid();
+    out.is_cached = is_cached;
     if (type == api::autoscaling::Scale::descriptor()) {
         out.replicas = api::as<api::autoscaling::Scale>(*object).spec().replicas();
         co_return out;

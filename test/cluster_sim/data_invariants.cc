@@ -63,6 +63,20 @@ struct GarbageCollection {
     }
 };
 
+struct DefinitionCleanup {
+    const State& state;
+    std::set<std::string> doomed;  // the UIDs of the Widgets when their CRD's deletion began
+
+    void operator()(const Change& change) {
+        if (change.kind != "CustomResourceDefinition") return;
+        for (const auto& [key, widget] : state.of("Widget")) {
+            const auto& uid = api::meta_of(*widget).uid();
+            if (change.starts_deletion()) doomed.insert(uid);
+            if (!change.after && doomed.contains(uid)) violated("outlives-crd", "Widget " + key);
+        }
+    }
+};
+
 struct VolumeData {
     const State& state;
     const Faults& faults;
@@ -244,8 +258,8 @@ void check_allocations(const State& state, const Change& change) {
 
 std::vector<Invariant> data_invariants(const State& state, const Faults& faults,
                                        const Agents& agents) {
-    return {GarbageCollection{state, faults}, VolumeData{state, faults}, Fencing{state, agents},
-            std::bind_front(check_allocations, std::cref(state))};
+    return {GarbageCollection{state, faults}, DefinitionCleanup{state}, VolumeData{state, faults},
+            Fencing{state, agents}, std::bind_front(check_allocations, std::cref(state))};
 }
 
 }  // namespace cluster_sim

@@ -3,6 +3,7 @@
 #include "api/codec/yaml.h"
 #include "api/proto/resource_v1.pb.h"
 #include "api/status.h"
+#include "scheduler/claim_writer.h"
 #include "test/scheduler/fixture.h"
 
 namespace {
@@ -86,6 +87,24 @@ TEST_F(DevicesTest, AClaimHasItsDeviceAndItsPodBeforeThePodHasItsNode) {
         server->put(freed);
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("q") == "n1"; }));
         co_await scheduler->stop();
+    });
+}
+
+TEST_F(DevicesTest, ALateResponseDoesNotReviveADeletedClaim) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        put_claim("mine");
+        const auto claim = server->find<devices::ResourceClaim>("default/mine");
+        scheduler::Cluster cluster;
+        cluster.set_object(claim);
+        server->reactor = [&](const test::Call&) -> std::optional<base::Error> {
+            cluster.remove_object(*claim);
+            return std::nullopt;
+        };
+        scheduler::ClaimWriter writer(client, &cluster);
+        const auto written = co_await writer.free(claim);
+        EXPECT_TRUE(written);
+        EXPECT_EQ(cluster.objects().known(*claim), nullptr);
+        server->reactor = nullptr;
     });
 }
 
