@@ -1,5 +1,5 @@
 #pragma once
-// The library headers that most units include. tools/compile precompiles them.
+// The library headers that most units include. tools/run_compiler precompiles them.
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -71,7 +71,7 @@ def clang_tidy(files, build):
     # Version 22 skips system headers, where earlier ones spend three quarters of their time.
     # An entry without lines admits the whole file, and the filter hides all other files.
     only = json.dumps([{"name": "/" + str(file.relative_to(ROOT))} for file in files])
-    command = [ROOT / "tools/compile", "clang-tidy-22", "--quiet"]
+    command = [ROOT / "tools/run_compiler", "clang-tidy-22", "--quiet"]
     command += [f"--config-file={ROOT}/.clang-tidy", f"--line-filter={only}"]
     flags = compiler_flags(build)
     jobs = int(os.environ.get("JOBS", os.cpu_count()))
