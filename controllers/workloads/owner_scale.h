@@ -13,7 +13,7 @@ namespace controllers {
 struct OwnerScale {
     std::string uid;  // of what is scaled: of a Deployment where its ReplicaSet owns the pod
     std::int32_t replicas = 0;
-    bool is_cached = false;  // otherwise, no informer need report its next change
+    bool is_cached = false;  // false if read live: the caller must check it again later
 };
 
 class OwnerScales {
