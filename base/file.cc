@@ -153,7 +153,25 @@ Result<std::string> read_file(const std::string& path) {
     }
 }
 
+// A crash in write_file_atomic() leaves a temporary file, which may hold a key.
+static void remove_stale_temporaries(const std::filesystem::path& path) {
+    namespace fs = std::filesystem;
+    const std::string prefix = path.filename().string() + ".";
+    // A younger one may be another writer's.
+    const auto before = fs::file_time_type::clock::now() - std::chrono::minutes(10);
+    std::error_code ec;
+    for (fs::directory_iterator it(("." / path).parent_path(), ec), end; it != end; it.increment(ec)) {
+        const std::string name = it->path().filename();
+        const std::size_t suffix = prefix.size() + 8;
+        if (name.starts_with(prefix) &&
+            name.find_first_not_of("0123456789abcdef", prefix.size()) == suffix &&
+            name.substr(suffix) == ".tmp" && it->last_write_time(ec) < before)
+            ::unlink(it->path().c_str());
+    }
+}
+
 Status write_file_atomic(const std::string& path, std::string_view content, unsigned mode) {
+    remove_stale_temporaries(path);
     // Unique, because coxctl and the server may replace the same file at the same time.
     const std::string temporary = path + "." + random_uuid().substr(0, 8) + ".tmp";
     const Fd fd(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));

@@ -24,4 +24,20 @@ TEST(WriteFileAtomic, ConcurrentWritersNeitherFailNorMixTheirContents) {
     std::filesystem::remove(path);
 }
 
+TEST(WriteFileAtomic, RemovesOnlyItsOwnOldTemporaryFiles) {
+    namespace fs = std::filesystem;
+    const std::string path = testing::TempDir() + "coxswain-test-" + base::random_uuid();
+    for (const auto& [suffix, hours, stays] : {std::tuple(".0123abcd.tmp", 1, false),
+                                               {".0123abcd.tmp", 0, true},
+                                               {".original.tmp", 1, true},
+                                               {".20300101", 1, true}}) {
+        const std::string other = path + suffix;
+        ASSERT_TRUE(base::write_file_atomic(other, "key"));
+        fs::last_write_time(other, fs::last_write_time(other) - std::chrono::hours(hours));
+        ASSERT_TRUE(base::write_file_atomic(path, "key"));
+        EXPECT_EQ(fs::remove(other), stays) << suffix;
+    }
+    fs::remove(path);
+}
+
 }  // namespace
