@@ -13,45 +13,19 @@ using google::protobuf::Descriptor;
 using google::protobuf::FieldDescriptor;
 
 // Tags and lengths, for which protobuf accepts at most five bytes.
-bool take_varint32(std::string_view* in, std::uint32_t* out) {
-    if (!in->empty() && static_cast<unsigned char>(in->front()) < 0x80) {
-        *out = static_cast<unsigned char>(in->front());
+[[gnu::always_inline]] inline bool take_varint32(std::string_view* in, std::uint32_t* out) {
+    *out = 0;
+    for (int shift = 0; shift < 32 && !in->empty(); shift += 7) {
+        const std::uint32_t byte = static_cast<unsigned char>(in->front());
         in->remove_prefix(1);
-        return true;
+        *out |= (byte & 0x7f) << shift;
+        if (byte < 0x80) return shift < 28 || byte < 0x10;
     }
-    const std::size_t before = in->size();
-    std::uint64_t value = 0;
-    if (!base::take_varint(in, &value) || before - in->size() > 5 || value > UINT32_MAX)
-        return false;
-    *out = static_cast<std::uint32_t>(value);
-    return true;
+    return false;
 }
 
-// Calls `visit` with the content of every occurrence of the field at `path`, in order.
-template <class Visit>
-void visit_path(std::string_view message, std::span<const int> path, const Visit& visit) {
-    if (path.empty()) return visit(message);
-    for (Field field; take_field(&message, &field);)
-        if (field.number == path.front() && field.is_delimited)
-            visit_path(field.bytes, path.subspan(1), visit);
-}
-
-bool is_well_formed_within(const Descriptor& type, std::string_view message, int depth) {
-    if (depth == 0) return false;
-    for (Field field; !message.empty();) {
-        if (!take_field(&message, &field)) return false;
-        const auto* known = field.is_delimited ? type.FindFieldByNumber(field.number) : nullptr;
-        if (known == nullptr || known->cpp_type() == FieldDescriptor::CPPTYPE_STRING) continue;
-        const Descriptor* inner = known->message_type();
-        if (inner == nullptr || !is_well_formed_within(*inner, field.bytes, depth - 1))
-            return false;
-    }
-    return true;
-}
-
-}  // namespace
-
-bool take_field(std::string_view* in, Field* out) {
+// Inlined, so that the loops below keep their position in registers.
+[[gnu::always_inline]] inline bool next_field(std::string_view* in, Field* out) {
     std::uint32_t tag = 0;
     if (!take_varint32(in, &tag) || tag >> 3 == 0) return false;
     *out = {.number = static_cast<int>(tag >> 3), .is_delimited = (tag & 7) == 2};
@@ -59,7 +33,10 @@ bool take_field(std::string_view* in, Field* out) {
     switch (tag & 7) {
         case 0: {
             std::uint64_t ignored = 0;
-            return base::take_varint(in, &ignored);
+            std::string_view rest = *in;
+            if (!base::take_varint(&rest, &ignored)) return false;
+            *in = rest;
+            return true;
         }
         case 1:
             size = 8;
@@ -77,6 +54,34 @@ bool take_field(std::string_view* in, Field* out) {
     if (out->is_delimited) out->bytes = in->substr(0, size);
     in->remove_prefix(size);
     return true;
+}
+
+// Calls `visit` with the content of every occurrence of the field at `path`, in order.
+template <class Visit>
+void visit_path(std::string_view message, std::span<const int> path, const Visit& visit) {
+    if (path.empty()) return visit(message);
+    for (Field field; next_field(&message, &field);)
+        if (field.number == path.front() && field.is_delimited)
+            visit_path(field.bytes, path.subspan(1), visit);
+}
+
+bool is_well_formed_within(const Descriptor& type, std::string_view message, int depth) {
+    if (depth == 0) return false;
+    for (Field field; !message.empty();) {
+        if (!next_field(&message, &field)) return false;
+        const auto* known = field.is_delimited ? type.FindFieldByNumber(field.number) : nullptr;
+        if (known == nullptr || known->cpp_type() == FieldDescriptor::CPPTYPE_STRING) continue;
+        const Descriptor* inner = known->message_type();
+        if (inner == nullptr || !is_well_formed_within(*inner, field.bytes, depth - 1))
+            return false;
+    }
+    return true;
+}
+
+}  // namespace
+
+bool take_field(std::string_view* in, Field* out) {
+    return next_field(in, out);
 }
 
 void append_field(std::string* out, int number, std::string_view bytes) {
