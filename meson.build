@@ -96,6 +96,7 @@ endif
 if with_programs
   dep_json = dependency('boost', version: '>=1.81', modules: ['json'], include_type: 'system')
   dep_crypt = cpp.find_library('crypt', has_headers: 'crypt.h')
+  dep_lz4 = dependency('liblz4', include_type: 'system')
   dep_re2 = dependency('re2', include_type: 'system', default_options: others)
   # libyaml follows the same rules as the Go parser that Kubernetes uses.
   dep_libyaml = dependency('yaml-0.1', include_type: 'system', default_options: others)

@@ -13,7 +13,8 @@ using Filter = std::shared_ptr<const api::FieldFilter>;
 // Decodes only what the filter keeps. Null if the stored bytes cannot be filtered.
 api::ObjectPtr decode_filtered(const Cached& object, const api::FieldFilter& filter) {
     if (!object.is_protobuf()) return nullptr;
-    const auto bytes = filter.filter_object(object.wire());
+    std::string buffer;
+    const auto bytes = filter.filter_object(object.wire(&buffer));
     if (!bytes) return nullptr;
     std::unique_ptr<api::Message> out(object.resource().prototype().New());
     api::decode_own_bytes(*bytes, out.get());

@@ -24,6 +24,7 @@
 #include "base/log.h"
 #include "base/virtual_time.h"
 #include "kinds/kind_rules.h"
+#include "net/flush.h"
 #include "schema/custom_resource.h"
 
 namespace apiserver {
@@ -310,6 +311,8 @@ base::Awaitable<void> ApiServer::serve(std::shared_ptr<net::Exchange> exchange, 
     context->queue_time = context->ticket->time_in(flow::Phase::kQueue);
     flow_->request_log().observe(*context->ticket);
     request_metrics_.observe(*context, base::steady_now() - began);
+    // A watch outlasts its handler.
+    if (!exchange->closed()) net::release_request(*exchange);
 }
 
 base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {

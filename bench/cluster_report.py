@@ -49,7 +49,7 @@ def row(phase: Json) -> str:
     notes += [text.format(number(phase[key])) for key, text in NOTES.items() if phase.get(key)]
     busiest = sorted(phase["threads"].items(), key=lambda entry: -float(entry[1]))
     notes += [", ".join(f"{name} {number(cpu)}" for name, cpu in busiest if cpu >= 0.05 * phase["cpu_s"])]
-    notes += [f"last error: {phase['last_error'][-120:]}"] if phase["last_error"] else []
+    notes += [f"last error: {phase['last_error'].strip()[-120:]}"] if phase["last_error"] else []
     return f"| {phase['phase']} | {' | '.join(map(number, figures))} | {'; '.join(notes)} |"
 
 

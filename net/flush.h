@@ -1,5 +1,5 @@
 #pragma once
-// For a streamed response that must keep up with its source while the loop is busy.
+// For streamed responses.
 
 #include "net/server.h"
 
@@ -8,5 +8,8 @@ namespace net {
 // Hands queued output to the socket now, as far as the peer takes it, instead of in the loop's next
 // turn. It may end the connection.
 void flush(Exchange& exchange);
+
+// Frees the copy of the headers that request() has made, and invalidates references to it.
+void release_request(Exchange& exchange);
 
 }  // namespace net

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "net/flush.h"
 #include "net/h2_session.h"
 #include "net/server_impl.h"
 
@@ -55,6 +56,7 @@ class H2Exchange final : public ExchangeBase, public H2Stream {
 
     // The client may send the whole of a long body.
     void open_window();
+    void release_request() { request_.reset(); }
 
     std::shared_ptr<H2Exchange> self;  // the stream's own reference, until it closes
 
@@ -486,6 +488,10 @@ bool H2Protocol::tick(base::SteadyTime now) {
 }
 
 }  // namespace
+
+void release_request(Exchange& exchange) {
+    if (auto* own = dynamic_cast<H2Exchange*>(&exchange)) own->release_request();
+}
 
 std::unique_ptr<ServerProtocol> make_h2_protocol(ServerConnection& connection) {
     return std::make_unique<H2Protocol>(connection);

@@ -41,13 +41,15 @@ AccessDecision allowed() {
 bool is_mirror(const Cached& pod) {
     static constexpr int kAnnotations[] = {core::Pod::kMetadataFieldNumber,
                                            api::meta::ObjectMeta::kAnnotationsFieldNumber};
-    return api::wire::find_in_map(pod.wire(), kAnnotations, kMirror).has_value();
+    std::string buffer;
+    return api::wire::find_in_map(pod.wire(&buffer), kAnnotations, kMirror).has_value();
 }
 
 // The references of a pod, if `name` can be among them.
 api::References references_naming(const Cached& pod, const std::string& name) {
     static constexpr int kSpec[] = {core::Pod::kSpecFieldNumber};
-    const std::string_view spec = api::wire::find(pod.wire(), kSpec).value_or("");
+    std::string buffer;
+    const std::string_view spec = api::wire::find(pod.wire(&buffer), kSpec).value_or("");
     if (spec.find(name) == std::string_view::npos) return {};
     return api::references_of(*core::PodSpec::descriptor(), spec);
 }
@@ -209,7 +211,8 @@ AccessDecision NodeAuthorizer::account_token(const std::string& node,
     static constexpr int kAccount[] = {core::Pod::kSpecFieldNumber,
                                        core::PodSpec::kServiceAccountNameFieldNumber};
     const bool runs = any_pod(node, request.namespace_name, [&](const Cached& pod) {
-        return api::wire::find(pod.wire(), kAccount).value_or("") == request.name;
+        std::string buffer;
+        return api::wire::find(pod.wire(&buffer), kAccount).value_or("") == request.name;
     });
     if (runs && !request.namespace_name.empty()) return allowed();
     return denied(fmt::format("no relationship found between node '{}' and this object", node));

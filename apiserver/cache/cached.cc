@@ -19,6 +19,7 @@ namespace {
 
 // Every built-in kind has its ObjectMeta here.
 constexpr int kMetadataField = 1;
+constexpr int kNodeNamePath[] = {api::core::Pod::kSpecFieldNumber, api::core::PodSpec::kNodeNameFieldNumber};
 
 api::TypeMeta type_meta(const api::ResourceInfo& r) {
     return {r.api_version(), std::string(r.kind)};
@@ -49,6 +50,25 @@ bool begins_with_metadata(std::string_view message) {
     return true;
 }
 
+// `message`, which begins_with_metadata(), reduced to its labels and a pod's node.
+std::string digest_of(const api::ResourceInfo& resource, std::string_view message) {
+    static constexpr int kMetadata[] = {kMetadataField};
+    std::string_view metadata = api::wire::find(message, kMetadata).value_or("");
+    std::string labels;
+    for (api::wire::Field field; api::wire::take_field(&metadata, &field);)
+        if (field.number == api::meta::ObjectMeta::kLabelsFieldNumber && field.is_delimited)
+            api::wire::append_field(&labels, field.number, field.bytes);
+    std::string out;
+    api::wire::append_field(&out, kMetadataField, labels);
+    if (is_pod_resource(resource)) {
+        std::string spec;
+        api::wire::append_field(&spec, kNodeNamePath[1], api::wire::find(message, kNodeNamePath).value_or(""));
+        api::wire::append_field(&out, kNodeNamePath[0], spec);
+    }
+    out.shrink_to_fit();
+    return out;
+}
+
 }  // namespace
 
 struct Cached::Forms {
@@ -68,7 +88,7 @@ struct Cached::Views {
 };
 
 Cached::Cached(Private, const api::ResourceInfo& resource, std::int64_t generation, std::string key,
-               std::int64_t revision, std::string bytes)
+               std::int64_t revision, PackedBytes bytes)
     : resource_(resource),
       generation_(generation),
       key_(std::move(key)),
@@ -91,11 +111,11 @@ Cached::Kept Cached::keep() const {
     return kept;
 }
 
-bool Cached::index_in_place() {
+bool Cached::index_in_place(std::string* bytes, Packer* packer) {
     static constexpr int kSelfLink[] = {kMetadataField,
                                         api::meta::ObjectMeta::kSelfLinkFieldNumber};
-    if (!api::is_envelope(bytes_) || !resource_.has_own_message()) return false;
-    const auto envelope = api::decode_envelope(bytes_);
+    if (!api::is_envelope(*bytes) || !resource_.has_own_message()) return false;
+    const auto envelope = api::decode_envelope(*bytes);
     if (!envelope || envelope->type.kind != resource_.kind ||
         envelope->type.api_version != resource_.storage_version ||
         envelope->type.api_version != resource_.api_version())
@@ -105,57 +125,69 @@ bool Cached::index_in_place() {
     if (!api::wire::is_well_formed(*resource_.prototype().GetDescriptor(), message) ||
         !begins_with_metadata(message) || api::wire::find(message, kSelfLink))
         return false;
-    index(message);
+    message_offset_ = static_cast<std::uint32_t>(message.data() - bytes->data());
+    message_size_ = static_cast<std::uint32_t>(message.size());
+    set_digest(digest_of(resource_, message));
+    // A dictionary would keep a deleted Secret in memory. Leases change too often to repay it.
+    const bool packs = packer != nullptr && resource_.kind != "Secret" && resource_.kind != "Lease";
+    bytes_ = packs ? packer->pack(std::move(*bytes)) : PackedBytes(std::move(*bytes));
     return true;
 }
 
-void Cached::index(std::string_view wire) {
-    static constexpr int kNodeName[] = {api::core::Pod::kSpecFieldNumber,
-                                        api::core::PodSpec::kNodeNameFieldNumber};
-    wire_ = wire;
-    if (is_pod_resource(resource_)) node_ = api::wire::find(wire_, kNodeName).value_or("");
+void Cached::set_digest(std::string digest) {
+    digest_ = std::move(digest);
+    if (is_pod_resource(resource_)) node_ = api::wire::find(digest_, kNodeNamePath).value_or("");
 }
 
 void Cached::index_digest(const api::Message& object) {
     api::meta::PartialObjectMetadata labels;
     *labels.mutable_metadata()->mutable_labels() = api::meta_of(object).labels();
-    digest_ = std::make_unique<const std::string>(
-        is_pod_resource(resource_) ? object.SerializeAsString() : labels.SerializeAsString());
-    index(*digest_);
+    set_digest(is_pod_resource(resource_) ? object.SerializeAsString() : labels.SerializeAsString());
+}
+
+std::string Cached::bytes() const {
+    std::string buffer;
+    return std::string(bytes_.unpack(&buffer));
+}
+
+std::string_view Cached::wire(std::string* buffer) const {
+    if (!is_protobuf()) return digest_;
+    return bytes_.unpack(buffer).substr(message_offset_, message_size_);
 }
 
 std::optional<std::string_view> Cached::label(std::string_view key) const {
     static constexpr int kLabels[] = {kMetadataField, api::meta::ObjectMeta::kLabelsFieldNumber};
-    return api::wire::find_in_map(wire_, kLabels, key);
+    return api::wire::find_in_map(digest_, kLabels, key);
 }
 
 std::string Cached::uid() const {
     static constexpr int kUid[] = {kMetadataField, api::meta::ObjectMeta::kUidFieldNumber};
     if (!is_protobuf()) return api::meta_of(*object()).uid();
-    return std::string(api::wire::find(wire_, kUid).value_or(""));
+    std::string buffer;
+    return std::string(api::wire::find(wire(&buffer), kUid).value_or(""));
 }
 
 std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, std::string key,
-                                           std::int64_t revision, std::string bytes) {
+                                           std::int64_t revision, std::string bytes, Packer* packer) {
     auto out = std::make_shared<Cached>(Private(), resource, resource.generation, std::move(key),
-                                        revision, std::move(bytes));
-    if (out->index_in_place()) return out;
-    auto object = out->decode();
+                                        revision, PackedBytes(""));
+    if (out->index_in_place(&bytes, packer)) return out;
+    auto object = decode_stored(resource, bytes);
     if (object != nullptr && is_written_by_go(*object)) {
         // Once, so that later decoding and the registry's comparison of bytes cost nothing extra.
-        if (auto ours = normalize_envelope(resource, out->bytes_); !ours.empty()) {
-            out->bytes_ = std::move(ours);
-            if (out->index_in_place()) return out;
-            object = out->decode();
+        if (auto ours = normalize_envelope(resource, bytes); !ours.empty()) {
+            bytes = std::move(ours);
+            if (out->index_in_place(&bytes, packer)) return out;
+            object = decode_stored(resource, bytes);
         }
     }
     if (object != nullptr) {
+        out->bytes_ = PackedBytes(std::move(bytes));
         out->index_digest(*object);
         return out;
     }
-    if (is_encrypted(out->bytes_))
-        LOG_WARN("apiserver", "revision {}: {}", revision,
-                 missing_key(out->key_, out->bytes_).message);
+    if (is_encrypted(bytes))
+        LOG_WARN("apiserver", "revision {}: {}", revision, missing_key(out->key_, bytes).message);
     else
         LOG_ERROR("apiserver", "revision {}: {}", revision, undecodable_value(out->key_).message);
     return nullptr;
@@ -163,13 +195,9 @@ std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, st
 
 std::shared_ptr<const Cached> Cached::at(std::int64_t revision) const {
     auto out = std::make_shared<Cached>(Private(), resource_, generation_, key_, revision, bytes_);
-    if (digest_ != nullptr) {
-        out->digest_ = std::make_unique<const std::string>(*digest_);
-        out->index(*out->digest_);
-    } else if (!wire_.empty()) {
-        const auto offset = static_cast<std::size_t>(wire_.data() - bytes_.data());
-        out->index(std::string_view(out->bytes_).substr(offset, wire_.size()));
-    }
+    out->message_offset_ = message_offset_;
+    out->message_size_ = message_size_;
+    out->set_digest(digest_);
     std::vector<CachedPtr> converted;
     if (const std::lock_guard lock(mutex_of(this)); views_ != nullptr)
         converted = views_->converted;
@@ -181,7 +209,8 @@ std::shared_ptr<const Cached> Cached::at(std::int64_t revision) const {
 }
 
 api::ObjectPtr Cached::decode() const {
-    std::shared_ptr<api::Message> message = decode_stored(resource_, bytes_);
+    std::string buffer;
+    std::shared_ptr<api::Message> message = decode_stored(resource_, bytes_.unpack(&buffer));
     if (message != nullptr)
         api::mutable_meta(message.get())->set_resourceversion(std::to_string(revision_));
     return message;
@@ -219,7 +248,8 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
 
 const api::ResourceInfo& Cached::stored_in(const api::ResourceInfo& resource) const {
     if (!resource.converted_by_webhook) return resource;
-    const auto type = api::peek_type(bytes_);
+    std::string buffer;
+    const auto type = api::peek_type(bytes_.unpack(&buffer));
     const auto* found =
         type ? kinds::rules_of(resource).in_version(resource, type->api_version) : nullptr;
     return found == nullptr ? resource.custom->stored().info() : *found;
@@ -229,7 +259,7 @@ void Cached::keep_converted(const std::shared_ptr<const Cached>& object,
                             const api::ResourceInfo& resource, const api::Message& converted) {
     auto view =
         std::make_shared<Cached>(Private(), resource, resource.generation, object->key_,
-                                 object->revision_, api::to_json(converted, type_meta(resource)));
+                                 object->revision_, PackedBytes(api::to_json(converted, type_meta(resource))));
     const std::lock_guard lock(mutex_of(object.get()));
     if (object->views_ == nullptr) object->views_ = std::make_unique<Views>();
     auto& kept = object->views_->converted;
@@ -283,7 +313,8 @@ net::SharedBytes Cached::encoded(Encoding slot, const char* type, Make make) con
 
 net::SharedBytes Cached::json() const {
     return encoded(Encoding::kJson, nullptr, [this] {
-        auto ready = api::answer_as_stored(resource_, bytes_, revision_);
+        std::string buffer;
+        auto ready = is_protobuf() ? std::nullopt : api::answer_as_stored(resource_, bytes_.unpack(&buffer), revision_);
         return ready ? std::move(*ready) : api::to_json(*object(), type_meta(resource_));
     });
 }
@@ -296,7 +327,8 @@ net::SharedBytes Cached::json_event(const char* type) const {
 std::string Cached::message() const {
     constexpr int kVersion = api::meta::ObjectMeta::kResourceVersionFieldNumber;
     if (!is_protobuf()) return api::stable_bytes(*object());
-    std::string_view rest = wire_;
+    std::string buffer;
+    std::string_view rest = wire(&buffer);
     api::wire::Field stored;
     CHECK(api::wire::take_field(&rest, &stored));
     // The resourceVersion goes where an encoder would put it, in place of any that was stored.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "api/object.h"
+#include "apiserver/cache/packed_bytes.h"
 #include "net/http.h"
 
 namespace apiserver {
@@ -19,9 +20,9 @@ class Cached {
   public:
     // Null when the bytes are no object of the resource (anybody may write below /registry):
     // logged; the object still exists (ObjectCache::check_decodable). An object that
-    // kube-apiserver wrote is brought into our form.
+    // kube-apiserver wrote is brought into our form. `packer` compresses built-in kinds.
     static std::shared_ptr<const Cached> make(const api::ResourceInfo& resource, std::string key,
-                                              std::int64_t revision, std::string bytes);
+                                              std::int64_t revision, std::string bytes, Packer* packer = nullptr);
     ~Cached();
     Cached(const Cached&) = delete;
     Cached& operator=(const Cached&) = delete;
@@ -47,17 +48,19 @@ class Cached {
     // Mod revision: the object's resourceVersion.
     std::int64_t revision() const { return revision_; }
     // As we store it: upstream's protobuf envelope; of custom resources, JSON.
-    const std::string& bytes() const { return bytes_; }
+    std::string bytes() const;
+    // Of bytes().
+    std::size_t size() const { return bytes_.size(); }
 
     // These need no decoding. They describe the stored object, and are empty in a view.
     // Of a pod: the node that it is bound to.
     std::string_view node() const { return node_; }
     std::optional<std::string_view> label(std::string_view key) const;
     // The serialized message without its resourceVersion, for api/codec/wire.h. It is complete for
-    // pods and if is_protobuf(); otherwise it has only the labels.
-    std::string_view wire() const { return wire_; }
+    // pods and if is_protobuf(); otherwise it has only the labels. It may point into `buffer`.
+    std::string_view wire(std::string* buffer) const;
     // Whether it is stored as the protobuf message of its resource.
-    bool is_protobuf() const { return !wire_.empty() && digest_ == nullptr; }
+    bool is_protobuf() const { return message_size_ > 0; }
 
     // Needs no decoding if is_protobuf().
     std::string uid() const;
@@ -88,14 +91,14 @@ class Cached {
   public:
     // For std::make_shared.
     Cached(Private, const api::ResourceInfo& resource, std::int64_t generation, std::string key,
-           std::int64_t revision, std::string bytes);
+           std::int64_t revision, PackedBytes bytes);
 
   private:
     // Whether it is in the version of `resource` as that is defined now.
     bool is_in(const api::ResourceInfo& resource) const;
-    // Sets wire_ and node_. False if the bytes cannot be used without decoding them.
-    bool index_in_place();
-    void index(std::string_view wire);
+    // Takes `bytes`, unless they cannot be used without decoding them.
+    bool index_in_place(std::string* bytes, Packer* packer);
+    void set_digest(std::string digest);
     void index_digest(const api::Message& object);
     // The kept encoding in `slot` if it has this `type`; otherwise what `make` gives.
     enum class Encoding : std::uint8_t { kJson, kProtobuf, kJsonEvent, kProtobufEvent, kCount };
@@ -111,10 +114,13 @@ class Cached {
     std::int64_t generation_;
     std::string key_;
     std::int64_t revision_;
-    std::string bytes_;
-    std::unique_ptr<const std::string> digest_;  // holds wire_, unless bytes_ does
-    std::string_view wire_;
-    std::string_view node_;
+    PackedBytes bytes_;
+    // Where the message is in its envelope, if is_protobuf().
+    std::uint32_t message_offset_ = 0;
+    std::uint32_t message_size_ = 0;
+    // A serialized message with at least the labels and a pod's node, so that scans unpack nothing.
+    std::string digest_;
+    std::string_view node_;  // in digest_
     // Of a view in another version: what is stored.
     std::shared_ptr<const Cached> source_;
     // Guarded by mutex_of(this), as is the content of Forms.

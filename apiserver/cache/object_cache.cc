@@ -148,13 +148,13 @@ void ObjectCache::find_subscribers(std::string_view topic, std::vector<Place>* o
 void ObjectCache::replace(const CachedPtr& previous, const CachedPtr& object) {
     auto next = content_.objects.end();
     if (previous) {
-        content_.bytes -= previous->bytes().size();
+        content_.bytes -= previous->size();
         // Not assigned in place, because its key points into it.
         next = content_.objects.erase(content_.objects.find(previous->key()));
         if (!previous->node().empty()) content_.by_node.erase({previous->node(), previous->key()});
     }
     if (!object) return;
-    content_.bytes += object->bytes().size();
+    content_.bytes += object->size();
     content_.objects.emplace_hint(next, object->key(), object);
     if (!object->node().empty()) content_.by_node[{object->node(), object->key()}] = object;
 }
@@ -171,7 +171,7 @@ CacheEventPtr ObjectCache::apply(const kvstore::Event& event) {
     made->previous = find(event.key);
     if (!event.is_delete) {
         made->object =
-            Cached::make(resource_, event.key, made->revision, std::string(record->value));
+            Cached::make(resource_, event.key, made->revision, std::string(record->value), &packer_);
         if (!made->object) {
             // The object still exists, so watchers must not see a deletion.
             content_.undecodable.insert(event.key);
@@ -241,6 +241,19 @@ base::Awaitable<void> CacheSet::stop() {
     co_await tasks_.stop();
     for (auto& [which, resolve] : std::exchange(waiters_, {}))
         resolve(false);
+}
+
+void CacheSet::abandon() {
+    struct Abandoned {
+        ObjectCache::Content content;
+        const Abandoned* next = nullptr;
+    };
+    // They stay reachable, for leak checkers.
+    static std::atomic<const Abandoned*> all;
+    for (auto& [prefix, cache] : caches_) {
+        auto* one = new Abandoned{cache->take_content()};
+        one->next = all.exchange(one);
+    }
 }
 
 ObjectCache& CacheSet::of(const api::ResourceInfo& resource) {
@@ -347,7 +360,7 @@ base::Task<void> CacheSet::load_ranges(std::deque<std::string>* bounds, std::int
             if (cache == nullptr) continue;
             if (is_encrypted(kv.value())) co_return missing_key(kv.key(), kv.value());
             if (const auto object = Cached::make(cache->resource(), kv.key(), kv.mod_revision(),
-                                                 std::move(*kv.mutable_value())))
+                                                 std::move(*kv.mutable_value()), cache->packer()))
                 cache->load(object);
             else
                 cache->load_undecodable(kv.key());

@@ -89,6 +89,7 @@ class ObjectCache {
     void unsubscribe(Subscriber* subscriber);
 
     // The feed's side.
+    Packer* packer() { return &packer_; }
     void load(const CachedPtr& object);
     void load_undecodable(std::string key) { content_.undecodable.insert(std::move(key)); }
     void loaded(std::int64_t revision) { content_.recent.begin(revision); }
@@ -97,6 +98,7 @@ class ObjectCache {
     void recall(std::shared_ptr<const kvstore::Event> event) { past_.add(std::move(event)); }
     void recalled(std::int64_t since);
     void clear();
+    Content take_content() { return std::exchange(content_, {}); }
     // Returns the change that subscribers were told of; null if there is none.
     CacheEventPtr apply(const kvstore::Event& event);
     // A follower's side: what another cache of the same resource has, and what its apply()
@@ -114,6 +116,7 @@ class ObjectCache {
 
     const api::ResourceInfo& resource_;
     Content content_;
+    Packer packer_;
     PastEvents past_;  // empty but between loaded() and recalled()
     const std::int64_t* progress_;
     absl::btree_map<Place, Subscriber*> subscribers_;
@@ -136,6 +139,9 @@ class CacheSet {
     // `followers` get every change in order, on their own loops, until stop() has returned.
     void start(std::vector<CacheSet*> followers = {});
     base::Awaitable<void> stop();
+    // After stop(), in a process that is about to exit: empties the caches without freeing their
+    // objects, which takes a second for each million.
+    void abandon();
 
     // CHECKs that the resource is stored.
     ObjectCache& of(const api::ResourceInfo& resource);

@@ -24,7 +24,7 @@ void RecentEvents::begin(std::int64_t revision) {
 }
 
 void RecentEvents::add(CacheEventPtr event, std::size_t objects, bool stretched) {
-    bytes_ += event->shown().bytes().size();
+    bytes_ += event->shown().size();
     events_.push_back(std::move(event));
     constexpr std::size_t kBytesEach = 4096;
     const std::size_t grown = objects / 8;
@@ -32,7 +32,7 @@ void RecentEvents::add(CacheEventPtr event, std::size_t objects, bool stretched)
     while (events_.size() > std::max(factor * kRecentEvents, grown) ||
            bytes_ > std::max(factor * kRecentBytes, grown * kBytesEach)) {
         const auto& oldest = events_.front();
-        bytes_ -= oldest->shown().bytes().size();
+        bytes_ -= oldest->shown().size();
         complete_since_ = oldest->revision;
         events_.pop_front();
     }

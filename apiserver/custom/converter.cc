@@ -78,7 +78,7 @@ base::Task<void> Converter::fetch(std::vector<CachedPtr> objects,
         std::vector<CachedPtr> some;
         for (std::size_t bytes = 0;
              next != objects.end() && some.size() < kMostAtOnce && bytes < kMostBytesAtOnce; ++next)
-            bytes += some.emplace_back(*next)->bytes().size();
+            bytes += some.emplace_back(*next)->size();
         done = co_await fetch_some(std::move(some), resource);
     }
     for (const auto& object : objects)

@@ -71,6 +71,9 @@ std::string Accepted::content_type(bool stream) const {
 }
 
 base::Result<Accepted> negotiate(std::string_view accept, const Forms& forms) {
+    // What kubelets and controllers send.
+    if (forms.protobuf && accept.substr(0, accept.find(',')) == kProtobufType)
+        return Accepted{Format::kProtobuf, "", ""};
     if (boost::trim_copy(accept).empty()) return Accepted{};
     std::vector<std::string> alternatives;
     boost::split(alternatives, accept, [](char c) { return c == ','; });

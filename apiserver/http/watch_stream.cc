@@ -102,7 +102,7 @@ class WatchResponse final : public flow::Consumer {
             if (!self->has_room()) net::flush(*self->sink_.exchange);
             if (self->finished_) co_return;
             if (!watch.has_items() && !watch.is_idle()) break;
-            if (watch.is_idle()) co_return watch.when_ready([self](int) { self->resume(); });
+            if (watch.is_idle()) co_return self->sleep();
             if (initial_only && !watch.is_starting()) co_return self->resume();
             if (!self->has_room()) {
                 const flow::PhaseScope phase(flow::Phase::kClient);
@@ -136,11 +136,25 @@ class WatchResponse final : public flow::Consumer {
     }
 
   private:
-    // In a later turn, and so off the stack of the watch, which pump() may destroy.
+    std::shared_ptr<WatchResponse> shared() {
+        return std::static_pointer_cast<WatchResponse>(shared_from_this());
+    }
+
+    void sleep() {
+        watch_->when_ready([self = shared()](int) { self->resume(); });
+    }
+
+    // In a later turn, and so off the stack of the watch, which pump() may destroy. Usually there
+    // are only a few items, which need no coroutine.
     void resume() {
         enqueue([this] {
-            set_.tasks().spawn(
-                "watch", pump(std::static_pointer_cast<WatchResponse>(shared_from_this()), false));
+            while (!failed_ && !finished_ && has_room() && !base::turn_is_over()) {
+                if (watch_->is_idle()) return sleep();
+                const auto item = watch_->take();
+                if (!item) break;
+                send(*item);
+            }
+            set_.tasks().spawn("watch", pump(shared(), false));
         });
     }
 

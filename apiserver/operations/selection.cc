@@ -92,6 +92,14 @@ std::string Selection::topic() const {
     return in_namespace_ ? prefix_ : "";
 }
 
+std::string Selection::signature() const {
+    if (!name_.empty() || node_ || (labels_.empty() && fields_.empty())) return "";
+    std::string out = fmt::format("{:?}", labels_.to_string());
+    for (const auto& term : fields_.terms())
+        out += fmt::format("{:?}{}{:?}", term.field, term.equal, term.value);
+    return out;
+}
+
 void Selection::for_each_candidate(const ObjectCache& cache, const ObjectCache::Visit& visit,
                                    std::string_view from) const {
     if (is_one_key()) {
@@ -120,9 +128,11 @@ bool Selection::matches_fields(const Cached& object) const {
         return fields_.matches(
             [&](std::string_view path) { return kinds::selectable_field(*held, path); });
     }
+    std::string buffer;
+    const std::string_view wire = object.wire(&buffer);
     return std::ranges::equal(
         fields_.terms(), wire_paths_, [&](const auto& term, const auto& path) {
-            return (api::wire::find(object.wire(), path).value_or("") == term.value) == term.equal;
+            return (api::wire::find(wire, path).value_or("") == term.value) == term.equal;
         });
 }
 

@@ -26,6 +26,9 @@ class Selection {
     bool is_one_key() const { return !name_.empty() && !spans_namespaces_; }
     // For ObjectCache::subscribe().
     std::string topic() const;
+    // Selections with the same signature agree in matches(). "" for those that are cheap to
+    // evaluate, or specific to one object or node.
+    std::string signature() const;
     // Visits the objects that may match, in key order from `from` on, through the narrowest index.
     void for_each_candidate(const ObjectCache& cache, const ObjectCache::Visit& visit,
                             std::string_view from = {}) const;

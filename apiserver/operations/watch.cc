@@ -32,6 +32,7 @@ CacheWatch::CacheWatch(WatchSet& set, ObjectCache& cache, Options options)
     : set_(set),
       cache_(cache),
       options_(std::move(options)),
+      shared_match_(set.share_match(options_.selection.signature())),
       began_(base::steady_now()) {}
 
 base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(WatchSet& set, ObjectCache& cache,
@@ -46,7 +47,7 @@ base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(WatchSet& set, Object
             watch->queue_.push_back({{WatchItem::Type::kBookmark, nullptr, revision, true}});
     } else if (cache.events_since(o.since, &missed)) {
         for (const auto& event : missed)
-            if (auto item = watch->select(*event)) watch->queue_.push_back({std::move(*item)});
+            if (auto item = watch->select(event)) watch->queue_.push_back({std::move(*item)});
         count_initial_events(cache.resource(), watch->queue_.size());
     } else {
         return api::expired(o.since, revision);
@@ -83,12 +84,21 @@ CacheWatch::~CacheWatch() {
     set_.remove(this);
 }
 
+std::pair<bool, bool> CacheWatch::match(const CacheEventPtr& event) const {
+    if (shared_match_ && shared_match_->event.lock() == event)
+        return {shared_match_->before, shared_match_->now};
+    const bool before = event->previous && options_.selection.matches(*event->previous);
+    const bool now = event->object && options_.selection.matches(*event->object);
+    if (shared_match_) *shared_match_ = {event, before, now};
+    return {before, now};
+}
+
 // A change of an object into the selection is an addition to who watches, one out of it a deletion.
-std::optional<WatchItem> CacheWatch::select(const CacheEvent& event) const {
+std::optional<WatchItem> CacheWatch::select(const CacheEventPtr& change) const {
+    const CacheEvent& event = *change;
     const Cached& any = event.shown();
     if (!std::string_view(any.key()).starts_with(options_.selection.prefix())) return std::nullopt;
-    const bool before = event.previous && options_.selection.matches(*event.previous);
-    const bool now = event.object && options_.selection.matches(*event.object);
+    const auto [before, now] = match(change);
     if (now && before && options_.selection.needs_shown())
         return WatchItem{.type = WatchItem::Type::kModified,
                          .object = event.object,
@@ -103,7 +113,7 @@ std::optional<WatchItem> CacheWatch::select(const CacheEvent& event) const {
 }
 
 void CacheWatch::on_event(const CacheEventPtr& event) {
-    auto item = select(*event);
+    auto item = select(event);
     if (!item) return;
     const bool defer = waiting_ && reader_ && (deferred_ || set_.should_defer(*event));
     if (defer || has_items() || !offer(*item)) push(std::move(*item), defer);
@@ -133,7 +143,7 @@ void CacheWatch::push(WatchItem item, bool defer) {
     // More than fills a few packets gains nothing by waiting.
     constexpr std::size_t kMaxDeferredBytes = 64 << 10;
     if (over_) return;
-    const std::size_t bytes = item.object ? item.object->bytes().size() : 0;
+    const std::size_t bytes = item.object ? item.object->size() : 0;
     queued_bytes_ += bytes;
     if (item.object) item.kept = item.object->keep();
     queue_.push_back({std::move(item), bytes});
@@ -185,6 +195,7 @@ void CacheWatch::end(base::Status why) {
     ended_ = std::move(why);
     cache_.unsubscribe(this);
     set_.remove(this);
+    shared_match_.reset();
     lag_.reset();
     if (on_end_) std::exchange(on_end_, nullptr)();
     wake();

@@ -108,7 +108,9 @@ class CacheWatch final : public ObjectCache::Subscriber,
     void stage_state();
     bool is_behind() const;
     void check_lag();
-    std::optional<WatchItem> select(const CacheEvent& event) const;
+    // Whether the selection matches before and after the change.
+    std::pair<bool, bool> match(const CacheEventPtr& event) const;
+    std::optional<WatchItem> select(const CacheEventPtr& change) const;
     // The first of the queue, if nobody has to convert it.
     std::optional<WatchItem> pop();
     // Has the next objects converted that have to be.
@@ -132,6 +134,7 @@ class CacheWatch final : public ObjectCache::Subscriber,
     WatchSet& set_;
     ObjectCache& cache_;
     Options options_;
+    std::shared_ptr<WatchSet::Match> shared_match_;  // may be null
     struct Queued {
         WatchItem item;
         std::size_t bytes = 0;

@@ -24,6 +24,18 @@ void WatchSet::cancel_if(const std::function<bool(const CacheWatch&)>& predicate
         watch->cancel();
 }
 
+std::shared_ptr<WatchSet::Match> WatchSet::share_match(std::string signature) {
+    if (signature.empty()) return nullptr;
+    const auto entry = matches_.try_emplace(std::move(signature)).first;
+    if (auto shared = entry->second.lock()) return shared;
+    std::shared_ptr<Match> out(new Match, [this, entry](const Match* match) {
+        matches_.erase(entry);
+        delete match;
+    });
+    entry->second = out;
+    return out;
+}
+
 void WatchSet::schedule(CacheWatch* watch, base::SteadyTime now) {
     watch->place_ = {watch->next_due(now), ++scheduled_};
     due_.emplace(watch->place_, watch);

@@ -6,6 +6,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 
 #include "apiserver/cache/cached.h"
@@ -36,6 +37,16 @@ class WatchSet {
     // When it is due, and a unique number.
     using Place = std::pair<base::SteadyTime, std::uint64_t>;
 
+    // Whether a selection matches the object of `event` before and after the change. Every
+    // kube-proxy has the same selectors, so only the first watch with a signature evaluates them.
+    struct Match {
+        std::weak_ptr<const CacheEvent> event;
+        bool before = false;
+        bool now = false;
+    };
+    // Null for an empty signature. The set must outlive the result.
+    std::shared_ptr<Match> share_match(std::string signature);
+
     // Adds a watch, for its first due time after `now`.
     void schedule(CacheWatch* watch, base::SteadyTime now);
     void remove(CacheWatch* watch);
@@ -49,6 +60,7 @@ class WatchSet {
 
     base::Loop& loop_;
     base::Millis lag_tick_;
+    std::map<std::string, std::weak_ptr<Match>> matches_;
     base::TaskGroup tasks_;
     absl::btree_map<Place, CacheWatch*> due_;
     std::uint64_t scheduled_ = 0;

@@ -338,7 +338,7 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
     const api::ObjectPtr old = shown->object();
     const std::string& name = api::meta_of(*old).name();
     Changed out;
-    const bool is_large = current->bytes().size() >= kLargeObjectBytes;
+    const bool is_large = current->size() >= kLargeObjectBytes;
     if (is_large && base::turn_is_over()) CO_TRY_VOID(co_await base::sleep_for(kPauseForOthers));
     CO_TRY(out.object, transform(*old));
     if (is_large && base::turn_is_over()) CO_TRY_VOID(co_await base::sleep_for(kPauseForOthers));
@@ -376,7 +376,7 @@ base::Task<void> Registry::set_value(const api::ResourceInfo& resource, CachedPt
     CO_TRY(const api::ObjectPtr stored, co_await converter_->to_stored(out->object, resource));
     const auto& rules = kinds::rules_of(resource);
     out->value = rules.encode(resource, *stored);
-    out->same = out->value == current->bytes();
+    out->same = out->value.size() == current->size() && out->value == current->bytes();
     if (out->same || !applied) co_return base::Status();
     const auto old = current->object();
     const auto timed = api::clone(*stored);
@@ -438,7 +438,7 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
             CO_TRY(const bool erased, co_await erase(resource, key, revision, std::move(held),
                                                      context.term, &current));
             if (erased) written = revision;
-        } else if (auto room = flow::admit_growth(current->bytes().size(), changed->value.size());
+        } else if (auto room = flow::admit_growth(current->size(), changed->value.size());
                    !room) {
             co_await admission_->release(std::move(changed->reserved), old);
             co_return room.error();

@@ -38,6 +38,9 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
             "spec":{"nodeName":"n1","containers":[{"name":"c","ports":[{"containerPort":80}]}],
             "securityContext":{"supplementalGroups":[1,2]}},"status":{"phase":"Running"}})",
         &pod));
+    pod.mutable_status()->set_message(std::string(500, 'x'));  // enough to be compressed
+    Packer packer;
+    CachedPtr cached;
     const std::string original = pod.SerializeAsString();
     std::mt19937 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): seeded
     const google::protobuf::LogSilencer invalid_utf8;
@@ -45,14 +48,14 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
     for (int round = 0; round < 3000; ++round) {
         std::string raw = original;
         for (int i = 0; i < round % 3; ++i)
-            raw[random() % raw.size()] = static_cast<char>(random());
+            raw[random() % (raw.size() - 500)] = static_cast<char>(random());
         api::core::Pod parsed;
         if (!parsed.ParseFromString(raw)) {
             EXPECT_FALSE(api::wire::is_well_formed(*api::core::Pod::descriptor(), raw));
             continue;
         }
-        const auto cached =
-            Cached::make(pod_resource(), "key", 12, api::encode_envelope_raw({"v1", "Pod"}, raw));
+        cached = Cached::make(pod_resource(), "key", 12,
+                              api::encode_envelope_raw({"v1", "Pod"}, raw), &packer);
         ASSERT_NE(cached, nullptr);
         in_place += cached->is_protobuf() ? 1 : 0;
         const auto object = api::as<api::core::Pod>(cached->object());
@@ -60,10 +63,36 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
         for (const auto& [key, value] : object->metadata().labels())
             EXPECT_EQ(cached->label(key), value);
         EXPECT_EQ(cached->label("a").has_value(), object->metadata().labels().contains("a"));
+        EXPECT_EQ(cached->at(12)->message(), cached->message());
         ASSERT_TRUE(parsed.ParseFromString(cached->message()));
         EXPECT_TRUE(api::equivalent(parsed, *object)) << parsed.DebugString();
     }
     EXPECT_GT(in_place, 1500);
+}
+
+TEST(Packer, CompressesInterleavedFamiliesAndRestoresEverySize) {
+    std::mt19937 random(3);  // NOLINT(cert-msc32-c,cert-msc51-cpp): seeded
+    for (const std::size_t size : {1, 383, 384, 5000, 48 << 10, 70'000}) {
+        std::vector<std::string> families(4, std::string(size, '\0'));
+        for (auto& family : families)
+            std::ranges::generate(family, [&] { return static_cast<char>(random()); });
+        Packer packer;
+        std::vector<std::pair<std::string, PackedBytes>> all;
+        for (std::size_t i = 0; i < 40; ++i) {
+            std::string bytes = families[i % 4];
+            bytes[random() % size] ^= 1;
+            all.emplace_back(bytes, packer.pack(bytes));
+        }
+        // The others outlive the objects that became dictionaries.
+        all.erase(all.begin(), all.begin() + 4);
+        std::string buffer;
+        for (const auto& [bytes, packed] : all) {
+            ASSERT_EQ(packed.unpack(&buffer), bytes) << size;
+            if (size != 384 && size != 5000) continue;
+            EXPECT_GT(packed.own_size(), 0U) << size;
+            EXPECT_LT(packed.own_size(), size / 5) << size;
+        }
+    }
 }
 
 // Random changes of a few pods, seen by watches and lists with every kind of selection.
@@ -83,6 +112,12 @@ class CacheIndexes : public testing::Test {
         {"b", "color=red", "spec.nodeName=n2"},
         {"", "", "spec.nodeName="},
         {"", "color!=red", "status.phase!=Failed"},
+        // The first shares its matches with the previous one, and the others must not.
+        {"b", "color!=red", "status.phase!=Failed"},
+        {"", "color!=red", "status.phase=Failed"},
+        {"", "color=red", "status.phase!=Failed"},
+        {"", "color!=red", "status.phase!=Failed,spec.nodeName=n1"},
+        {"", "color!=red", "status.phase!=Failed,metadata.name=p1"},
     };
 
     template <std::size_t N>
