@@ -158,7 +158,7 @@ base::Awaitable<void> ApiServer::send_clients_away() {
 }
 
 void ApiServer::end_watches() {
-    watches_.cancel_if([](const CacheWatch&) { return true; });
+    watches_.hand_over();
 }
 
 base::Awaitable<void> ApiServer::stop(base::Millis drain) {

@@ -206,6 +206,12 @@ void CacheWatch::cancel() {
     end({});
 }
 
+void CacheWatch::hand_over() {
+    if (!is_idle() || !options_.bookmarks) return cancel();
+    add_bookmark();
+    end({});
+}
+
 void CacheWatch::wake() {
     if (waiting_) std::exchange(waiting_, nullptr)(0);
 }

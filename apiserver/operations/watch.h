@@ -83,6 +83,9 @@ class CacheWatch final : public ObjectCache::Subscriber,
     void offer_to(Reader reader) { reader_ = std::move(reader); }
     // Ends a pending next(), too.
     void cancel();
+    // For a shutdown. An idle watch ends with a bookmark, from which its client can resume on
+    // another server or after a restart. Any other is cancelled.
+    void hand_over();
     // Drops its backlog and ends it. The client can resume from the last event that it got, so this
     // is an error only while the initial state is incomplete.
     void cut_off();

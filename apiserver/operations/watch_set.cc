@@ -24,6 +24,11 @@ void WatchSet::cancel_if(const std::function<bool(const CacheWatch&)>& predicate
         watch->cancel();
 }
 
+void WatchSet::hand_over() {
+    while (!due_.empty())
+        due_.begin()->second->shared_from_this()->hand_over();
+}
+
 std::shared_ptr<WatchSet::Match> WatchSet::share_match(std::string signature) {
     if (signature.empty()) return nullptr;
     const auto entry = matches_.try_emplace(std::move(signature)).first;

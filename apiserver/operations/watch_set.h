@@ -29,6 +29,8 @@ class WatchSet {
 
     std::size_t size() const { return due_.size(); }
     void cancel_if(const std::function<bool(const CacheWatch&)>& predicate);
+    // Ends every watch with CacheWatch::hand_over().
+    void hand_over();
     // For coroutines that serve a watch after its request handler has returned.
     base::TaskGroup& tasks() { return tasks_; }
 
