@@ -155,7 +155,8 @@ std::vector<User::Target> User::causes_of_churn(bool has_eviction_loop) const {
         }
     // While its pods are not ready, an HPA with a Value target scales them to zero and back.
     for (const auto& [key, object] : state_.of("HorizontalPodAutoscaler"))
-        if (api::to_value(*object).at_pointer("/spec/minReplicas") == 0)
+        if (api::to_value(*object).at_pointer("/spec/minReplicas") == 0 &&
+            api::to_json(*object).find(R"("type":"Value")") != std::string::npos)
             out.push_back({resource_named("HorizontalPodAutoscaler"), object});
     // The scheduler allocates a tainted device that the claim tolerates only for a while.
     for (const char* kind : {"DeviceTaintRule", "ResourceSlice"})
