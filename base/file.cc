@@ -160,7 +160,8 @@ static void remove_stale_temporaries(const std::filesystem::path& path) {
     // A younger one may be another writer's.
     const auto before = fs::file_time_type::clock::now() - std::chrono::minutes(10);
     std::error_code ec;
-    for (fs::directory_iterator it(("." / path).parent_path(), ec), end; it != end; it.increment(ec)) {
+    for (fs::directory_iterator it(("." / path).parent_path(), ec), end; it != end;
+         it.increment(ec)) {
         const std::string name = it->path().filename();
         const std::size_t suffix = prefix.size() + 8;
         if (name.starts_with(prefix) &&

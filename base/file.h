@@ -20,6 +20,7 @@ std::size_t max_open_files();
 Result<std::string> read_file(const std::string& path);
 // Replaces `path` by a file with `content`, whole or not at all: written beside it, synced,
 // renamed, directory synced. `mode` is the permission bits of a new file (use 0600 for keys).
+// Also removes the temporary files of writes to `path` that crashed more than ten minutes ago.
 Status write_file_atomic(const std::string& path, std::string_view content, unsigned mode = 0644);
 // All of it. `path` names the file in errors.
 Status write_all(int fd, std::string_view bytes, const std::string& path);

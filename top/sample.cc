@@ -129,7 +129,7 @@ json::object server_json(const Server& server, const Sample& sample) {
                      {"busy", server.busy},
                      {"connections", server.connections}};
     out["memory"] = json::object{{"limitBytes", server.limit_bytes},
-                                 {"residentBytes", server.resident_bytes},
+                                 {"usedBytes", server.used_bytes},
                                  {"clientBytes", server.client_bytes},
                                  {"pressure", server.pressure}};
     if (const auto& store = server.datastore)
@@ -215,7 +215,7 @@ base::Result<Server> parse_load(std::string_view body) {
     out.connections = integer(field(report, "connections"));
     const json::value& memory = field(report, "memory");
     out.limit_bytes = integer(field(memory, "limitBytes"));
-    out.resident_bytes = integer(field(memory, "residentBytes"));
+    out.used_bytes = integer(field(memory, "usedBytes"));
     out.client_bytes = integer(field(memory, "clientBytes"));
     out.pressure = text(field(memory, "pressure"));
     if (const json::value& store = field(report, "datastore"); store.is_object())

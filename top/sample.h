@@ -49,7 +49,7 @@ struct Server {
     double busy = 0;  // 0 to 1
     std::int64_t connections = 0;
     std::int64_t limit_bytes = 0;
-    std::int64_t resident_bytes = 0;
+    std::int64_t used_bytes = 0;
     std::int64_t client_bytes = 0;
     std::string pressure;
     std::optional<Datastore> datastore;  // unless it does not respond

@@ -98,7 +98,7 @@ std::vector<Line> servers_table(const Sample& sample, std::size_t limit) {
         rows.push_back(
             {server.address, server.ready ? "yes" : "no", fmt::format("{:.0f}%", 100 * server.busy),
              std::to_string(server.connections),
-             bytes(server.resident_bytes) + "/" + bytes(server.limit_bytes), server.pressure,
+             bytes(server.used_bytes) + "/" + bytes(server.limit_bytes), server.pressure,
              role_of(store), store ? std::to_string(sample.lag(*store)) : "-",
              store ? std::to_string(store->revision) : "-", store ? store->member_id : "-"});
     }

@@ -1,6 +1,7 @@
 #include "apiserver/cache/cached.h"
 
 #include <array>
+#include <atomic>
 #include <mutex>
 
 #include "api/codec/envelope.h"
@@ -19,7 +20,10 @@ namespace {
 
 // Every built-in kind has its ObjectMeta here.
 constexpr int kMetadataField = 1;
-constexpr int kNodeNamePath[] = {api::core::Pod::kSpecFieldNumber, api::core::PodSpec::kNodeNameFieldNumber};
+constexpr int kNodeNamePath[] = {api::core::Pod::kSpecFieldNumber,
+                                 api::core::PodSpec::kNodeNameFieldNumber};
+
+std::atomic<std::size_t> g_total_saving = 0;
 
 api::TypeMeta type_meta(const api::ResourceInfo& r) {
     return {r.api_version(), std::string(r.kind)};
@@ -62,7 +66,8 @@ std::string digest_of(const api::ResourceInfo& resource, std::string_view messag
     api::wire::append_field(&out, kMetadataField, labels);
     if (is_pod_resource(resource)) {
         std::string spec;
-        api::wire::append_field(&spec, kNodeNamePath[1], api::wire::find(message, kNodeNamePath).value_or(""));
+        api::wire::append_field(&spec, kNodeNamePath[1],
+                                api::wire::find(message, kNodeNamePath).value_or(""));
         api::wire::append_field(&out, kNodeNamePath[0], spec);
     }
     out.shrink_to_fit();
@@ -93,9 +98,17 @@ Cached::Cached(Private, const api::ResourceInfo& resource, std::int64_t generati
       generation_(generation),
       key_(std::move(key)),
       revision_(revision),
-      bytes_(std::move(bytes)) {}
+      bytes_(std::move(bytes)) {
+    g_total_saving += bytes_.saving();
+}
 
-Cached::~Cached() = default;
+Cached::~Cached() {
+    g_total_saving -= bytes_.saving();
+}
+
+std::size_t Cached::total_saving() {
+    return g_total_saving;
+}
 
 bool Cached::is_in(const api::ResourceInfo& resource) const {
     return &resource_ == &resource && generation_ == resource.generation;
@@ -131,6 +144,7 @@ bool Cached::index_in_place(std::string* bytes, Packer* packer) {
     // A dictionary would keep a deleted Secret in memory. Leases change too often to repay it.
     const bool packs = packer != nullptr && resource_.kind != "Secret" && resource_.kind != "Lease";
     bytes_ = packs ? packer->pack(std::move(*bytes)) : PackedBytes(std::move(*bytes));
+    g_total_saving += bytes_.saving();
     return true;
 }
 
@@ -142,7 +156,8 @@ void Cached::set_digest(std::string digest) {
 void Cached::index_digest(const api::Message& object) {
     api::meta::PartialObjectMetadata labels;
     *labels.mutable_metadata()->mutable_labels() = api::meta_of(object).labels();
-    set_digest(is_pod_resource(resource_) ? object.SerializeAsString() : labels.SerializeAsString());
+    set_digest(is_pod_resource(resource_) ? object.SerializeAsString()
+                                          : labels.SerializeAsString());
 }
 
 std::string Cached::bytes() const {
@@ -168,7 +183,8 @@ std::string Cached::uid() const {
 }
 
 std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, std::string key,
-                                           std::int64_t revision, std::string bytes, Packer* packer) {
+                                           std::int64_t revision, std::string bytes,
+                                           Packer* packer) {
     auto out = std::make_shared<Cached>(Private(), resource, resource.generation, std::move(key),
                                         revision, PackedBytes(""));
     if (out->index_in_place(&bytes, packer)) return out;
@@ -257,9 +273,9 @@ const api::ResourceInfo& Cached::stored_in(const api::ResourceInfo& resource) co
 
 void Cached::keep_converted(const std::shared_ptr<const Cached>& object,
                             const api::ResourceInfo& resource, const api::Message& converted) {
-    auto view =
-        std::make_shared<Cached>(Private(), resource, resource.generation, object->key_,
-                                 object->revision_, PackedBytes(api::to_json(converted, type_meta(resource))));
+    auto view = std::make_shared<Cached>(Private(), resource, resource.generation, object->key_,
+                                         object->revision_,
+                                         PackedBytes(api::to_json(converted, type_meta(resource))));
     const std::lock_guard lock(mutex_of(object.get()));
     if (object->views_ == nullptr) object->views_ = std::make_unique<Views>();
     auto& kept = object->views_->converted;
@@ -314,7 +330,9 @@ net::SharedBytes Cached::encoded(Encoding slot, const char* type, Make make) con
 net::SharedBytes Cached::json() const {
     return encoded(Encoding::kJson, nullptr, [this] {
         std::string buffer;
-        auto ready = is_protobuf() ? std::nullopt : api::answer_as_stored(resource_, bytes_.unpack(&buffer), revision_);
+        auto ready = is_protobuf()
+                         ? std::nullopt
+                         : api::answer_as_stored(resource_, bytes_.unpack(&buffer), revision_);
         return ready ? std::move(*ready) : api::to_json(*object(), type_meta(resource_));
     });
 }

@@ -22,10 +22,14 @@ class Cached {
     // logged; the object still exists (ObjectCache::check_decodable). An object that
     // kube-apiserver wrote is brought into our form. `packer` compresses built-in kinds.
     static std::shared_ptr<const Cached> make(const api::ResourceInfo& resource, std::string key,
-                                              std::int64_t revision, std::string bytes, Packer* packer = nullptr);
+                                              std::int64_t revision, std::string bytes,
+                                              Packer* packer = nullptr);
     ~Cached();
     Cached(const Cached&) = delete;
     Cached& operator=(const Cached&) = delete;
+
+    // The bytes that compression saves in all objects of the process.
+    static std::size_t total_saving();
 
     // The same object as of another revision.
     std::shared_ptr<const Cached> at(std::int64_t revision) const;
@@ -118,7 +122,7 @@ class Cached {
     // Where the message is in its envelope, if is_protobuf().
     std::uint32_t message_offset_ = 0;
     std::uint32_t message_size_ = 0;
-    // A serialized message with at least the labels and a pod's node, so that scans unpack nothing.
+    // A serialized message with at least the labels and a pod's node, which are not compressed.
     std::string digest_;
     std::string_view node_;  // in digest_
     // Of a view in another version: what is stored.

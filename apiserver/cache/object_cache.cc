@@ -170,8 +170,8 @@ CacheEventPtr ObjectCache::apply(const kvstore::Event& event) {
     made->revision = record->mod_revision;
     made->previous = find(event.key);
     if (!event.is_delete) {
-        made->object =
-            Cached::make(resource_, event.key, made->revision, std::string(record->value), &packer_);
+        made->object = Cached::make(resource_, event.key, made->revision,
+                                    std::string(record->value), &packer_);
         if (!made->object) {
             // The object still exists, so watchers must not see a deletion.
             content_.undecodable.insert(event.key);

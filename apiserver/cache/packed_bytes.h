@@ -20,8 +20,8 @@ class PackedBytes {
     std::string_view unpack(std::string* buffer) const;
     // Of the original bytes.
     std::size_t size() const { return size_; }
-    // Without the dictionary, which other objects may share.
-    std::size_t own_size() const { return own_.size(); }
+    // How much smaller it is than the original bytes, not counting its dictionary.
+    std::size_t saving() const { return own_.empty() ? 0 : size_ - own_.size(); }
 
   private:
     friend class Packer;

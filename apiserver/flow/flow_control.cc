@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/virtual_time.h"
 
 namespace apiserver::flow {
 namespace {
@@ -32,10 +33,16 @@ FairQueue::NodePtr internal_level(Turns& turns, const char* name, double weight)
     return out;
 }
 
+// Cached objects count at their full size. The controllers hold them uncompressed, and after a
+// restart, which loads them in another order, they may compress worse.
+std::size_t budgeted_bytes() {
+    return base::in_virtual_time() ? 0 : base::anonymous_memory_bytes() + Cached::total_saving();
+}
+
 std::unique_ptr<MemoryBudget> make_budget(const Options& options) {
     return std::make_unique<MemoryBudget>(
         options.memory_limit_bytes > 0 ? options.memory_limit_bytes : MemoryBudget::default_limit(),
-        base::anonymous_memory_bytes);
+        budgeted_bytes);
 }
 
 double in_seconds(std::chrono::nanoseconds time) {

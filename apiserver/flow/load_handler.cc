@@ -101,7 +101,7 @@ json::object memory_of(MemoryGuard& memory, const std::vector<LoadReport>& repor
             held += load.holdings.bytes;
     const char* pressure = memory.pressure() == Pressure::kNone ? "none" : "clients";
     return {{"limitBytes", memory.budget().limit()},
-            {"residentBytes", memory.budget().used()},
+            {"usedBytes", memory.budget().used()},
             {"clientBytes", std::llround(held)},
             {"pressure", memory.budget().is_full_of_stored_objects() ? "stored" : pressure}};
 }

@@ -438,8 +438,7 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
             CO_TRY(const bool erased, co_await erase(resource, key, revision, std::move(held),
                                                      context.term, &current));
             if (erased) written = revision;
-        } else if (auto room = flow::admit_growth(current->size(), changed->value.size());
-                   !room) {
+        } else if (auto room = flow::admit_growth(current->size(), changed->value.size()); !room) {
             co_await admission_->release(std::move(changed->reserved), old);
             co_return room.error();
         } else {

@@ -39,6 +39,7 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
             "securityContext":{"supplementalGroups":[1,2]}},"status":{"phase":"Running"}})",
         &pod));
     pod.mutable_status()->set_message(std::string(500, 'x'));  // enough to be compressed
+    const std::size_t saving_before = Cached::total_saving();
     Packer packer;
     CachedPtr cached;
     const std::string original = pod.SerializeAsString();
@@ -68,6 +69,8 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
         EXPECT_TRUE(api::equivalent(parsed, *object)) << parsed.DebugString();
     }
     EXPECT_GT(in_place, 1500);
+    cached.reset();
+    EXPECT_EQ(Cached::total_saving(), saving_before);
 }
 
 TEST(Packer, CompressesInterleavedFamiliesAndRestoresEverySize) {
@@ -89,8 +92,7 @@ TEST(Packer, CompressesInterleavedFamiliesAndRestoresEverySize) {
         for (const auto& [bytes, packed] : all) {
             ASSERT_EQ(packed.unpack(&buffer), bytes) << size;
             if (size != 384 && size != 5000) continue;
-            EXPECT_GT(packed.own_size(), 0U) << size;
-            EXPECT_LT(packed.own_size(), size / 5) << size;
+            EXPECT_GT(packed.saving(), size * 4 / 5) << size;
         }
     }
 }
@@ -188,6 +190,18 @@ TEST_F(CacheIndexes, ListsAndWatchesSelectWhatAScanDoes) {
             ASSERT_EQ(watched[i], listed) << "case " << i;
         }
     }
+}
+
+TEST_F(CacheIndexes, AShutdownGivesABookmarkOnlyToWatchesThatHaveReadEverything) {
+    const CacheWatch::Options options{.selection = selection(kCases[0]), .bookmarks = true};
+    const auto prompt = CacheWatch::open(watches_, cache_, 1, options).value();
+    const auto lagging = CacheWatch::open(watches_, cache_, 1, options).value();
+    while (!prompt->take())
+        change();
+    watches_.hand_over();
+    EXPECT_EQ(watches_.size(), 0U);
+    EXPECT_EQ(prompt->take().value_or(WatchItem()).revision, revision_);
+    EXPECT_FALSE(lagging->take());
 }
 
 TEST_F(CacheIndexes, AWideEventIsPacedAndTheLastBookmarkFollowsIt) {

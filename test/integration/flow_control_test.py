@@ -193,7 +193,7 @@ def clients_that_never_read_are_shed_at_the_memory_limit():
 
 
 def stored_objects_cannot_outgrow_the_budget():
-    """Each way adds to the stored objects without a large or ordinary create of its author's."""
+    """Each way adds to the stored objects although it looks cheap."""
     padding, leases = "x" * 60_000, "/apis/coordination.k8s.io/v1/namespaces/default/leases"
     connection = api.new_connection()
 
@@ -201,6 +201,9 @@ def stored_objects_cannot_outgrow_the_budget():
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
         headers = {"Content-Type": kind, "Impersonate-User": user}
         return connection.send(method, path, headers, json.dumps(body).encode())[0]
+
+    def compressible(i):
+        return write("copier", "POST", MAPS, {"metadata": {"name": f"copy-{i}"}, "data": {"a": padding[:48_000]}})
 
     def new_lease(i):
         return write("lessee", "POST", leases, {"metadata": {"name": f"l{i}", "annotations": {"a": padding}}})
@@ -212,7 +215,7 @@ def stored_objects_cannot_outgrow_the_budget():
 
     api.expect(201, "POST", leases, {"metadata": {"name": "held"}, "spec": {"holderIdentity": "a"}})
     equal(write("lessee", "PATCH", leases + "/held", {"spec": {"holderIdentity": "b"}}), 200)
-    for attempt in (new_lease, small_patch):
+    for attempt in (compressible, new_lease, small_patch):
         statuses = map(attempt, range(MEMORY_LIMIT // len(padding)))
         equal(next((status for status in statuses if status > 201), None), 429, attempt.__name__)
 

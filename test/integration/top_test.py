@@ -51,7 +51,7 @@ for port, member, applied, users in (
         "busy": 0.93,
         "connections": 2100,
         "datastore": {"memberID": member, "leaderID": "a1", "raftIndex": applied, "raftAppliedIndex": applied},
-        "memory": {"limitBytes": 2 << 30, "residentBytes": 900 << 20, "pressure": "none"},
+        "memory": {"limitBytes": 2 << 30, "usedBytes": 900 << 20, "pressure": "none"},
         "users": users,
         "resources": [{"name": "pods", "cpuCores": 0.5}],
     }
