@@ -42,10 +42,12 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
     const std::size_t saving_before = Cached::total_saving();
     Packer packer;
     CachedPtr cached;
-    const std::string original = pod.SerializeAsString();
+    // SerializeAsString() would order the labels differently in each run.
+    const std::string original(
+        api::decode_envelope(api::encode_envelope({"v1", "Pod"}, pod)).value().raw);
     std::mt19937 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): seeded
     const google::protobuf::LogSilencer invalid_utf8;
-    int in_place = 0;
+    int damaged_in_place = 0;
     for (int round = 0; round < 3000; ++round) {
         std::string raw = original;
         for (int i = 0; i < round % 3; ++i)
@@ -58,7 +60,8 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
         cached = Cached::make(pod_resource(), "key", 12,
                               api::encode_envelope_raw({"v1", "Pod"}, raw), &packer);
         ASSERT_NE(cached, nullptr);
-        in_place += cached->is_protobuf() ? 1 : 0;
+        EXPECT_TRUE(cached->is_protobuf() || raw != original);
+        damaged_in_place += cached->is_protobuf() && raw != original ? 1 : 0;
         const auto object = api::as<api::core::Pod>(cached->object());
         EXPECT_EQ(cached->node(), object->spec().nodename());
         for (const auto& [key, value] : object->metadata().labels())
@@ -68,7 +71,7 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
         ASSERT_TRUE(parsed.ParseFromString(cached->message()));
         EXPECT_TRUE(api::equivalent(parsed, *object)) << parsed.DebugString();
     }
-    EXPECT_GT(in_place, 1500);
+    EXPECT_GT(damaged_in_place, 200);
     cached.reset();
     EXPECT_EQ(Cached::total_saving(), saving_before);
 }
