@@ -1,5 +1,6 @@
 #include "simulate/command.h"
 
+#include <re2/re2.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -53,9 +54,10 @@ base::Status check_report_path(const std::filesystem::path& path) {
     const auto present = symlink_status(path, ec);
     if (!exists(present)) return {};
     if (!is_regular_file(present)) return invalid("is not a regular file");
-    for (const char* input : {".yaml", ".yml", ".json", ".csv", ".db"})
-        if (path.extension() == input)
-            return invalid("would overwrite a file that is not a report");
+    if (file_size(path, ec) == 0) return {};
+    if (const auto file = base::Mapping::open(path);
+        !file || !file->bytes().starts_with("<!doctype html>"))
+        return invalid("would overwrite a file that is not a report");
     return {};
 }
 
@@ -90,7 +92,10 @@ int run_command(const Command& command) {
     base::set_log_level(command.verbose ? base::LogLevel::kInfo : base::LogLevel::kOff);
     const auto passed = run_and_report(command);
     if (passed) return *passed ? 0 : kExpectationFailed;
-    fmt::print(stderr, "coxswain: {}\n", printable(passed.error().message));
+    // An unquoted password that begins with "*" is a YAML alias, which the error would name.
+    std::string why = passed.error().message;
+    RE2::Replace(&why, "anchor '.*'", "anchor");
+    fmt::print(stderr, "coxswain: {}\n", printable(why));
     return kBadInput;
 }
 

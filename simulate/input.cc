@@ -1,10 +1,10 @@
 #include "simulate/input.h"
 
 #include <fmt/format.h>
-#include <re2/re2.h>
 
 #include <algorithm>
 #include <filesystem>
+#include <span>
 
 #include "api/codec/envelope.h"
 #include "api/codec/scalars.h"
@@ -119,21 +119,13 @@ base::Status read_snapshot(const std::string& path, Input* input) {
     return {};
 }
 
-// Returns the number of documents.
-base::Result<std::size_t> read_documents(const std::string& path, Input* input) {
+base::Status read_documents(const std::string& path, Input* input) {
     TRY(const std::string text, base::read_file(path));
     // YAML forbids some characters and escapes that JSON allows.
-    if (auto value = api::parse_json(text); value && value->is_structured()) {
-        TRY_VOID(input->add(std::move(*value), path));
-        return std::size_t{1};
-    }
+    if (auto value = api::parse_json(text); value && value->is_structured())
+        return input->add(std::move(*value), path);
     auto documents = api::parse_yaml_documents(text);
-    if (!documents) {
-        // An unquoted password that begins with "*" is an alias, which the error would name.
-        std::string why = documents.error().message;
-        RE2::Replace(&why, "anchor '.*'", "anchor");
-        return base::invalid_argument(path + ": " + why);
-    }
+    if (!documents) return documents.error().with_context(path);
     if (const auto line = line_of_repeated_kind(text))
         return base::invalid_argument(
             fmt::format("{}:{}: a second kind in one document; put a line with --- between objects",
@@ -142,13 +134,14 @@ base::Result<std::size_t> read_documents(const std::string& path, Input* input) 
         TRY_VOID(input->add(
             std::move((*documents)[i]),
             documents->size() == 1 ? path : fmt::format("{}: document {}", path, i + 1)));
-    return documents->size();
+    return {};
 }
 
-base::Result<std::size_t> read_directory(const std::string& path, Input* input) {
+base::Status read_directory(const std::string& path, Input* input) {
     std::set<std::string> files;
     std::error_code ec;
-    for (fs::recursive_directory_iterator it(path, ec), end; !ec && it != end; it.increment(ec)) {
+    fs::recursive_directory_iterator it(path, fs::directory_options::follow_directory_symlink, ec);
+    for (; !ec && it != fs::end(it); it.increment(ec)) {
         const std::string type = base::to_lower(it->path().extension().string());
         if (it->path().filename().string().starts_with('.'))
             it.disable_recursion_pending();
@@ -162,12 +155,9 @@ base::Result<std::size_t> read_directory(const std::string& path, Input* input) 
             name == "kustomization.yaml" || name == "Chart.yaml")
             return base::invalid_argument(
                 file + ": render this directory first, with kubectl kustomize or helm template");
-    std::size_t total = 0;
-    for (const auto& file : files) {
-        TRY(const std::size_t documents, read_documents(file, input));
-        total += documents;
-    }
-    return total;
+    for (const auto& file : files)
+        TRY_VOID(read_documents(file, input));
+    return {};
 }
 
 bool is_snapshot(const std::string& path) {
@@ -193,10 +183,17 @@ std::string InputObject::key() const {
 base::Status Input::read(const std::string& path) {
     if (is_snapshot(path)) return read_snapshot(path, this);
     std::error_code ec;
-    TRY(const std::size_t documents,
-        fs::is_directory(path, ec) ? read_directory(path, this) : read_documents(path, this));
-    // A kubectl that fails leaves an empty file, and an empty cluster meets most expectations.
-    if (documents == 0) return base::invalid_argument(path + ": has no objects");
+    const std::size_t seen_before = seen;
+    const std::size_t first = objects.size();
+    TRY_VOID(fs::is_directory(path, ec) ? read_directory(path, this) : read_documents(path, this));
+    // A kubectl that fails or has the wrong context leaves an empty file or List, and an empty
+    // cluster meets most expectations.
+    if (seen == seen_before) return base::invalid_argument(path + ": has no objects");
+    std::set<std::string> manifests;
+    for (const InputObject& object : std::span(objects).subspan(first))
+        if (const std::string name = object.kind() + " " + object.key();
+            object.uid().empty() && !manifests.insert(name).second)
+            omissions["Of several manifests for one object, only the last is used"].insert(name);
     return {};
 }
 
@@ -220,6 +217,7 @@ base::Status Input::add(json::value value, const std::string& origin) {
     if (kind.empty() || version.empty() || text_at(object.value, "/metadata/name").empty())
         return base::invalid_argument(origin +
                                       ": an object needs apiVersion, kind and metadata.name");
+    ++seen;
     if (api::find_kind(version, kind) != nullptr) {
         if (!object.uid().empty()) note_activity(object.value, this);
         if (!screen(&object, &omissions)) return {};

@@ -42,6 +42,7 @@ struct Input {
     base::Status add(json::value value, const std::string& origin);
 
     std::vector<InputObject> objects;
+    std::size_t seen = 0;  // objects, including those that are left out
     Omissions omissions;
     // Of a dump or snapshot: the time of the last activity that it shows.
     std::optional<std::chrono::system_clock::time_point> taken_at;

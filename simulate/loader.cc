@@ -42,6 +42,21 @@ base::Status check_replica_sets(const std::vector<InputObject>& objects) {
     return {};
 }
 
+// Their controllers recognize up-to-date pods by the revision that their label names.
+void note_missing_revisions(const std::vector<InputObject>& objects, Omissions* omissions) {
+    constexpr const char* kOwner = "/metadata/ownerReferences/0/uid";
+    std::set<std::string> with_revisions;
+    for (const auto& object : objects)
+        if (object.kind() == "ControllerRevision")
+            with_revisions.insert(text_at(object.value, kOwner));
+    for (const auto& object : objects)
+        if ((object.kind() == "StatefulSet" || object.kind() == "DaemonSet") &&
+            !object.uid().empty() && !with_revisions.contains(object.uid()))
+            (*omissions)
+                ["The input lacks their ControllerRevisions, so these may replace their pods"]
+                    .insert(object.kind() + " " + object.key());
+}
+
 // The garbage collector would delete the objects whose owners a partial dump lacks.
 void drop_missing_owners(std::vector<InputObject>* objects, Omissions* omissions) {
     std::set<std::string> uids;
@@ -61,10 +76,14 @@ void drop_missing_owners(std::vector<InputObject>* objects, Omissions* omissions
     }
 }
 
-void keep_failed(api::core::Node* node) {
-    for (const auto& condition : node->status().conditions())
+void keep_failed(api::core::Node* node, Omissions* omissions) {
+    for (const auto& condition : node->status().conditions()) {
         if (condition.type() == "Ready" && condition.status() != "True")
             (*node->mutable_metadata()->mutable_annotations())[tools::kNodeFailed] = "true";
+        if (condition.type().ends_with("Pressure") && condition.status() == "True")
+            (*omissions)["Memory, disk and PID pressure ends on these nodes"].insert(
+                node->metadata().name());
+    }
 }
 
 // A stored object may be invalid as a new one, such as a pod with ephemeral containers. An update
@@ -82,7 +101,8 @@ kinds::FieldErrors validate_stored(const api::ResourceInfo& resource, const api:
     return errors;
 }
 
-base::Status restore(World* world, const api::ResourceInfo& resource, const json::value& value) {
+base::Status restore(World* world, const api::ResourceInfo& resource, const json::value& value,
+                     Omissions* omissions) {
     std::unique_ptr<api::Message> object(resource.prototype().New());
     TRY_VOID(api::from_value(value, object.get()));
     const auto& stored = api::stored_as(resource);
@@ -96,7 +116,7 @@ base::Status restore(World* world, const api::ResourceInfo& resource, const json
     const auto errors = validate_stored(stored, *object);
     if (!errors.empty()) return base::invalid_argument(kinds::text_of(errors));
     m->clear_resourceversion();
-    if (auto* node = dynamic_cast<api::core::Node*>(object.get())) keep_failed(node);
+    if (auto* node = dynamic_cast<api::core::Node*>(object.get())) keep_failed(node, omissions);
     world->store().set(key, kinds::rules_of(stored).encode(stored, *object));
     return {};
 }
@@ -134,7 +154,7 @@ base::Task<void> load_object(World* world, InputObject object, Omissions* omissi
         CO_TRY_VOID(co_await apiserver::apply_object(world->server().registry(), std::move(request),
                                                      allow_creation, context));
     } else {
-        CO_TRY_VOID(restore(world, *resource, object.value));
+        CO_TRY_VOID(restore(world, *resource, object.value, omissions));
     }
     CO_TRY_VOID(co_await world->server().caches().wait_fresh());
     // Establishing it takes a write.
@@ -173,6 +193,7 @@ base::Task<void> load_input(World* world, Input input, Omissions* omissions) {
     for (auto& [why, names] : input.omissions)
         (*omissions)[why].merge(names);
     CO_TRY_VOID(check_replica_sets(input.objects));
+    note_missing_revisions(input.objects, omissions);
     drop_missing_owners(&input.objects, omissions);
     // Manifests come after dumped objects, which would overwrite them.
     std::multimap<std::pair<std::ptrdiff_t, bool>, InputObject*> ordered;

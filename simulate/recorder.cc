@@ -267,7 +267,11 @@ void Recorder::sample() {
     double& peak = metrics_["peakPendingPods"];
     peak = std::max(peak, timeline_["pendingPods"].back().to_number<double>());
     usage_.sample();
-    if (!zero_) zero_ = base::steady_now();
+    if (zero_) return;
+    zero_ = base::steady_now();
+    for (const auto& [key, state] : pods_)
+        if (state.pending && !state.unscheduled_since)
+            omissions_["The warm-up ends before these pods start; raise warmUp"].insert(key);
 }
 
 void Recorder::report(json::object* run) {

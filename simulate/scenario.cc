@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "api/codec/json.h"
+#include "api/quantity.h"
 #include "api/selector.h"
 #include "hollow/hollow_nodes.h"
 #include "simulate/field.h"
@@ -29,8 +30,9 @@ Target read_nodes(const Field& field, std::vector<std::string_view> keys, Step* 
     Target out{.name = field["name"].text(), .selector = read_selector(field["selector"])};
     if (out.name.empty() == !field["selector"]) field.fail("needs either name or selector");
     if (field["count"]) {
+        if (!out.name.empty()) field["count"].fail("cannot be used together with name");
         out.count = field["count"].integer(1, INT32_MAX);
-        step->title += fmt::format(" {} of", out.count);
+        step->title += fmt::format(" {} of", *out.count);
     }
     const std::string which = out.name + out.selector;
     step->title += " " + (which.empty() ? "all" : which);
@@ -46,6 +48,22 @@ Target read_target(const Field& field, std::vector<std::string_view> keys, Step*
     return out;
 }
 
+json::object read_capacity(const Field& field) {
+    for (const auto& entry : field.map()) {
+        const std::string name = entry.key();
+        const Field amount = field[name];
+        // A Node accepts any name, so a typo would leave the default in force.
+        if (!RE2::FullMatch(
+                name, "cpu|memory|pods|ephemeral-storage|hugepages-.+|attachable-volumes-.+|.+/.+"))
+            amount.fail(
+                "unknown resource; use cpu, memory, pods, ephemeral-storage, hugepages-SIZE or an "
+                "extended resource");
+        if (!amount.value().is_number() && !api::Quantity::parse(amount.text()))
+            amount.fail("must be a quantity, such as 4, 500m or 16Gi");
+    }
+    return field.map();
+}
+
 NodePool read_pool(const Field& field) {
     field.allow({"name", "count", "like", "zones", "labels", "capacity", "taints"});
     NodePool out{.origin = field.origin(), .name = field.required("name").text()};
@@ -54,14 +72,11 @@ NodePool read_pool(const Field& field) {
     for (const Field& zone : field["zones"].items())
         out.zones.push_back(zone.text());
     out.labels = field["labels"].map();
-    out.capacity = field["capacity"].map();
-    // A Node accepts any name, so a typo would leave the default in force.
-    for (const auto& entry : out.capacity)
-        if (const std::string name = entry.key(); !RE2::FullMatch(
-                name, "cpu|memory|pods|ephemeral-storage|hugepages-.+|attachable-volumes-.+|.+/.+"))
-            field["capacity"][name].fail(
-                "unknown resource; use cpu, memory, pods, ephemeral-storage, hugepages-SIZE or an "
-                "extended resource");
+    for (const auto& entry : out.labels)
+        if (!entry.value().is_string()) field["labels"][entry.key()].fail("must be a string");
+    out.capacity = read_capacity(field["capacity"]);
+    for (const Field& taint : field["taints"].items())
+        taint.allow({"key", "value", "effect"});
     out.taints = field["taints"].value();
     return out;
 }
@@ -103,6 +118,8 @@ void read_action(std::string_view verb, const Field& field, Step* step) {
         step->action = PatchAction{std::move(target),
                                    fmt::format(R"({{"spec":{{"replicas":{}}}}})", replicas)};
     } else if (verb == "patch") {
+        if (const Field status = field["with"]["status"])
+            status.fail("cannot be patched: kubelets and controllers write it");
         step->action = PatchAction{read_target(field, {"with"}, step),
                                    api::json_text(field.required("with").map())};
     } else if (verb == "delete") {

@@ -18,7 +18,7 @@ struct Target {
     std::string namespace_name;
     std::string name;
     std::string selector;
-    std::size_t count = SIZE_MAX;  // the first ones by name
+    std::optional<std::size_t> count;  // the first ones by name
 };
 
 struct ApplyAction {

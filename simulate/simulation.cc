@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <filesystem>
+
 #include "base/file.h"
 #include "simulate/loader.h"
 #include "simulate/recorder.h"
@@ -23,6 +25,36 @@ base::Result<scheduler::Configuration> read_scheduling(const std::string& file,
         (*omissions)["Scheduler extenders are not called"].insert(fmt::format("extenders[{}]", i));
     out->extenders.clear();
     return out;
+}
+
+template <class Action>
+bool has_step(const Scenario& scenario) {
+    return std::ranges::any_of(scenario.steps, [](const Step& step) {
+        return std::holds_alternative<Action>(step.action);
+    });
+}
+
+base::Result<Input> read_cluster(const Scenario& scenario) {
+    Input out;
+    for (const auto& path : scenario.cluster)
+        TRY_VOID(out.read(path));
+    // Nothing would run, which meets most expectations.
+    if (scenario.nodes.empty() &&
+        std::ranges::count(out.objects, "Node", &InputObject::kind) == 0 &&
+        !has_step<NodePool>(scenario) && !has_step<ApplyAction>(scenario))
+        return base::invalid_argument(
+            scenario.name + ": the cluster has no nodes; add them to --cluster, or set nodes");
+    return out;
+}
+
+void note_stages_of_jobs(const Scenario& scenario, const std::vector<tools::stages::Stage>& stages,
+                         Omissions* omissions) {
+    if (std::ranges::none_of(stages, [](const auto& s) { return s.resource->kind == "Pod"; }))
+        return;
+    for (const Step& step : scenario.steps)
+        if (const auto* trace = std::get_if<TraceAction>(&step.action))
+            (*omissions)["The durations of these traces apply only if a stage reads hollow/run-for"]
+                .insert(std::filesystem::path(trace->file).filename());
 }
 
 void report_expectations(const Scenario& scenario, json::object* run) {
@@ -48,9 +80,8 @@ base::Result<json::object> run_scenario(const Scenario& scenario,
     Omissions omissions;
     TRY(auto scheduling, read_scheduling(scenario.scheduler_config, &omissions));
     TRY(auto stages, tools::read_stage_files(scenario.stages));
-    Input input;
-    for (const auto& path : scenario.cluster)
-        TRY_VOID(input.read(path));
+    note_stages_of_jobs(scenario, stages, &omissions);
+    TRY(Input input, read_cluster(scenario));
     std::set<std::string> schedulers;
     for (const auto& profile : scheduling.profiles)
         schedulers.insert(profile.name);

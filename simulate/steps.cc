@@ -1,6 +1,7 @@
 #include "simulate/steps.h"
 
 #include <fmt/format.h>
+#include <re2/re2.h>
 
 #include "api/patch/patch.h"
 #include "api/proto/batch_v1.pb.h"
@@ -42,8 +43,11 @@ base::Task<Found> find_target(World* world, const Target* target) {
         co_return base::not_found(fmt::format("no {}{} matches \"{}\"", target->kind,
                                               ns.empty() ? "" : " in namespace " + ns,
                                               target->selector));
+    if (list.items.size() < target->count.value_or(0))
+        co_return base::not_found(fmt::format("count is {}, but only {} match \"{}\"",
+                                              *target->count, list.items.size(), target->selector));
     out.objects = std::move(list.items);
-    out.objects.resize(std::min(out.objects.size(), target->count));
+    if (target->count) out.objects.resize(*target->count);
     co_return out;
 }
 
@@ -86,8 +90,28 @@ base::Task<std::string> try_to_evict(World* world, api::ObjectPtr pod) {
     co_return why;
 }
 
-// The labels, taints and amounts that the pool's nodes share.
-base::Task<Node> pool_template(World* world, const NodePool* pool) {
+// Whether it belongs to the pool, rather than to the state of some of its nodes.
+bool is_pool_taint(const api::core::Taint& taint, const std::vector<api::ObjectPtr>& nodes) {
+    static const RE2 kTransient(
+        R"(node\.(cloudprovider\.)?kubernetes\.io/.*|.*ClusterAutoscaler|karpenter\.sh/.*)");
+    const auto has_it = [&](const api::ObjectPtr& node) {
+        const auto& taints = api::as<Node>(*node).spec().taints();
+        return std::ranges::count(taints, taint.key(), &api::core::Taint::key) > 0;
+    };
+    return !RE2::FullMatch(taint.key(), kTransient) && std::ranges::all_of(nodes, has_it);
+}
+
+std::vector<std::string> zones_of(const std::vector<api::ObjectPtr>& nodes) {
+    std::set<std::string> zones;
+    for (const auto& node : nodes)
+        if (const auto& labels = api::meta_of(*node).labels(); labels.contains(kZoneLabel))
+            zones.insert(labels.at(kZoneLabel));
+    return {zones.begin(), zones.end()};
+}
+
+// The labels, taints and amounts that the pool's nodes share. Fills in `zones` from `like`.
+base::Task<Node> pool_template(World* world, const NodePool* pool,
+                               std::vector<std::string>* zones) {
     Node out = tools::hollow_node("");
     out.mutable_metadata()->mutable_labels()->erase("type");
     if (pool->like) {
@@ -96,8 +120,9 @@ base::Task<Node> pool_template(World* world, const NodePool* pool) {
         *out.mutable_metadata()->mutable_labels() = model.metadata().labels();
         *out.mutable_status()->mutable_capacity() = model.status().allocatable();
         for (const auto& taint : model.spec().taints())
-            if (pool->taints.is_null() && !taint.key().starts_with("node.kubernetes.io/"))
+            if (pool->taints.is_null() && is_pool_taint(taint, found.objects))
                 *out.mutable_spec()->add_taints() = taint;
+        if (zones->empty() && !pool->labels.contains(kZoneLabel)) *zones = zones_of(found.objects);
     }
     json::object fields;
     fields["metadata"].emplace_object()["labels"] = pool->labels;
@@ -123,7 +148,8 @@ base::Task<void> submit(World* world, const TraceAction* trace, const Arrival* a
 }  // namespace
 
 base::Task<void> add_nodes(World* world, const NodePool* pool) {
-    CO_TRY(const Node model, co_await pool_template(world, pool));
+    std::vector<std::string> zones = pool->zones;
+    CO_TRY(const Node model, co_await pool_template(world, pool, &zones));
     for (std::size_t number = 0, added = 0; added < pool->count; ++number) {
         const std::string name = fmt::format("{}-{}", pool->name, number);
         auto node = api::copy(model);
@@ -131,11 +157,11 @@ base::Task<void> add_nodes(World* world, const NodePool* pool) {
         *node->mutable_spec()->mutable_providerid() += name;
         auto& labels = *node->mutable_metadata()->mutable_labels();
         labels["kubernetes.io/hostname"] = name;
-        if (!pool->zones.empty()) {
+        if (!zones.empty()) {
             // Older labels, and those of CSI drivers, repeat the zone.
             labels.insert({kZoneLabel, ""});
             for (auto& [key, value] : labels)
-                if (key.ends_with("/zone")) value = pool->zones[added % pool->zones.size()];
+                if (key.ends_with("/zone")) value = zones[added % zones.size()];
         }
         const auto created = co_await world->admin().create<Node>(std::move(node));
         if (!created && !api::is_already_exists(created.error())) co_return created.error();
@@ -151,6 +177,7 @@ StepRunner::StepRunner(World& world, const std::vector<Step>& steps, Omissions& 
       zero_(base::steady_now()),
       progress_(steps.size()),
       tasks_(world.time().loop()) {
+    order_simultaneous_steps();
     for (std::size_t i = 0; i < steps.size(); ++i)
         if (i == 0 || !steps[i].follows) tasks_.spawn(steps[i].title, run_from(i));
 }
@@ -164,6 +191,24 @@ base::Task<void> StepRunner::stop() {
     co_return base::Status();
 }
 
+void StepRunner::order_simultaneous_steps() {
+    std::map<base::Millis, std::size_t> last_due;
+    std::optional<base::Millis> due = base::Millis(0);  // unknown after a step that takes time
+    for (std::size_t i = 0; i < steps_.size(); ++i) {
+        const Step& step = steps_[i];
+        if (!step.follows) due = base::Millis(0);
+        if (!due) continue;
+        *due += step.delay;
+        if (const auto it = last_due.find(*due); it != last_due.end())
+            progress_[i].waits_for = it->second;
+        if (std::holds_alternative<DrainAction>(step.action) ||
+            std::holds_alternative<TraceAction>(step.action))
+            due.reset();
+        else
+            last_due[*due] = i;
+    }
+}
+
 double StepRunner::now() const {
     return to_seconds(base::steady_now() - zero_);
 }
@@ -175,6 +220,9 @@ void StepRunner::fail(std::size_t index, const base::Error& error) {
 base::Awaitable<void> StepRunner::run_from(std::size_t index) {
     do {
         if (const auto slept = co_await base::sleep_for(steps_[index].delay); !slept) co_return;
+        for (const auto first = progress_[index].waits_for; first && !progress_[*first].finished;)
+            if (const auto slept = co_await base::sleep_for(base::Millis(1)); !slept || !status_)
+                co_return;
         progress_[index].started = now();
         auto task = std::visit([&](const auto& action) { return this->perform(&action, index); },
                                steps_[index].action);
@@ -200,8 +248,13 @@ base::Task<void> StepRunner::perform(const PatchAction* action, std::size_t) {
     const auto context = World::admin_context();
     for (const auto& object : found.objects) {
         const auto& m = api::meta_of(*object);
-        CO_TRY_VOID(unless_gone(co_await world_.server().registry().update(
-            *found.resource, m.namespace_(), m.name(), "", patch, context)));
+        const auto patched = unless_gone(co_await world_.server().registry().update(
+            *found.resource, m.namespace_(), m.name(), "", patch, context));
+        if (patched) continue;
+        // It may quote the whole object, with the values of its environment variables.
+        std::string why = patched.error().message;
+        RE2::Replace(&why, R"((?s).*patch: Invalid value: ".*}": )", "");
+        co_return base::invalid_argument(std::move(why));
     }
     co_return base::Status();
 }

@@ -25,6 +25,7 @@ class StepRunner {
 
   private:
     struct Progress {
+        std::optional<std::size_t> waits_for;  // an earlier step that is due at the same time
         std::optional<double> started;
         std::optional<double> finished;
         // Of a drain.
@@ -33,6 +34,7 @@ class StepRunner {
         std::map<std::string, std::string> blocked;  // why, by node
     };
 
+    void order_simultaneous_steps();
     double now() const;
     void fail(std::size_t index, const base::Error& error);
     base::Awaitable<void> run_from(std::size_t index);

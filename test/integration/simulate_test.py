@@ -42,7 +42,8 @@ def runs_of(*args, code=0):
 
 def play(objects, steps, *flags, **fields):
     write("objects.json", {"apiVersion": "v1", "kind": "List", "items": objects})
-    scenario = {"duration": "10m", "cluster": "objects.json", "nodes": NODES, "steps": steps, **fields}
+    cluster = ["objects.json"] if objects else []
+    scenario = {"duration": "10m", "cluster": cluster, "nodes": NODES, "steps": steps, **fields}
     return runs_of(write("scenario.json", scenario), *flags)[0]
 
 
@@ -126,6 +127,50 @@ def steps_change_the_cluster():
     summarizes(result, completedJobs=1, unavailableDeployments=1, unfinishedSteps=0)
 
 
+def steps_of_one_moment_run_in_their_order():
+    steps = [
+        {"at": "1m", "cordon": {"selector": ""}},
+        {"at": "1m", "addNodes": {"name": "more", "count": 5, "labels": {"pool": "more"}}},
+        {"apply": workload("web", 1)},
+        {"at": "1m", "fail": {"selector": "pool=more"}},
+        {"at": "1m", "uncordon": {"name": "n-1"}},
+        {"at": "1m", "scale": {**WEB, "replicas": 2}},
+    ]
+    result = play([], steps)
+    summarizes(result, readyNodes=2, readyPods=2)
+    times = [step[key] for step in result["steps"] for key in ("started", "finished")]
+    equal(times, sorted(times))
+
+
+def a_pool_like_another_gets_its_zones_and_only_its_lasting_taints():
+    def node(name, zone, *taints):
+        spec = {"taints": [{"key": key, "effect": "NoSchedule"} for key in ("team", "karpenter.sh/disrupted", *taints)]}
+        out = manifest("v1", "Node", name, spec=spec, status={"capacity": {"cpu": 2, "pods": 9}})
+        out["metadata"]["labels"] = {"pool": "old", "topology.kubernetes.io/zone": zone}
+        return out
+
+    pods = {"tolerations": [{"key": "team", "operator": "Exists"}]}
+    in_zones = [workload(zone, 1, nodeSelector={"topology.kubernetes.io/zone": zone}, **pods) for zone in "ab"]
+    objects = [node("old-0", "a", "maintenance"), node("old-1", "b"), workload("intolerant", 1), *in_zones]
+    result = play(objects, [{"addNodes": {"name": "new", "count": 2, "like": "pool=old"}}], nodes=[])
+    summarizes(result, readyPods=2, pendingPods=1)
+
+
+def what_would_distort_the_result_is_named():
+    pressure = {"conditions": [{"type": "DiskPressure", "status": "True"}]}
+    write(
+        "first/full.json", manifest("v1", "Node", "full", status=pressure) | {"metadata": {"name": "full", "uid": "1"}}
+    )
+    write("first/web.json", workload("web", 1))
+    write("linked/web.json", workload("web", 1, nodeName="n-0"))
+    (HERE / "first/link").symlink_to(HERE / "linked")
+    equal(left_out(play([], [], "--cluster", HERE / "first")), {"full", "Deployment web"})
+    equal(left_out(play([workload("db", 1, "StatefulSet")], [], podStartTime="6m")), {"default/db-0"})
+    write("one.csv", "at,duration\n1,1m\n")
+    staged = play([], [{"jobs": {"trace": "one.csv"}}], "--stages", SOURCE / "examples/stages/pods.yaml")
+    equal(left_out(staged), {"one.csv"})
+
+
 def a_blocked_drain_names_the_pdb():
     spec = {"maxUnavailable": 0, "selector": {"matchLabels": {"app": "web"}}}
     objects = [workload("web", 2), manifest("policy/v1", "PodDisruptionBudget", "strict", spec=spec)]
@@ -187,7 +232,7 @@ def a_dump_may_be_old_or_partial_and_manifests_change_it():
     objects = [workload("web", 3), *map(dumped, [workload("web", 1), workload("a.b", 1, "StatefulSet"), job])]
     result = play([*objects, {"apiVersion": "v1", "kind": "PodList", "items": untyped}], [])
     summarizes(result, readyPods=4)
-    equal(left_out(result), {"absent", "default/crashing", "default/job-0"})
+    equal(left_out(result), {"absent", "default/crashing", "default/job-0", "StatefulSet default/a.b"})
     contains(json.dumps(result["warnings"]), "StatefulSet default/a.b")
 
 
@@ -300,6 +345,8 @@ def wrong_input_is_rejected_with_its_file_and_line():
     write("bad-dump.json", workload("web", -1) | {"metadata": {"name": "web", "uid": "1"}})
     write("bad.db", "\0" * 9000)
     write("empty.yaml", "")
+    write("no-items.yaml", "kind: List\nitems: []")
+    write("web.json", workload("web", 1))
     write("joined.yaml", "kind: List\nitems: []\n---\n" + "items: [{kind: a}]\nkind: List\n" * 2)
     write("overlay/kustomization.yaml", "resources: []")
     write("formula.csv", "at,duration\n# a, comment\n#DIV/0!,5\n")
@@ -308,6 +355,16 @@ def wrong_input_is_rejected_with_its_file_and_line():
     write("gap.json", [dumped(workload("web", 1)), pod])
     for text, error in {
         "cluster: empty.yaml": "empty.yaml: has no objects",
+        "cluster: no-items.yaml": "no-items.yaml: has no objects",
+        "nodes: []": "the cluster has no nodes",
+        "nodes: {name: x, count: 1, labels: {spot: true}}": "wrong.yaml:2: nodes.labels.spot: must be a string",
+        "nodes: {name: x, count: 1, taints: ['a:NoSchedule']}": "wrong.yaml:2: nodes.taints[0]: must be a map",
+        "steps:\n- patch: {kind: Node, name: x, with: {status: {}}}": "wrong.yaml:3: steps[0].patch.with.status: ",
+        "steps:\n- fail: {name: x, count: 3}": "wrong.yaml:3: steps[0].fail.count: ",
+        "steps:\n- fail: {selector: '', count: 3}": "wrong.yaml:3: steps[0].fail: count is 3, but only 2 match",
+        "cluster: web.json\nsteps:\n- patch: {kind: Deployment, name: web, with: {spec: {replicas: two}}}": (
+            "wrong.yaml:4: steps[0].patch: json: cannot unmarshal"
+        ),
         "cluster: joined.yaml": "joined.yaml:7: a second kind",
         "steps:\n- jobs: {trace: formula.csv}": "formula.csv:3: at: ",
         "cluster: overlay": "kubectl kustomize",
@@ -322,7 +379,7 @@ def wrong_input_is_rejected_with_its_file_and_line():
         "cluster: bad-dump.json": "bad-dump.json: Deployment web: spec.replicas",
         "cluster: bad.db": "bad.db",
         "expect:\n- pdbs-hold\n- pods<1": "wrong.yaml:4: expect[1]: invalid expectation",
-        "nodes:\n- {name: x, count: 1, capacity: {cpu: lots}}": "wrong.yaml:3: nodes[0]: ",
+        "nodes:\n- {name: x, count: 1, capacity: {cpu: lots}}": "wrong.yaml:3: nodes[0].capacity.cpu: must be",
         "steps:\n- at: soon\n  fail: {name: x}": "wrong.yaml:3: steps[0].at: ",
         "steps:\n- at: 1h\n  fail: {name: x}": "wrong.yaml:3: steps[0].at: must be less",
         "steps:\n- at: 1s": "wrong.yaml:3: steps[0]: needs one of",
@@ -331,11 +388,12 @@ def wrong_input_is_rejected_with_its_file_and_line():
         "steps:\n- jobs: {trace: bad.csv}": "bad.csv:3: cpu: ",
         "steps:\n- at: 1s\n  fail: {selector: a=b}": 'wrong.yaml:4: steps[0].fail: no Node matches "a=b"',
     }.items():
-        contains(simulate(write("wrong.yaml", f"duration: 1m\n{text}\n"), code=2), error)
+        nodes = "" if text.startswith("nodes") else f"nodes: {json.dumps(NODES)}"
+        contains(simulate(write("wrong.yaml", f"duration: 1m\n{text}\n{nodes}"), code=2), error)
     alias = write("alias.yaml", f"kind: Secret\nstringData: {{password: *{PASSWORD} }}")
-    for path in (alias, HERE, HERE / "absent/report.html"):
+    for path in (alias, write("scenario", "duration: 1m"), HERE, HERE / "absent/report.html"):
         contains(simulate("--html", path, OUTAGE, code=2), f"--html {path}: ")
-    assert PASSWORD not in simulate(OUTAGE, "--cluster", alias, code=2)
+    assert PASSWORD not in simulate(OUTAGE, "--cluster", alias, code=2) + simulate(alias, code=2)
     contains(simulate(OUTAGE, "--baseline", write("old.json", {"version": 1, "runs": [{}]}), code=2), "old.json")
 
 
@@ -375,6 +433,9 @@ main(
         an_upgrade_takes_as_long_as_its_tightest_pdb,
         bin_packing_leaves_room_for_large_jobs,
         steps_change_the_cluster,
+        steps_of_one_moment_run_in_their_order,
+        a_pool_like_another_gets_its_zones_and_only_its_lasting_taints,
+        what_would_distort_the_result_is_named,
         a_blocked_drain_names_the_pdb,
         finished_pods_new_pdbs_and_node_finalizers_do_not_distort_the_counts,
         deleting_a_namespace_is_no_outage,
