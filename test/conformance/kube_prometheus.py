@@ -1,4 +1,4 @@
-"""kube-prometheus' control-plane rules, dashboards and scrape settings, and a Prometheus on loopback that uses them."""
+"""kube-prometheus' control-plane rules, dashboards and scrape settings, and a local Prometheus."""
 
 import atexit
 import json
@@ -83,16 +83,16 @@ class Manifests:
 
 
 class Prometheus:
-    def __init__(self, scrape_configs, rule_groups):
+    def __init__(self, scrape_configs, rule_groups, address=None, interval=INTERVAL):
         directory = pathlib.Path(scratch())
         (directory / "rules.yaml").write_text(yaml.safe_dump({"groups": rule_groups}))
         config = {
-            "global": {"scrape_interval": INTERVAL, "scrape_timeout": INTERVAL},
+            "global": {"scrape_interval": interval, "scrape_timeout": interval, "evaluation_interval": interval},
             "rule_files": ["rules.yaml"],
             "scrape_configs": list(scrape_configs),
         }
         (directory / "prometheus.yaml").write_text(yaml.safe_dump(config))
-        self.address = f"127.0.0.1:{free_port()}"
+        self.address = address or f"127.0.0.1:{free_port()}"
         command = [
             "prometheus",
             f"--config.file={directory}/prometheus.yaml",
