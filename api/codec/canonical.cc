@@ -19,8 +19,7 @@ namespace {
 // What Go writes though it is zero.
 base::Status canonical(Message* m, const TypeInfo& info);
 
-bool is_unset(const Message& m, const FieldInfo& f) {
-    const auto& r = *m.GetReflection();
+bool is_unset(const Message& m, const Reflection& r, const FieldInfo& f) {
     switch (f.cpp_type) {
         case FieldDescriptor::CPPTYPE_STRING: {
             std::string scratch;
@@ -39,8 +38,7 @@ bool is_unset(const Message& m, const FieldInfo& f) {
     }
 }
 
-base::Status canonical_field(Message* m, const FieldInfo& f) {
-    const auto& r = *m->GetReflection();
+base::Status canonical_field(Message* m, const Reflection& r, const FieldInfo& f) {
     if (f.map) {
         if (f.message == nullptr) return {};
         const auto end = map_end(*m, f.field);
@@ -55,12 +53,13 @@ base::Status canonical_field(Message* m, const FieldInfo& f) {
     }
     if (!r.HasField(*m, f.field)) return {};
     if (f.message != nullptr) TRY_VOID(canonical(r.MutableMessage(m, f.field), f.child()));
-    if (!f.pointer && is_unset(*m, f)) r.ClearField(m, f.field);
+    if (!f.pointer && is_unset(*m, r, f)) r.ClearField(m, f.field);
     return {};
 }
 
 base::Status canonical(Message* m, const TypeInfo& info) {
     const auto& r = *m->GetReflection();
+    if (!r.GetUnknownFields(*m).empty()) r.MutableUnknownFields(m)->Clear();
     switch (info.form) {
         case Form::kQuantity: {
             std::string scratch;
@@ -79,7 +78,7 @@ base::Status canonical(Message* m, const TypeInfo& info) {
             break;
     }
     for (const FieldInfo& f : info)
-        TRY_VOID(canonical_field(m, f));
+        TRY_VOID(canonical_field(m, r, f));
     return {};
 }
 

@@ -214,7 +214,6 @@ std::string normalize_envelope(const api::ResourceInfo& resource, std::string_vi
     const auto object = new_of(*form);
     if (!object->ParseFromArray(envelope->raw.data(), static_cast<int>(envelope->raw.size())))
         return {};
-    object->DiscardUnknownFields();
     if (!api::canonicalize(object.get())) return {};
     api::mutable_meta(object.get())->clear_selflink();
     kinds::set_defaults(object.get());

@@ -82,7 +82,11 @@ TEST(Json, CanonicalizeMakesOfProtobufWhatJsonGives) {
     pod.mutable_status()->set_phase("");
     auto* c = pod.mutable_spec()->add_containers();
     (*c->mutable_resources()->mutable_limits())["cpu"].set_string("0.5");
+    for (google::protobuf::Message* part : std::initializer_list<google::protobuf::Message*>{
+             &pod, c, pod.mutable_status(), &c->mutable_resources()->mutable_limits()->at("cpu")})
+        ASSERT_TRUE(part->MergeFromString("\xf8\x7f\x01"));  // the unknown field 2047
     ASSERT_TRUE(api::canonicalize(&pod).has_value());
+    EXPECT_EQ(pod.SerializeAsString().find("\xf8\x7f"), std::string::npos);
     EXPECT_EQ(api::to_json(pod),
               R"({"metadata":{"deletionGracePeriodSeconds":0},"spec":{"containers":[{"name":"",)"
               R"("resources":{"limits":{"cpu":"500m"}}}]},"status":{}})");
