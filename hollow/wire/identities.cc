@@ -1,5 +1,6 @@
 #include "hollow/wire/identities.h"
 
+#include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
@@ -29,6 +30,9 @@ base::Result<Identities> Identities::create(net::ClientTls tls) {
     TRY(out.context_, net::TlsContext::for_client(std::move(tls), {"h2"}));
     // Otherwise each handshake searches the server's CAs for a chain to send.
     SSL_CTX_set_mode(out.context_->native(), SSL_MODE_NO_AUTO_CHAIN);
+    // A kubelet sends an X25519 key share, which decides what a handshake costs the server.
+    if (SSL_CTX_set1_groups_list(out.context_->native(), "X25519:P-256:P-384:P-521") != 1)
+        ERR_clear_error();
     out.model_.reset(X509_dup(SSL_CTX_get0_certificate(out.context_->native())));
     const net::BioPtr key(BIO_new_mem_buf(ca.key.data(), static_cast<int>(ca.key.size())));
     out.ca_key_.reset(PEM_read_bio_PrivateKey(key.get(), nullptr, net::no_passphrase, nullptr));
