@@ -54,6 +54,14 @@ class SliceController final : public ServiceController {
     }
 
   private:
+    // Every node receives every write. With a fixed period, a slow rollout would cause a write for
+    // each pod, and sending those would slow it further.
+    base::Millis batch_period(const std::string& key) const override {
+        constexpr std::size_t kLongestMs = 5000;
+        return std::max(ServiceController::batch_period(key),
+                        base::Millis(std::min(nodes_.size(), kLongestMs)));
+    }
+
     void on_node(const api::Ptr<Node>& before, const api::Ptr<Node>& now) {
         const bool same_zone = before != nullptr && now != nullptr &&
                                api::label(*before, kZoneLabel) == api::label(*now, kZoneLabel);

@@ -78,7 +78,7 @@ base::Task<void> ServiceController::reconcile(std::string key) {
     if (auto pending = pending_triggers_.extract(key)) active_triggers_.insert(std::move(pending));
     if (std::ranges::any_of(selected(key),
                             [](const auto& pod) { return is_active(*pod) && is_ready(*pod); }))
-        quiet_until_[key] = base::steady_now() + time_between_progress(members_.cost_of(key));
+        quiet_until_[key] = base::steady_now() + batch_period(key);
     else
         quiet_until_.erase(key);
     auto synced = co_await sync(key);
@@ -101,6 +101,10 @@ void ServiceController::stamp_trigger_time(const std::string& key,
                                    false);
 }
 
+base::Millis ServiceController::batch_period(const std::string& key) const {
+    return time_between_progress(members_.cost_of(key));
+}
+
 PodList ServiceController::selected(const std::string& key) const {
     return api::Informer::all_as<Pod>(members_.of(key));
 }
@@ -110,7 +114,7 @@ void ServiceController::add_soon(const std::string& key) {
 }
 
 void ServiceController::add_later(const std::string& key) {
-    queue().add_after(key, time_between_progress(members_.cost_of(key)));
+    queue().add_after(key, batch_period(key));
 }
 
 void ServiceController::add_services_of(const api::Message& pod) {

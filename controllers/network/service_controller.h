@@ -22,6 +22,9 @@ class ServiceController : public api::Controller {
     // Writes the objects of one Service.
     virtual base::Task<void> sync(std::string key) = 0;
 
+    // How long added endpoints wait for others. It grows with the cost of a sync.
+    virtual base::Millis batch_period(const std::string& key) const;
+
     PodList selected(const std::string& key) const;
     // Batches changes, because each sync looks at all of the Service's pods.
     void add_soon(const std::string& key);

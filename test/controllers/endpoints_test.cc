@@ -112,6 +112,34 @@ TEST_F(EndpointsTest, ReadyPodsAreAddedInBatchesThatALossEnds) {
     });
 }
 
+TEST_F(EndpointsTest, BatchesGrowWithTheNumberOfNodes) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        constexpr int kNodes = 1000;
+        constexpr int kPods = 6;
+        for (int i = 0; i < kNodes; ++i) {
+            auto node = std::make_shared<api::core::Node>();
+            node->mutable_metadata()->set_name(fmt::format("n{}", i));
+            server_->put(node);
+        }
+        for (int i = 0; i < kPods; ++i)
+            server_->put(pod(fmt::format("p{}", i)));
+        server_->put(service());
+        co_await start(controllers::make_endpointslice(loop_, client_, *informers_, *events_));
+        const auto began = std::chrono::steady_clock::now();
+        for (const auto& one : pods()) {
+            set_ready(*one);
+            (void)co_await base::sleep_for(controllers::time_between_progress(kPods + 1));
+        }
+        EXPECT_TRUE(co_await test::eventually([this] {
+            const auto slices = server_->all<EndpointSlice>();
+            return slices.size() == 1 && slices[0]->endpoints_size() == kPods;
+        }));
+        const auto periods = (std::chrono::steady_clock::now() - began) / base::Millis(kNodes);
+        EXPECT_LE(server_->count("update", "endpointslices"), periods + 2);
+        co_await stop();
+    });
+}
+
 TEST_F(EndpointsTest, SlicesHoldAHundredEachAndKeepTheirMembers) {
     const auto zone_of = [](const std::string& node) { return "zone of " + node; };
     const auto ready = [](const std::string& name) {
