@@ -63,8 +63,8 @@ base::Result<boost::json::value> parse_json(std::string_view text, int max_depth
 base::Result<TypeMeta> peek_type(std::string_view text);
 
 // Brings a message that was read from Protobuf into the form that JSON gives: what Go writes on the
-// wire though it is zero is unset, quantities are canonical. InvalidArgument for a quantity that
-// cannot be read.
+// wire though it is zero is unset, unknown fields are dropped, quantities are canonical.
+// InvalidArgument for a quantity that cannot be read.
 base::Status canonicalize(google::protobuf::Message* message);
 
 }  // namespace api
