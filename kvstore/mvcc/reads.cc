@@ -167,11 +167,15 @@ base::Result<pb::RangeResponse> MvccStore::range(const pb::RangeRequest& request
     const bool plain = is_plain(request);
     const std::int64_t limit = request.limit() > 0 ? request.limit() : INT64_MAX;
     std::int64_t count = 0;
-    if (request.count_only() && is_newest(request.revision())) {
-        visit_heads(request.key(), request.range_end(), [&](std::string_view, std::string_view) {
-            ++count;
+    if ((request.count_only() || (request.keys_only() && plain)) && is_newest(request.revision())) {
+        visit_heads(request.key(), request.range_end(), [&](auto key, auto head) {
+            if (++count > limit || request.count_only()) return true;
+            RecordView record = parse_or_die(head);
+            record.key = key;
+            CHECK(response.add_kvs()->ParseFromString(record.encode()));
             return true;
         });
+        response.set_more(!request.count_only() && count > limit);
         response.set_count(count);
         return response;
     }

@@ -36,6 +36,14 @@ TEST_F(MvccTest, AReaderInStepsAnswersAsARangeDoes) {
         request.set_keys_only(random.below(5) == 0);
         const auto expected = store_->range(request);
         if (!expected) continue;
+        if (request.keys_only()) {
+            auto with_values = request;
+            with_values.set_keys_only(false);
+            auto whole = store_->range(with_values).value();
+            for (auto& kv : *whole.mutable_kvs())
+                kv.clear_value();
+            EXPECT_EQ(expected->DebugString(), whole.DebugString());
+        }
         RangeReader::Options options;
         options.interval = schema::KeyInterval::of(request.key(), request.range_end());
         options.revision = request.revision() >= store_->revision() ? 0 : request.revision();
