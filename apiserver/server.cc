@@ -111,6 +111,8 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
         return serve(std::move(exchange), User());
     };
     handlers.on_connection = std::bind_front(&flow::FlowControl::add_connection, flow_.get());
+    // Handshakes and requests that can only wait would take most of the loop from the loading.
+    handlers.accepts_slowly = [this] { return caches_.is_loading_many(); };
     // The unread bodies of queued requests must not use up the window of those that execute.
     options_.http.connection_window = 96 << 20;
     http_ = std::make_unique<net::Server>(loop_, options_.http, std::move(handlers));

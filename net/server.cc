@@ -352,12 +352,13 @@ void ServerConnection::dispatch_collected(const std::shared_ptr<ExchangeBase>& e
 
 struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     Impl(base::Loop& l, ServerOptions o, ServerHandlers h)
-        : ServerCore(l, std::move(o), std::move(h)), acceptor(l.context()), timer(l) {}
+        : ServerCore(l, std::move(o), std::move(h)), acceptor(l.context()), timer(l), accept_timer(l) {}
 
     base::Result<std::uint16_t> listen();
     base::Status load_tls();
     void start_ticking();
     void accept();
+    void accept_after(base::Millis pause);
     void accept_waiting();
     void assign(tcp::socket socket);
     void take(tcp::socket socket, bool crowded);
@@ -365,6 +366,7 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
 
     tcp::acceptor acceptor;
     base::Timer timer;
+    base::Timer accept_timer;
     std::shared_ptr<TlsContext> tls;
     std::vector<std::shared_ptr<Impl>> workers;
     std::size_t next_worker = 0;
@@ -432,19 +434,20 @@ void Server::Impl::accept() {
             if (!self->acceptor.is_open()) return;
             if (!ec) {
                 self->assign(std::move(socket));
+                if (self->handlers.accepts_slowly && self->handlers.accepts_slowly())
+                    return self->accept_after(base::Millis(50));
                 self->accept_waiting();
             } else if (ec != asio::error::connection_aborted) {
                 // Out of descriptors, most likely: try again when some may have been freed.
                 LOG_WARN("net", "{}: cannot accept: {}", self->options.name, ec.message());
-                auto wait = std::make_shared<asio::steady_timer>(self->loop.context(),
-                                                                 std::chrono::milliseconds(100));
-                wait->async_wait([self, wait](const boost::system::error_code&) {
-                    if (self->acceptor.is_open()) self->accept();
-                });
-                return;
+                return self->accept_after(base::Millis(100));
             }
             self->accept();
         });
+}
+
+void Server::Impl::accept_after(base::Millis pause) {
+    accept_timer.after(pause, [this] { accept(); });
 }
 
 // At one for each iteration of a busy loop, new connections would wait in the kernel's queue, where
@@ -562,6 +565,7 @@ base::Awaitable<void> Server::stop(base::Millis drain) {
     if (!impl->listening) co_return;
     boost::system::error_code ec;
     impl->acceptor.close(ec);
+    impl->accept_timer.cancel();
     impl->workers.clear();
     impl->draining = true;
     for (auto it = impl->connections.begin(); it != impl->connections.end();) {

@@ -326,12 +326,15 @@ base::Awaitable<void> CacheSet::feed() {
 }
 
 base::Task<std::int64_t> CacheSet::load() {
+    constexpr std::size_t kManyPages = 20;
     CO_TRY(auto plan, co_await plan_load(&store_));
+    is_loading_many_ = plan.bounds.size() > kManyPages;
     // Several at once, so that the datastore reads the next pages while this loop indexes one.
     std::vector<base::Task<void>> readers;
     for (int i = 0; i < kPagesAtOnce; ++i)
         readers.push_back(load_ranges(&plan.bounds, plan.revision));
     const auto results = co_await api::run_all(std::move(readers));
+    is_loading_many_ = false;
     for (const base::Status& result : results)
         CO_TRY_VOID(result);
     co_return plan.revision;

@@ -151,6 +151,8 @@ class CacheSet {
     // Loaded, and told of every revision up to this one.
     bool ready() const { return ready_; }
     std::int64_t revision() const { return revision_; }
+    // Whether the datastore is delivering enough objects to keep this loop busy for a while.
+    bool is_loading_many() const { return is_loading_many_; }
 
     // Returns once the caches hold everything that was acknowledged before the call. Unavailable
     // after `timeout`.
@@ -212,6 +214,7 @@ class CacheSet {
     std::map<Waiter, base::UniqueFunction<void(bool)>> waiters_;
     std::uint64_t next_waiter_ = 0;
     bool ready_ = false;
+    bool is_loading_many_ = false;
     std::int64_t revision_ = 0;
 };
 

@@ -21,6 +21,7 @@ class FakeStore final : public test::MemoryStore {
     std::size_t object_bytes = 0;
     std::size_t largest_answer = 0;
     int seen = 0;
+    std::function<void()> on_range = [] {};
     // What happened up to `revision`, and up to where that is compacted.
     std::vector<std::shared_ptr<const kvstore::Event>> history;
     std::int64_t compacted = 0;
@@ -31,6 +32,7 @@ class FakeStore final : public test::MemoryStore {
 
     base::Task<etcdserverpb::RangeResponse> range(etcdserverpb::RangeRequest request) override {
         if (revision == 0) co_return base::unavailable("no leader");
+        on_range();
         etcdserverpb::RangeResponse out;
         out.mutable_header()->set_revision(revision);
         for (int i = 0; i < objects; ++i) {

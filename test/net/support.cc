@@ -317,7 +317,9 @@ TestServer::TestServer(ServerOptions options) : tls_(options.tls.has_value()) {
             e->respond(Response::of(200, "fast:" + std::string(body)));
         };
         http.whole_body_limit = 100 << 10;
-        server_ = std::make_unique<Server>(loop, std::move(options), grpc_->handlers(http));
+        ServerHandlers handlers = grpc_->handlers(http);
+        handlers.accepts_slowly = [this] { return accepts_slowly.load(); };
+        server_ = std::make_unique<Server>(loop, std::move(options), std::move(handlers));
         auto bound = server_->listen();
         CHECK(bound.has_value(), "{}", bound.error().message);
         port_ = *bound;

@@ -84,6 +84,7 @@ class TestServer {
 
     base::Loop loop{"server"};
     Seen seen;
+    std::atomic<bool> accepts_slowly = false;
 
   private:
     bool tls_;
