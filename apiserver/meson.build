@@ -27,7 +27,8 @@ sources = files(
   'cache/followers.cc', 'cache/packed_bytes.cc', 'http/heartbeat_batcher.cc', 'http/request_metrics.cc', 'http/watch_stream.cc', 'operations/watch_set.cc',
   'flow/client_connection.cc', 'flow/consumer.cc', 'flow/defaults.cc', 'flow/dump_handler.cc', 'flow/fair_queue.cc', 'flow/flow_control.cc',
   'flow/load_handler.cc', 'flow/matching.cc', 'flow/memory_budget.cc', 'flow/memory_guard.cc', 'flow/priorities.cc', 'flow/request_log.cc',
-  'flow/seats.cc', 'flow/shedding.cc', 'flow/ticket.cc', 'flow/usage.cc', 'http/list_response.cc', 'operations/scan.cc',
+  'flow/seats.cc', 'flow/shedding.cc', 'flow/ticket.cc', 'flow/usage.cc', 'http/list_response.cc',
+  'http/list_sender.cc', 'http/shared_pieces.cc', 'operations/scan.cc',
   'registry/policy_update.cc', 'registry/registry.cc', 'registry/remove.cc', 'registry/versions.cc')
 sources += encryption_sources
 sources += files(

@@ -27,6 +27,7 @@
 #include "apiserver/http/context.h"
 #include "apiserver/http/heartbeat_batcher.h"
 #include "apiserver/http/request_metrics.h"
+#include "apiserver/http/shared_pieces.h"
 #include "apiserver/operations/watch_set.h"
 #include "apiserver/proxy/clients.h"
 #include "apiserver/proxy/kubelets.h"
@@ -106,6 +107,7 @@ class ApiServer {
     Registry& registry() { return registry_; }
     const Authorizer& authorizer() const { return registry_.authorizer(); }
     WatchSet& watches() { return watches_; }
+    SharedPieces& shared_pieces() { return shared_pieces_; }
     flow::FlowControl& flow() { return *flow_; }
     // Those of this process that serve connections: the workers, or else the sequencer.
     std::vector<ApiServer*> serving_loops();
@@ -202,6 +204,7 @@ class ApiServer {
     base::WorkerPool aside_{"api-aside", 1};
     std::unique_ptr<net::Server> http_;
     WatchSet watches_;
+    SharedPieces shared_pieces_{loop_};
     HeartbeatBatcher heartbeats_{loop_};
     RequestMetrics request_metrics_;
     bool stopping_ = false;

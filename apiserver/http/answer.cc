@@ -26,49 +26,71 @@ net::Headers headers_of(const RequestContext& context, std::string_view content_
     return headers;
 }
 
-net::Headers LongAnswer::begin() {
-    net::Headers headers = headers_of(*context_, content_type_);
+bool LongAnswer::takes_gzip() const {
     std::string taken = fmt::format(",{},", context_->exchange->header("accept-encoding"));
     std::erase(taken, ' ');
-    if (unsent_.size() < kLong || taken.find(",gzip,") == std::string::npos) return headers;
-    gzip_ = std::make_unique<net::Gzip>();
-    headers.add("content-encoding", "gzip");
-    headers.add("vary", "Accept-Encoding");
-    return headers;
+    return taken.find(",gzip,") != std::string::npos;
 }
 
-std::string LongAnswer::take_unsent(bool is_last) {
-    std::string bytes = std::exchange(unsent_, {});
-    if (gzip_ == nullptr) return bytes;
-    return gzip_->add(bytes, is_last);
+LongAnswer::Piece LongAnswer::prepare(std::string plain) const {
+    const std::size_t size = plain.size();
+    if (!takes_gzip()) return {net::share(std::move(plain)), size};
+    return {net::share(net::Gzip::compress(plain)), size, net::Gzip::checksum(plain)};
 }
 
-base::Task<void> LongAnswer::add(std::string piece) {
-    auto& exchange = *context_->exchange;
-    unsent_ = unsent_.empty() ? std::move(piece) : std::move(unsent_) + piece;
-    if (!exchange.started()) {
-        if (unsent_.size() < kLong) co_return base::Status();
-        exchange.start(200, begin());
+base::Status LongAnswer::write(Piece piece) {
+    if (gzip_) gzip_->add(piece.checksum, piece.size);
+    return context_->exchange->write(std::move(piece.bytes));
+}
+
+base::Status LongAnswer::write_unsent() {
+    if (auto& exchange = *context_->exchange; !exchange.started()) {
+        net::Headers headers = headers_of(*context_, content_type_);
+        if (takes_gzip()) {
+            gzip_.emplace();
+            headers.add("content-encoding", "gzip");
+            headers.add("vary", "Accept-Encoding");
+        }
+        exchange.start(200, std::move(headers));
+        if (gzip_) TRY_VOID(exchange.write(std::string(net::Gzip::kHeader)));
     }
-    if (std::string bytes = take_unsent(false); !bytes.empty())
-        CO_TRY_VOID(exchange.write(std::move(bytes)));
-    net::flush(exchange);
-    const flow::PhaseScope phase(flow::Phase::kClient);
-    co_return co_await exchange.drained(kLong / 2);
+    return unsent_.empty() ? base::Status() : write(prepare(std::exchange(unsent_, {})));
 }
 
-base::Status LongAnswer::finish(std::string_view piece) {
+base::Task<void> LongAnswer::wait_for_client() {
+    net::flush(*context_->exchange);
+    const flow::PhaseScope phase(flow::Phase::kClient);
+    co_return co_await context_->exchange->drained(kLong / 2);
+}
+
+base::Task<void> LongAnswer::add(std::string plain) {
+    unsent_ = unsent_.empty() ? std::move(plain) : std::move(unsent_) + plain;
+    if (!context_->exchange->started() && unsent_.size() < kLong) co_return base::Status();
+    CO_TRY_VOID(write_unsent());
+    co_return co_await wait_for_client();
+}
+
+base::Task<void> LongAnswer::add(Piece piece) {
+    CO_TRY_VOID(write_unsent());
+    CO_TRY_VOID(write(std::move(piece)));
+    // Compressed pieces are small, and several share a packet.
+    if (context_->exchange->queued_bytes() < kLong / 2) co_return base::Status();
+    co_return co_await wait_for_client();
+}
+
+base::Status LongAnswer::finish(std::string_view plain) {
     auto& exchange = *context_->exchange;
-    unsent_ += piece;
-    if (exchange.started()) {
-        TRY_VOID(exchange.write(take_unsent(true)));
-        exchange.finish();
+    unsent_ += plain;
+    if (!exchange.started() && (unsent_.size() < kLong || !takes_gzip())) {
+        net::Response whole;
+        whole.headers = headers_of(*context_, content_type_);
+        whole.body = net::share(std::move(unsent_));
+        exchange.respond(std::move(whole));
         return {};
     }
-    net::Response whole;
-    whole.headers = begin();
-    whole.body = net::share(take_unsent(true));
-    exchange.respond(std::move(whole));
+    TRY_VOID(write_unsent());
+    if (gzip_) TRY_VOID(exchange.write(gzip_->trailer()));
+    exchange.finish();
     return {};
 }
 

@@ -2,6 +2,7 @@
 // How answers leave: their headers, and bodies that may be long. API loop.
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "apiserver/http/context.h"
@@ -18,22 +19,37 @@ class LongAnswer {
   public:
     static constexpr std::size_t kLong = 128 << 10;  // as upstream
 
+    // A part of a long body in the form in which it is sent.
+    struct Piece {
+        net::SharedBytes bytes;
+        // Of the plain bytes. The checksum is set only if they are compressed.
+        std::size_t size = 0;
+        std::uint32_t checksum = 0;
+    };
+
     LongAnswer(std::shared_ptr<RequestContext> context, std::string_view content_type)
         : context_(std::move(context)), content_type_(content_type) {}
 
-    // Returns when the client has taken most of it; Cancelled when it is gone.
-    base::Task<void> add(std::string piece);
-    base::Status finish(std::string_view piece);
+    bool takes_gzip() const;
+    // It suits any answer with the same takes_gzip().
+    Piece prepare(std::string plain) const;
+
+    // These return when the client has taken most of it; Cancelled when it is gone.
+    base::Task<void> add(std::string plain);
+    // The answer counts as long from here on.
+    base::Task<void> add(Piece piece);
+    base::Status finish(std::string_view plain);
 
   private:
-    // Decides by what is in `unsent_` whether to compress.
-    net::Headers begin();
-    std::string take_unsent(bool is_last);
+    // Starts the response unless it has started, and writes `unsent_`.
+    base::Status write_unsent();
+    base::Status write(Piece piece);
+    base::Task<void> wait_for_client();
 
     std::shared_ptr<RequestContext> context_;
     std::string content_type_;
     std::string unsent_;
-    std::unique_ptr<net::Gzip> gzip_;
+    std::optional<net::Gzip> gzip_;
 };
 
 }  // namespace apiserver

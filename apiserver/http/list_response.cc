@@ -1,5 +1,4 @@
-// The response to a list, in each format. It is encoded as fast as the client reads it, and in
-// turns, so the whole of it is never in memory and other requests are served meanwhile.
+// The response to a list, in each format.
 
 #include <fmt/format.h>
 
@@ -9,57 +8,17 @@
 #include "api/codec/json.h"
 #include "api/codec/wire.h"
 #include "api/codec/yaml.h"
-#include "api/status.h"
-#include "apiserver/flow/ticket.h"
-#include "apiserver/http/answer.h"
+#include "apiserver/flow/phase.h"
 #include "apiserver/http/handlers.h"
+#include "apiserver/http/list_sender.h"
 #include "apiserver/http/partial_metadata.h"
 #include "apiserver/http/pretty.h"
+#include "apiserver/server.h"
 #include "kinds/kind_rules.h"
 #include "kinds/table.h"
 
 namespace apiserver {
 namespace {
-
-constexpr std::size_t kPiece = 64 << 10;
-
-struct ListFormat {
-    std::string content_type;
-    std::string begin;
-    std::string_view separator;
-    std::string end;
-    // Appends an item, which is in the version of the request.
-    std::function<base::Status(const Cached& item, std::string* out)> append;
-    bool is_pretty = false;
-};
-
-base::Status append_item(const RequestContext& context, const ListFormat& format,
-                         const CachedPtr& stored, std::string* out) {
-    const CachedPtr item = Cached::in_version(stored, *context.resource);
-    if (!item) return api::service_unavailable("the CRD's conversion changed during the list");
-    return format.append(*item, out);
-}
-
-base::Task<void> send_items(std::shared_ptr<RequestContext> context, std::vector<CachedPtr> items,
-                            ListFormat format) {
-    LongAnswer answer(context, format.content_type);
-    Indenter indenter;
-    std::string out = std::move(format.begin);
-    std::string_view separator;
-    for (CachedPtr& item : items) {
-        if (out.size() >= kPiece) {
-            if (format.is_pretty) out = indenter.add(out);
-            CO_TRY_VOID(co_await answer.add(std::move(out)));
-            out.clear();
-        }
-        if (base::turn_is_over()) co_await base::yield();
-        out += std::exchange(separator, format.separator);
-        CO_TRY_VOID(append_item(*context, format, std::exchange(item, nullptr), &out));
-    }
-    out += format.end;
-    if (format.is_pretty) out = indenter.add(out) + "\n";
-    co_return answer.finish(out);
-}
 
 // `always`: a page that is the last says so, too, as those of custom objects do.
 boost::json::object list_meta(const ListPage& page, bool always = false) {
@@ -139,67 +98,49 @@ ListFormat yaml_format(const RequestContext& context, const ListPage& page,
 }
 
 // Lists are the same two fields everywhere: ListMeta and items.
-ListFormat protobuf_format(const RequestContext& context, const ListPage& page) {
+ListFormat protobuf_format(const RequestContext& context, const ListPage& page,
+                           const api::TypeMeta& type) {
     api::meta::ListMeta meta;
     meta.set_resourceversion(std::to_string(page.revision));
     if (!page.continue_token.empty()) meta.set_continue_(page.continue_token);
     if (page.remaining > 0) meta.set_remainingitemcount(page.remaining);
     std::string begin;
     api::wire::append_field(&begin, 1, meta.SerializeAsString());
-    return {std::string(context.accepted.content_type()), std::move(begin), "",
-            std::string(api::kEnvelopeBack),
-            [is_partial = !context.accepted.as.empty()](const Cached& item, std::string* out) {
-                api::wire::append_field(
-                    out, 2, is_partial ? partial_metadata_message(*item.object()) : item.message());
-                return base::Status();
-            }};
-}
-
-// The envelope begins with the size of the whole. So the items beyond the first few are encoded
-// twice, the first time only to be measured.
-base::Task<void> send_protobuf_items(std::shared_ptr<RequestContext> context, ListPage page,
-                                     api::TypeMeta type) {
-    ListFormat format = protobuf_format(*context, page);
-    std::ptrdiff_t kept = 0;
-    std::size_t later_bytes = 0;
-    std::string measured;
-    for (const CachedPtr& item : page.items) {
-        if (base::turn_is_over()) co_await base::yield();
-        if (context->exchange->closed()) co_return base::cancelled("the client has gone");
-        const bool keeps = format.begin.size() < 2 * LongAnswer::kLong;
-        measured.clear();
-        CO_TRY_VOID(append_item(*context, format, item, keeps ? &format.begin : &measured));
-        kept += keeps ? 1 : 0;
-        later_bytes += measured.size();
-    }
-    format.begin.insert(0, api::envelope_front(type, format.begin.size() + later_bytes));
-    page.items.erase(page.items.begin(), page.items.begin() + kept);
-    co_return co_await send_items(context, std::move(page.items), std::move(format));
+    auto append = [is_partial = !context.accepted.as.empty()](const Cached& item,
+                                                              std::string* out) {
+        api::wire::append_field(
+            out, 2, is_partial ? partial_metadata_message(*item.object()) : item.message());
+        return base::Status();
+    };
+    return {.content_type = context.accepted.content_type(),
+            .begin = std::move(begin),
+            .end = std::string(api::kEnvelopeBack),
+            .append = std::move(append),
+            .envelope = type};
 }
 
 }  // namespace
 
-base::Task<void> respond_list(std::shared_ptr<RequestContext> context, ListPage page) {
-    // Pieces of the response, and the compressor's state.
-    constexpr std::size_t kBufferBytes = 512 << 10;
+base::Task<void> respond_list(ApiServer& server, std::shared_ptr<RequestContext> context,
+                              ListPage page) {
     const flow::PhaseScope phase(flow::Phase::kEncoding);
-    context->ticket->hold(page.items.capacity() * sizeof(CachedPtr) + kBufferBytes);
     api::TypeMeta type{context->resource->api_version(), context->resource->list_kind()};
     if (context->trail)
         context->trail->answered_list(page.items, *context->resource,
                                       boost::json::serialize(list_meta(page)));
     const Accepted& accepted = context->accepted;
     if (!accepted.as.empty()) type = {"meta.k8s.io/v1", "PartialObjectMetadataList"};
-    if (accepted.as != "Table" && accepted.format == Format::kProtobuf)
-        co_return co_await send_protobuf_items(context, std::move(page), std::move(type));
     ListFormat format;
     if (accepted.as == "Table")
         format = table_format(*context, page);
+    else if (accepted.format == Format::kProtobuf)
+        format = protobuf_format(*context, page, type);
     else if (accepted.format == Format::kYaml)
         format = yaml_format(*context, page, type);
     else
         format = json_format(*context, page, type);
-    co_return co_await send_items(context, std::move(page.items), std::move(format));
+    co_return co_await send_list(context, std::move(page.items), std::move(format),
+                                 &server.shared_pieces());
 }
 
 }  // namespace apiserver

@@ -102,7 +102,7 @@ base::Task<void> handle_list(ApiServer& server, std::shared_ptr<RequestContext> 
     const auto list = converts_first ? list_objects : list_stored;
     CO_TRY(auto page, co_await list(server.registry(), std::move(query)));
     CO_TRY_VOID(check_list_form(*context));
-    co_return co_await respond_list(context, std::move(page));
+    co_return co_await respond_list(server, context, std::move(page));
 }
 
 }  // namespace apiserver

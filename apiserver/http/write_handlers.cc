@@ -267,7 +267,7 @@ base::Task<void> handle_delete_collection(ApiServer& server,
     CO_TRY(auto page, co_await list_objects(server.registry(), std::move(query)));
     CO_TRY_VOID(co_await remove_many(server.registry(), context->resource, page.items,
                                      std::move(options), context->write_context()));
-    co_return co_await respond_list(context, std::move(page));
+    co_return co_await respond_list(server, context, std::move(page));
 }
 
 }  // namespace apiserver

@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+"""Long lists share their encoded pieces, and still hold exactly what each request selects."""
+
+import gzip
+import itertools
+import json
+import random
+import sys
+import urllib.parse
+
+from harness import SOURCE, Cluster, equal, main
+
+sys.path.insert(0, str(SOURCE / "test/conformance"))
+from servers import api_of  # noqa: E402
+
+api = api_of(Cluster("--members", "1"))
+PATH = "/api/v1/namespaces/default/configmaps"
+PROTOBUF = "application/vnd.kubernetes.protobuf"
+METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+rng = random.Random(1)
+
+
+def write(method, name):
+    labels = {"half": rng.choice("ab")}
+    body = {"metadata": {"name": name, "labels": labels}, "data": {"a": rng.randbytes(rng.randrange(9000)).hex()}}
+    path = PATH if method == "POST" else f"{PATH}/{name}"
+    content = None if method == "DELETE" else json.dumps(body).encode()
+    equal(api.send(method, path, {"Content-Type": "application/json"}, content)[0] // 100, 2, f"{method} {name}")
+
+
+def fields_of(message):
+    """The length-delimited fields of a protobuf message, as pairs."""
+    at = 0
+
+    def varint():
+        nonlocal at
+        value = 0
+        for shift in itertools.count(0, 7):
+            value |= (message[at] & 0x7F) << shift
+            at += 1
+            if message[at - 1] < 0x80:
+                return value
+
+    while at < len(message):
+        tag, size = varint(), varint()
+        if tag & 7 == 2:
+            equal(at + size <= len(message), True, "the field is whole")
+            yield tag >> 3, message[at : at + size]
+            at += size
+
+
+def page(accept, query, encoding="identity"):
+    """The items, and the token of the next page."""
+    headers = {"Accept": accept, "Accept-Encoding": encoding}
+    status, got, body = api.send("GET", f"{PATH}?{urllib.parse.urlencode(query)}", headers, None)
+    equal(status, 200, query)
+    body = gzip.decompress(body) if got["Content-Encoding"] else body
+    if accept != PROTOBUF:
+        parsed = json.loads(body)
+        return parsed["items"], parsed["metadata"].get("continue", "")
+    (_, metadata), *items = fields_of(dict(fields_of(body[4:]))[2])
+    return items, dict(fields_of(metadata)).get(3, b"").decode()
+
+
+def listed(accept, selector, limit, encoding="identity"):
+    items, token = page(accept, {"labelSelector": selector, "limit": limit}, encoding)
+    while token:
+        more, token = page(accept, {"labelSelector": selector, "limit": limit, "continue": token}, encoding)
+        items += more
+    return items
+
+
+def long_lists_equal_short_pages_while_objects_change():
+    names = [f"c{i:03}" for i in range(0, 200, 2)]
+    for name in names:
+        write("POST", name)
+    for step in range(6):
+        for accept, selector in itertools.product(("application/json", PROTOBUF, METADATA), ("", "half=a")):
+            short = listed(accept, selector, 6)
+            equal(len(short) > 30, True, "the list is long")
+            for limit, encoding in itertools.product((0, 0, 40), ("gzip", "identity")):
+                equal(listed(accept, selector, limit, encoding) == short, True, (step, accept, selector, limit))
+        write("DELETE", names.pop(0))
+        write("DELETE", names.pop(rng.randrange(len(names))))
+        write("PUT", rng.choice(names))
+        write("POST", f"c{41 * step + 1 | 1:03}")
+
+
+main([long_lists_equal_short_pages_while_objects_change])
