@@ -86,6 +86,8 @@ class Stream final : public net::H2Stream {
         const auto text = value.view();
         if (name.view() == ":status")
             std::from_chars(text.data(), text.data() + text.size(), status_);
+        else if (name.view() == "retry-after")
+            std::from_chars(text.data(), text.data() + text.size(), retry_after_s_);
     }
     void on_headers_end() override {
         if (receiver_ != nullptr && is_accepted() && !std::exchange(announced_, true))
@@ -106,6 +108,7 @@ class Stream final : public net::H2Stream {
         const auto self = std::move(self_);
         if (receiver_ == nullptr) return;
         receiver_->stream_ = nullptr;
+        receiver_->retry_after_ = std::chrono::seconds(retry_after_s_);
         if (!complete_)
             receiver_->on_done(link_error_->value_or(base::unavailable(
                 fmt::format("the stream was reset: {}", nghttp2_http2_strerror(code)))));
@@ -120,6 +123,7 @@ class Stream final : public net::H2Stream {
     const std::optional<base::Error>* link_error_;
     std::string error_body_;
     int status_ = 0;
+    int retry_after_s_ = 0;
     bool announced_ = false;
     bool complete_ = false;
 };
@@ -245,6 +249,7 @@ void Connection::start(Request request, Receiver* receiver) {
         headers.push_back(net::h2_field(
             "content-type",
             request.method == "PATCH" ? "application/strategic-merge-patch+json" : kProtobufType));
+    if (request.accepts_gzip) headers.push_back(net::h2_field("accept-encoding", "gzip"));
     for (const auto& link : links_)
         if (link->submit(headers, &request, receiver)) return;
     std::erase_if(links_, [](const auto& link) { return link->has_ended(); });

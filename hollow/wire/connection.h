@@ -22,6 +22,7 @@ struct Request {
     std::string_view method = "GET";  // a literal; the body of a PATCH is a strategic merge patch
     std::string path;
     std::string body;
+    bool accepts_gzip = false;  // the receiver gets the body as it was sent
 };
 
 inline Request get_request(std::string path) {
@@ -47,6 +48,8 @@ class Receiver {
   protected:
     // No further callback runs for the current request, if there is one.
     void cancel_request();
+    // In on_done(): the response's Retry-After header, or zero.
+    std::chrono::seconds retry_after() const { return retry_after_; }
 
   private:
     friend class Connection;
@@ -58,6 +61,7 @@ class Receiver {
     virtual void on_done(base::Status status) = 0;
 
     Stream* stream_ = nullptr;
+    std::chrono::seconds retry_after_{0};
 };
 
 class Connection {

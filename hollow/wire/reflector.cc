@@ -5,12 +5,15 @@
 #include "api/proto/meta_v1.pb.h"
 #include "api/v1.h"
 #include "hollow/wire/encoding.h"
+#include "net/gzip.h"
 
 namespace tools::wire {
 namespace {
 
 // A list's metadata precedes its items, and fits in this.
 constexpr std::size_t kListHeadBytes = 4096;
+// client-go repeats a request so often after Retry-After, before its reflector sees an error.
+constexpr int kMaxRepeats = 10;
 constexpr std::chrono::minutes kBackoffReset{2};
 // A watch that ends sooner, and without an event, has failed.
 constexpr std::chrono::seconds kShortWatch{1};
@@ -60,7 +63,7 @@ void Reflector::restart() {
     list();
 }
 
-void Reflector::list(std::string_view continue_token) {
+void Reflector::list(std::string continue_token) {
     if (options_.on_list && continue_token.empty()) options_.on_list(false);
     std::string path = options_.path;
     if (!continue_token.empty())
@@ -69,10 +72,11 @@ void Reflector::list(std::string_view continue_token) {
         path += "limit=500";
     else
         path += (version_ == "0" ? "limit=500&resourceVersion=" : "resourceVersion=") + version_;
+    continue_token_ = std::move(continue_token);
     is_listing_ = true;
     buffer_.clear();
     requested_ = connection_.fleet().now();
-    connection_.start(get_request(std::move(path)), this);
+    connection_.start({.path = std::move(path), .accepts_gzip = true}, this);
 }
 
 void Reflector::watch() {
@@ -100,6 +104,7 @@ void Reflector::retry(const base::Error& error, bool needs_list) {
 }
 
 void Reflector::on_accepted() {
+    repeats_ = 0;
     if (is_listing_) return;
     stops_when_watching_ ? stop() : set_state(State::kWatching);
 }
@@ -110,7 +115,14 @@ void Reflector::on_body(std::string_view bytes) {
 }
 
 void Reflector::on_done(base::Status status) {
-    is_listing_ ? finish_page(std::move(status)) : finish_watch(std::move(status));
+    if (status || retry_after().count() <= 0 || ++repeats_ > kMaxRepeats) {
+        repeats_ = 0;
+        return is_listing_ ? finish_page(std::move(status)) : finish_watch(std::move(status));
+    }
+    Fleet& fleet = connection_.fleet();
+    fleet.stats.add_error(status.error().with_context(options_.path));
+    retry_ = fleet.deadlines.add(fleet.now() + retry_after(),
+                                 [this] { is_listing_ ? list(continue_token_) : watch(); });
 }
 
 void Reflector::finish_page(base::Status status) {
@@ -118,7 +130,7 @@ void Reflector::finish_page(base::Status status) {
     constexpr int kContinueField = 3;
     Fleet& fleet = connection_.fleet();
     fleet.stats.list.add(fleet.now() - requested_);
-    const std::string page = std::move(buffer_);
+    std::string page = std::move(buffer_);
     if (!status) {
         const base::Code code = status.error().code;
         if (options_.is_optional &&
@@ -129,6 +141,8 @@ void Reflector::finish_page(base::Status status) {
             version_.clear();
         return retry(status.error(), true);
     }
+    if (!api::is_envelope(page))
+        page = net::gunzip_prefix(page, options_.on_object ? SIZE_MAX : kListHeadBytes);
     std::string_view rest = unwrap(page);
     const auto metadata = take_field(&rest, kMetadataField);
     const auto version = field(metadata, kListVersionField);
@@ -137,7 +151,8 @@ void Reflector::finish_page(base::Status status) {
     while (options_.on_object && !rest.empty())
         if (const auto item = take_field(&rest, kItemsField); !item.empty())
             options_.on_object(item, false);
-    if (const auto token = field(metadata, kContinueField); !token.empty()) return list(token);
+    if (const auto token = field(metadata, kContinueField); !token.empty())
+        return list(std::string(token));
     if (options_.on_list) options_.on_list(true);
     watch();
 }

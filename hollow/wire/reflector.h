@@ -44,7 +44,7 @@ class Reflector final : private Receiver {
     enum class State : std::uint8_t { kStopped, kPending, kWatching };
 
     void set_state(State state);
-    void list(std::string_view continue_token = {});
+    void list(std::string continue_token = {});
     void watch();
     void retry(const base::Error& error, bool needs_list);
     void on_accepted() override;
@@ -56,13 +56,15 @@ class Reflector final : private Receiver {
 
     Connection& connection_;
     ReflectorOptions options_;
-    std::string version_;  // empty asks for a consistent list
-    std::string buffer_;   // the page so far, or an incomplete event
+    std::string continue_token_;  // of the page that is being listed
+    std::string version_;         // empty asks for a consistent list
+    std::string buffer_;          // the page so far, or an incomplete event
     std::vector<base::UniqueFunction<void(bool)>> waiters_;
     net::Deadlines::Token retry_;
     base::SteadyTime requested_;
     base::SteadyTime failed_;
     int failures_ = 0;
+    int repeats_ = 0;  // of the current request
     State state_ = State::kStopped;
     bool is_listing_ = false;
     bool got_event_ = false;
