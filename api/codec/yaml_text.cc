@@ -13,6 +13,17 @@
 namespace api {
 namespace {
 
+// YAML 1.1 readers, such as PyYAML, take "2024-01-02" for a date and "12:30" for a number.
+bool looks_like_time(std::string_view text) {
+    const auto has_only = [](std::string_view part, std::string_view allowed) {
+        return part.find_first_not_of(allowed) == part.npos;
+    };
+    if (text.find('-') == 4 && has_only(text, "0123456789-+:. TtZ")) return true;
+    const std::size_t colon = text.rfind(':');
+    return colon != text.npos && has_only(text.substr(0, colon), "0123456789_:+-") &&
+           has_only(text.substr(colon), "0123456789_:.");
+}
+
 namespace json = boost::json;
 
 int append(void* out, unsigned char* bytes, std::size_t size) {
@@ -60,7 +71,8 @@ class Emitter {
     void string(std::string_view text) {
         // Plain only where it would be read as the same text.
         const auto read = parse_yaml(text);
-        const bool plain = read && read->is_string() && read->get_string() == text;
+        const bool plain =
+            read && read->is_string() && read->get_string() == text && !looks_like_time(text);
         const bool lines = text.find('\n') != text.npos;
         scalar(text, lines   ? YAML_LITERAL_SCALAR_STYLE
                      : plain ? YAML_PLAIN_SCALAR_STYLE

@@ -91,6 +91,13 @@ TEST(Yaml, WritesWhatReadsBack) {
         R"({"a":[1,-0.5,true,null,{},[]],"b":{"e":"","l":"x\ny\n","n":"12","t":"a: b","yes":"yes"}})");
 }
 
+TEST(Yaml, TextThatLooksLikeATimeIsQuoted) {
+    for (const std::string text : {"2024-01-02", "2024-01-02T03:04:05Z", "12:30", "-1:02:03.5"})
+        EXPECT_EQ(api::to_yaml(boost::json::value(text)), '"' + text + "\"\n");
+    for (const std::string text : {"10.0.0.1:80", "2024-app", "app:1"})
+        EXPECT_EQ(api::to_yaml(boost::json::array{text}), "- " + text + "\n");
+}
+
 TEST(Yaml, ManyDocuments) {
     auto all = api::parse_yaml_documents("a: 1\n---\n---\nb: 2\n---\n# c\n");
     ASSERT_TRUE(all.has_value());
