@@ -352,7 +352,7 @@ void ServerConnection::dispatch_collected(const std::shared_ptr<ExchangeBase>& e
 
 struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     Impl(base::Loop& l, ServerOptions o, ServerHandlers h)
-        : ServerCore(l, std::move(o), std::move(h)), acceptor(l.context()), timer(l), accept_timer(l) {}
+        : ServerCore(l, std::move(o), std::move(h)), acceptor(l.context()), timer(l) {}
 
     base::Result<std::uint16_t> listen();
     base::Status load_tls();
@@ -366,7 +366,7 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
 
     tcp::acceptor acceptor;
     base::Timer timer;
-    base::Timer accept_timer;
+    base::Timer accept_timer{loop};
     std::shared_ptr<TlsContext> tls;
     std::vector<std::shared_ptr<Impl>> workers;
     std::size_t next_worker = 0;

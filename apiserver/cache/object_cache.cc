@@ -328,7 +328,7 @@ base::Awaitable<void> CacheSet::feed() {
 base::Task<std::int64_t> CacheSet::load() {
     constexpr std::size_t kManyPages = 20;
     CO_TRY(auto plan, co_await plan_load(&store_));
-    is_loading_many_ = plan.bounds.size() > kManyPages;
+    is_loading_many_ = plan.bounds.size() - 1 > kManyPages;
     // Several at once, so that the datastore reads the next pages while this loop indexes one.
     std::vector<base::Task<void>> readers;
     for (int i = 0; i < kPagesAtOnce; ++i)

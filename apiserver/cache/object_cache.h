@@ -152,7 +152,7 @@ class CacheSet {
     bool ready() const { return ready_; }
     std::int64_t revision() const { return revision_; }
     // Whether the datastore is delivering enough objects to keep this loop busy for a while.
-    bool is_loading_many() const { return is_loading_many_; }
+    bool is_loading_many() const { return is_loading_many_ && !store_.lacks_leader(); }
 
     // Returns once the caches hold everything that was acknowledged before the call. Unavailable
     // after `timeout`.

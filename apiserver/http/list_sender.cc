@@ -25,93 +25,99 @@ class ListSender {
         : context_(*context),
           items_(std::move(items)),
           format_(std::move(format)),
-          answer_(context, format_.content_type) {
-        // A table shows ages, and indentation depends on what precedes it.
-        if (context_.accepted.as == "Table" || format_.is_pretty || !is_long(items_)) return;
+          answer_(context, format_.content_type),
+          is_long_(is_long(items_)) {
+        // Tables and metadata may be short after all, and indentation depends on what precedes it.
+        if (!is_long_ || !context_.accepted.as.empty() || format_.is_pretty) return;
         shared_ = shared;
         key_ = {.resource = context_.resource,
                 .generation = context_.resource->generation,
                 .format = context_.accepted.format,
-                .is_partial = !context_.accepted.as.empty(),
                 .is_compressed = answer_.takes_gzip()};
         boost::hash_combine(key_.query_hash, context_.info.namespace_);
         for (const char* name : {"labelSelector", "fieldSelector", "limit"})
             boost::hash_combine(key_.query_hash, context_.info.param(name));
     }
 
-    base::Task<void> send() { return shared_ != nullptr ? send_shared() : send_own(); }
+    base::Task<void> send() {
+        if (format_.envelope && is_long_) CO_TRY_VOID(co_await add_envelope());
+        auto sending = shared_ != nullptr ? send_shared() : send_own();
+        co_return co_await std::move(sending);
+    }
 
   private:
-    SharedPieces::Key key_at(std::size_t at) const {
-        SharedPieces::Key out = key_;
-        out.first = items_[at].get();
-        out.begins_list = at == 0;
-        return out;
+    std::span<const CachedPtr> piece_items(std::size_t at) const {
+        const auto rest = std::span(items_).subspan(at);
+        return rest.first(SharedPieces::first_piece(rest));
     }
 
-    // Appends one piece's worth of items, beginning with `at`. Returns where the next piece begins.
-    base::Task<std::size_t> encode(std::size_t at, std::string* out) {
-        const std::size_t full = out->size() + kListPieceBytes;
-        while (at < items_.size() && out->size() < full) {
+    base::Task<void> encode(std::span<const CachedPtr> items, std::string* out) {
+        for (const CachedPtr& stored : items) {
             if (base::turn_is_over()) co_await base::yield();
-            const CachedPtr item = Cached::in_version(items_[at], *context_.resource);
+            const CachedPtr item = Cached::in_version(stored, *context_.resource);
             if (!item)
                 co_return api::service_unavailable("the CRD's conversion changed during the list");
-            if (at++ > 0) *out += format_.separator;
+            if (&stored != items_.data()) *out += format_.separator;
             CO_TRY_VOID(format_.append(*item, out));
-            // After a changed object, this finds its way back to the pieces that exist.
-            if (shared_ != nullptr && at < items_.size() && shared_->contains(key_at(at))) break;
         }
-        co_return at;
+        co_return base::Status();
     }
 
-    // `to_measure`: only its number of items and its size are needed.
-    base::Task<SharedPieces::PiecePtr> piece_at(std::size_t at, bool to_measure) {
+    // With `size_only`, it compresses nothing, and the piece may lack its bytes.
+    base::Task<LongAnswer::Piece> piece_of(std::span<const CachedPtr> items, bool size_only) {
         if (base::turn_is_over()) co_await base::yield();
         if (context_.exchange->closed()) co_return base::cancelled("the client has gone");
-        if (auto found = shared_->find(key_at(at), std::span(items_).subspan(at))) co_return found;
+        SharedPieces::Key key = key_;
+        key.first = items.front().get();
+        key.begins_list = items.data() == items_.data();
+        const auto found = shared_ != nullptr ? shared_->find(key, items) : std::nullopt;
+        if (found && (found->bytes || size_only)) co_return *found;
         std::string plain;
-        CO_TRY(const std::size_t end, co_await encode(at, &plain));
-        auto piece = std::make_shared<SharedPieces::Piece>();
-        piece->items.assign(items_.data() + at, items_.data() + end);
-        piece->encoded.size = plain.size();
-        if (!to_measure || shared_->has_room()) {
-            piece->encoded = answer_.prepare(std::move(plain));
-            shared_->add(key_at(at), piece);
+        CO_TRY_VOID(co_await encode(items, &plain));
+        LongAnswer::Piece piece{.size = plain.size()};
+        if (shared_ == nullptr) co_return piece;
+        if (!size_only || !key.is_compressed) piece = answer_.prepare(std::move(plain));
+        shared_->add(key, items, piece);
+        co_return piece;
+    }
+
+    // The envelope begins with the size of the whole list, so pieces that are not shared are
+    // encoded twice.
+    base::Task<void> add_envelope() {
+        std::size_t size = format_.begin.size();
+        for (std::size_t at = 0; at < items_.size();) {
+            const auto items = piece_items(at);
+            CO_TRY(const auto piece, co_await piece_of(items, true));
+            size += piece.size;
+            at += items.size();
         }
-        co_return SharedPieces::PiecePtr(std::move(piece));
+        format_.begin.insert(0, api::envelope_front(format_.envelope.value(), size));
+        format_.envelope.reset();
+        co_return base::Status();
     }
 
     base::Task<void> send_shared() {
-        if (format_.envelope) {
-            std::size_t size = format_.begin.size();
-            for (std::size_t at = 0; at < items_.size();) {
-                CO_TRY(const auto piece, co_await piece_at(at, true));
-                size += piece->encoded.size;
-                at += piece->items.size();
-            }
-            format_.begin.insert(0, api::envelope_front(*format_.envelope, size));
-        }
         CO_TRY_VOID(co_await answer_.add(std::move(format_.begin)));
         for (std::size_t at = 0; at < items_.size();) {
-            CO_TRY(const auto piece, co_await piece_at(at, false));
-            at = release(at, at + piece->items.size());
-            CO_TRY_VOID(co_await answer_.add(piece->encoded));
+            const auto items = piece_items(at);
+            CO_TRY(auto piece, co_await piece_of(items, false));
+            at = release(at, at + items.size());
+            CO_TRY_VOID(co_await answer_.add(std::move(piece)));
         }
         co_return answer_.finish(format_.end);
     }
 
-    // A list in protobuf is short here, and is encoded whole to learn its size.
+    // A list that still needs its envelope is short, and is encoded whole.
     base::Task<void> send_own() {
         Indenter indenter;
         std::string out = std::move(format_.begin);
         for (std::size_t at = 0; at < items_.size();) {
-            if (at > 0 && !format_.envelope) {
+            if (out.size() >= kListPieceBytes && !format_.envelope) {
                 if (format_.is_pretty) out = indenter.add(out);
                 CO_TRY_VOID(co_await answer_.add(std::exchange(out, {})));
             }
-            CO_TRY(const std::size_t end, co_await encode(at, &out));
-            at = release(at, end);
+            CO_TRY_VOID(co_await encode(std::span(items_).subspan(at, 1), &out));
+            at = release(at, at + 1);
         }
         if (format_.envelope) out.insert(0, api::envelope_front(*format_.envelope, out.size()));
         out += format_.end;
@@ -129,6 +135,7 @@ class ListSender {
     std::vector<CachedPtr> items_;
     ListFormat format_;
     LongAnswer answer_;
+    bool is_long_;
     SharedPieces* shared_ = nullptr;  // null if this list shares nothing
     SharedPieces::Key key_;
 };

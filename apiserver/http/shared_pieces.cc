@@ -4,32 +4,45 @@
 #include <utility>
 
 namespace apiserver {
-namespace {
 
-std::size_t footprint_of(const SharedPieces::Piece& piece) {
+std::size_t SharedPieces::Entry::footprint() const {
     constexpr std::size_t kEntryBytes = 256;
-    return kEntryBytes + piece.encoded.bytes->capacity() + piece.items.size() * sizeof(CachedPtr);
+    // A weak pointer retains the object's own allocation.
+    return kEntryBytes + (piece.bytes ? piece.bytes->capacity() : 0) +
+           items.size() * (sizeof(items[0]) + sizeof(Cached));
 }
 
-}  // namespace
+std::size_t SharedPieces::first_piece(std::span<const CachedPtr> items) {
+    constexpr std::size_t kAverageBytes = 64 << 10;
+    std::size_t count = 0;
+    for (std::size_t bytes = 0; count < items.size() && bytes < 2 * kAverageBytes;) {
+        const Cached& item = *items[count++];
+        bytes += item.size();
+        if (std::hash<std::string>()(item.key()) % kAverageBytes < item.size()) break;
+    }
+    return count;
+}
 
-SharedPieces::PiecePtr SharedPieces::find(const Key& key, std::span<const CachedPtr> items) {
+std::optional<LongAnswer::Piece> SharedPieces::find(const Key& key,
+                                                    std::span<const CachedPtr> items) {
+    const auto is_same = [](const std::weak_ptr<const Cached>& a, const CachedPtr& b) {
+        return !a.owner_before(b) && !b.owner_before(a);
+    };
     const auto it = entries_.find(key);
-    if (it == entries_.end()) return nullptr;
-    const auto& held = it->second.piece->items;
-    if (std::ranges::mismatch(held, items).in1 != held.end()) return nullptr;
+    if (it == entries_.end() || !std::equal(it->second.items.begin(), it->second.items.end(),
+                                            items.begin(), items.end(), is_same))
+        return std::nullopt;
     it->second.was_used = true;
     return it->second.piece;
 }
 
-void SharedPieces::add(const Key& key, PiecePtr piece) {
-    CHECK(key.first == piece->items.front().get());
-    if (const auto replaced = entries_.extract(key))
-        bytes_ -= footprint_of(*replaced.mapped().piece);
-    if (!has_room()) return;
+void SharedPieces::add(const Key& key, std::span<const CachedPtr> items, LongAnswer::Piece piece) {
+    if (const auto replaced = entries_.extract(key)) bytes_ -= replaced.mapped().footprint();
+    if (bytes_ >= kMaxBytes) return;
     if (entries_.empty()) timer_.every(kPeriod, [this] { drop_unused(); });
-    bytes_ += footprint_of(*piece);
-    entries_.emplace(key, Entry{std::move(piece)});
+    Entry entry{{items.begin(), items.end()}, std::move(piece)};
+    bytes_ += entry.footprint();
+    entries_.emplace(key, std::move(entry));
 }
 
 void SharedPieces::drop_unused() {
@@ -38,7 +51,7 @@ void SharedPieces::drop_unused() {
             ++it;
             continue;
         }
-        bytes_ -= footprint_of(*it->second.piece);
+        bytes_ -= it->second.footprint();
         it = entries_.erase(it);
     }
     if (entries_.empty()) timer_.cancel();

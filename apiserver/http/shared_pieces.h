@@ -1,10 +1,12 @@
 #pragma once
 // SharedPieces: the encoded and compressed pieces of recent long lists. After an outage, thousands
 // of nodes list the same Services and EndpointSlices, and each piece is made once for all of them.
-// A piece is valid for exactly the objects that it holds, so a change costs one piece. API loop.
+// A piece is valid for exactly the objects that it was made of, but does not keep them alive.
+// API loop.
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -26,7 +28,6 @@ class SharedPieces {
         const api::ResourceInfo* resource = nullptr;
         std::int64_t generation = 0;
         Format format = Format::kJson;
-        bool is_partial = false;
         bool is_compressed = false;
         bool begins_list = false;
         // Keeps lists with different selectors from replacing each other's pieces.
@@ -34,26 +35,26 @@ class SharedPieces {
 
         auto operator<=>(const Key&) const = default;
     };
-    struct Piece {
-        std::vector<CachedPtr> items;
-        LongAnswer::Piece encoded;
-    };
-    using PiecePtr = std::shared_ptr<const Piece>;
 
     explicit SharedPieces(base::Loop& loop) : timer_(loop) {}
 
-    // The piece at `key` if `items` begin with its objects, otherwise null.
-    PiecePtr find(const Key& key, std::span<const CachedPtr> items);
-    bool contains(const Key& key) const { return entries_.contains(key); }
-    bool has_room() const { return bytes_ < kMaxBytes; }
-    // Replaces what is at `key`, whose `first` is the piece's first item. Without room, it keeps
-    // what it has: evicting would leave a list that is too long for it without any hits.
-    void add(const Key& key, PiecePtr piece);
+    // How many of `items` belong to the first piece; at least one. Boundaries depend on the objects
+    // and not on their positions, so a change to a list leaves its other pieces as they are.
+    static std::size_t first_piece(std::span<const CachedPtr> items);
+
+    // In both, `key.first` is the first of `items`. A piece may have a size but no bytes yet.
+    std::optional<LongAnswer::Piece> find(const Key& key, std::span<const CachedPtr> items);
+    // Replaces what is at `key`. When full, it keeps what it has: evicting would leave a list that
+    // is too long for it without any hits.
+    void add(const Key& key, std::span<const CachedPtr> items, LongAnswer::Piece piece);
 
   private:
     struct Entry {
-        PiecePtr piece;
+        std::vector<std::weak_ptr<const Cached>> items;
+        LongAnswer::Piece piece;
         bool was_used = true;
+
+        std::size_t footprint() const;
     };
     void drop_unused();
 

@@ -12,7 +12,8 @@ namespace {
 
 // A list's metadata precedes its items, and fits in this.
 constexpr std::size_t kListHeadBytes = 4096;
-// client-go repeats a request so often after Retry-After, before its reflector sees an error.
+// client-go repeats a request this many times after Retry-After, before its reflector sees an
+// error.
 constexpr int kMaxRepeats = 10;
 constexpr std::chrono::minutes kBackoffReset{2};
 // A watch that ends sooner, and without an event, has failed.
@@ -58,6 +59,7 @@ void Reflector::restart() {
     if (stops_when_watching_ && state_ == State::kStopped) return;
     cancel_request();
     connection_.fleet().deadlines.drop(retry_);
+    repeats_ = 0;
     set_state(State::kPending);
     version_ = "0";
     list();
@@ -104,7 +106,6 @@ void Reflector::retry(const base::Error& error, bool needs_list) {
 }
 
 void Reflector::on_accepted() {
-    repeats_ = 0;
     if (is_listing_) return;
     stops_when_watching_ ? stop() : set_state(State::kWatching);
 }
@@ -120,6 +121,7 @@ void Reflector::on_done(base::Status status) {
         return is_listing_ ? finish_page(std::move(status)) : finish_watch(std::move(status));
     }
     Fleet& fleet = connection_.fleet();
+    if (is_listing_) fleet.stats.list.add(fleet.now() - requested_);
     fleet.stats.add_error(status.error().with_context(options_.path));
     retry_ = fleet.deadlines.add(fleet.now() + retry_after(),
                                  [this] { is_listing_ ? list(continue_token_) : watch(); });

@@ -16,7 +16,7 @@ from servers import api_of  # noqa: E402
 api = api_of(Cluster("--members", "1"))
 PATH = "/api/v1/namespaces/default/configmaps"
 PROTOBUF = "application/vnd.kubernetes.protobuf"
-METADATA = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+METADATA = PROTOBUF + ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 rng = random.Random(1)
 
 
@@ -55,7 +55,7 @@ def page(accept, query, encoding="identity"):
     status, got, body = api.send("GET", f"{PATH}?{urllib.parse.urlencode(query)}", headers, None)
     equal(status, 200, query)
     body = gzip.decompress(body) if got["Content-Encoding"] else body
-    if accept != PROTOBUF:
+    if not accept.startswith(PROTOBUF):
         parsed = json.loads(body)
         return parsed["items"], parsed["metadata"].get("continue", "")
     (_, metadata), *items = fields_of(dict(fields_of(body[4:]))[2])

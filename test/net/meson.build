@@ -1,5 +1,5 @@
 sources = files(
-  'client_test.cc', 'grpc_test.cc', 'h2_session_test.cc', 'http_test.cc', 'long_headers_test.cc', 'message_inbox_test.cc', 'pki_test.cc', 'server_h2_test.cc',
+  'client_test.cc', 'grpc_test.cc', 'gzip_test.cc', 'h2_session_test.cc', 'http_test.cc', 'long_headers_test.cc', 'message_inbox_test.cc', 'pki_test.cc', 'server_h2_test.cc',
   'server_test.cc', 'support.cc', 'upgrade_test.cc')
 net_test = executable('net_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   dependencies: [net_dep, dep_gtest, dep_gmock])
