@@ -8,6 +8,7 @@
 #include "api/codec/json.h"
 #include "api/codec/wire.h"
 #include "api/codec/yaml.h"
+#include "api/status.h"
 #include "apiserver/flow/phase.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/http/list_sender.h"
