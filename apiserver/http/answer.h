@@ -31,7 +31,7 @@ class LongAnswer {
         : context_(std::move(context)), content_type_(content_type) {}
 
     bool takes_gzip() const;
-    // It suits any answer with the same takes_gzip().
+    // Compresses if takes_gzip(). The piece can be added to any answer that agrees in that.
     Piece prepare(std::string plain) const;
 
     // These return when the client has taken most of it; Cancelled when it is gone.

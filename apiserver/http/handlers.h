@@ -46,7 +46,8 @@ base::Task<void> authorize_creation(const ApiServer& server, const RequestContex
 base::Result<ListQuery> list_query(const RequestContext& context);
 base::Error invalid_list_options(const std::vector<api::FieldError>& errors);
 // The items may still be in their stored version, unless a webhook converts them.
-base::Task<void> respond_list(ApiServer& server, std::shared_ptr<RequestContext> context, ListPage page);
+base::Task<void> respond_list(ApiServer& server, std::shared_ptr<RequestContext> context,
+                              ListPage page);
 // By the body's content type; UnsupportedMediaType for what is none of these.
 base::Result<api::PatchType> patch_type_of(const RequestContext& context);
 

@@ -1,6 +1,6 @@
 #pragma once
-// Sends a list. It is encoded as fast as the client reads it, and in turns, so the whole of it is
-// never in memory and other requests are served meanwhile. API loop.
+// Sends a list. It is encoded in turns and as fast as the client reads it, so a request holds only
+// a few pieces of it, and other requests are served meanwhile. API loop.
 
 #include <functional>
 #include <optional>

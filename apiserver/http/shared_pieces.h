@@ -19,7 +19,7 @@ namespace apiserver {
 class SharedPieces {
   public:
     static constexpr std::size_t kMaxBytes = 16 << 20;
-    // A piece is dropped after a whole such period without a hit.
+    // Pieces that were not used during one period are dropped at its end.
     static constexpr base::Millis kPeriod{1000};
 
     struct Key {
@@ -42,7 +42,7 @@ class SharedPieces {
     // and not on their positions, so a change to a list leaves its other pieces as they are.
     static std::size_t first_piece(std::span<const CachedPtr> items);
 
-    // In both, `key.first` is the first of `items`. A piece may have a size but no bytes yet.
+    // `key.first` is the first of `items`. A piece that was only measured has no bytes.
     std::optional<LongAnswer::Piece> find(const Key& key, std::span<const CachedPtr> items);
     // Replaces what is at `key`. When full, it keeps what it has: evicting would leave a list that
     // is too long for it without any hits.
