@@ -26,6 +26,8 @@ add_project_arguments(
   # One copy of Asio and Beast for the whole program (base/asio_impl.cc) instead of one a file.
   '-DBOOST_ASIO_SEPARATE_COMPILATION', '-DBOOST_BEAST_SEPARATE_COMPILATION',
   '-DBOOST_ASIO_NO_DEPRECATED', '-DBOOST_ASIO_DISABLE_BOOST_DATE_TIME',
+  # Asio keeps only two coroutine frames, and gets the others from aligned_alloc, which is slow in jemalloc.
+  '-DBOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING',
   language: 'cpp')
 
 if cpp.get_id() == 'gcc'
@@ -38,6 +40,8 @@ if cpp.get_id() == 'clang'
   add_project_arguments('-Xclang', '-fno-pch-timestamp', language: 'cpp')
   # Templates that it uses are instantiated once, and not again in each file.
   add_project_arguments('-fpch-instantiate-templates', language: 'cpp')
+  # With its size, jemalloc frees a block without looking it up.
+  add_project_arguments('-fsized-deallocation', '-fno-plt', language: 'cpp')
 endif
 
 # What the simulator and the fuzzers run for minutes is optimized where the rest is not (the sanitized build).

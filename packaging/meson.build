@@ -1,7 +1,8 @@
 # What `meson install` installs beside the programs, and what another project finds when it builds this one.
 
 # The libraries, one archive each. Whoever includes a header with Asio in it has to see it as the archive does.
-asio_args = ['-DBOOST_ASIO_SEPARATE_COMPILATION', '-DBOOST_ASIO_NO_DEPRECATED', '-DBOOST_ASIO_DISABLE_BOOST_DATE_TIME']
+asio_args = ['-DBOOST_ASIO_SEPARATE_COMPILATION', '-DBOOST_ASIO_NO_DEPRECATED', '-DBOOST_ASIO_DISABLE_BOOST_DATE_TIME',
+  '-DBOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING']
 coxswain_raft_dep = declare_dependency(compile_args: asio_args, dependencies: kv_host_dep)
 meson.override_dependency('coxswain-raft', coxswain_raft_dep)
 if with_store
