@@ -22,6 +22,7 @@
 #include "base/account.h"
 #include "base/clock.h"
 #include "base/later.h"
+#include "base/load_meter.h"
 #include "base/log.h"
 #include "base/virtual_time.h"
 
@@ -55,6 +56,7 @@ struct Loop::Impl {
             ended = true;
         }
         take();
+        std::exchange(batch, {}).clear();
     }
 
     bool on_loop() { return context.get_executor().running_in_this_thread(); }
@@ -87,12 +89,39 @@ struct Loop::Impl {
     }
 
     void drain() {
-        for (auto& f : take()) {
+        auto all = take();
+        run_each(all);
+    }
+
+    void run_each(std::vector<UniqueFunction<void()>>& all) {
+        for (auto& f : all) {
             if (context.stopped()) return;
             auto now = std::move(f);
             now();
             charge_to(nullptr);
         }
+    }
+
+    void run_in_real_time() {
+        while (!context.stopped()) {
+            // Noticing idleness costs a system call, which only loops with batches pay.
+            if (!uses_batches) {
+                context.run_one();
+            } else if (context.poll_one() > 0) {
+                if (!batch.empty() && steady_now() >= batch_due) release_batch();
+            } else if (!batch.empty()) {
+                release_batch();
+            } else {
+                load.begin_idle(steady_now());
+                context.run_one();
+                load.end_idle(steady_now());
+            }
+            charge_to(nullptr);
+        }
+    }
+
+    void release_batch() {
+        asio::post(context, [this, all = std::exchange(batch, {})]() mutable { run_each(all); });
     }
 
     std::string name;
@@ -106,6 +135,10 @@ struct Loop::Impl {
     std::optional<asio::posix::stream_descriptor> posted;
     std::uint64_t count = 0;  // of `posted`, and of no interest
     std::thread thread;
+    bool uses_batches = false;
+    std::vector<UniqueFunction<void()>> batch;
+    SteadyTime batch_due;
+    LoadMeter load;
 };
 
 Loop::Loop(std::string name) : impl_(std::make_unique<Impl>(std::move(name))) {}
@@ -134,9 +167,10 @@ Loop* running_loop() {
 void Loop::run() {
     Loop* const outer = std::exchange(running, this);
     try {
-        if (!impl_->posted) impl_->context.poll();
-        while (impl_->posted && impl_->context.run_one() > 0)
-            charge_to(nullptr);
+        if (impl_->posted)
+            impl_->run_in_real_time();
+        else
+            impl_->context.poll();
     } catch (const std::exception& e) {
         CHECK(false, "an exception left a handler of loop {}: {}", impl_->name, e.what());
     }
@@ -153,6 +187,21 @@ void Loop::join() {
 
 void Loop::post(UniqueFunction<void()> f) {
     impl_->post(std::move(f));
+}
+
+void Loop::post_batched(UniqueFunction<void()> f) {
+    // With a longer delay, a few clients would wait in lockstep, and leave the loop idle.
+    constexpr Millis kShortDelay{2};
+    // Only run() notices idleness, and only in real time.
+    if (running != this || !impl_->posted) return asio::post(impl_->context, std::move(f));
+    if (!std::exchange(impl_->uses_batches, true)) impl_->load = LoadMeter(steady_now());
+    if (impl_->batch.empty())
+        impl_->batch_due = steady_now() + (is_saturated() ? kMaxBatchDelay : kShortDelay);
+    impl_->batch.push_back(std::move(f));
+}
+
+bool Loop::is_saturated() const {
+    return impl_->uses_batches && impl_->load.is_saturated(steady_now());
 }
 
 void Loop::run_and_wait(UniqueFunction<void()> f) {

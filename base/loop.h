@@ -44,6 +44,14 @@ class Loop {
     void post(UniqueFunction<void()> f);
     // Any thread but the loop's own: runs `f` on the loop and waits for it.
     void run_and_wait(UniqueFunction<void()> f);
+    // On the loop: runs `f` as soon as the loop has nothing else to do. A loop that stays busy
+    // queues all such functions, in order, behind its ready handlers after at most kMaxBatchDelay.
+    // This is for work that is cheaper in batches, such as waking another thread.
+    void post_batched(UniqueFunction<void()> f);
+    static constexpr Millis kMaxBatchDelay{5};
+    // On the loop: whether it has hardly been idle during the last second. Known only once
+    // post_batched() has been used, and never true in virtual time.
+    bool is_saturated() const;
     // True on the loop's thread.
     bool on_loop() const;
 

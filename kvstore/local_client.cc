@@ -209,34 +209,50 @@ class LocalClient final : public Client {
     using WithCaller = void (Node::*)(Request, Done<T>, Caller);
 
     template <class Method, class Request, class T>
-    base::Task<T> call_on(base::Loop* store, Node* node, Method method, Request request) {
-        auto start = [store, node, method, request = std::move(request)](
+    base::Task<T> call_on(Method method, Request request) {
+        auto start = [this, method, request = std::move(request)](
                          base::UniqueFunction<void(base::Result<T>)> resolve) mutable {
-            store->post(
-                [node, method, request = std::move(request), r = std::move(resolve)]() mutable {
-                    if constexpr (std::is_same_v<Method, WithCaller<Request, T>>)
-                        (node->*method)(std::move(request), std::move(r), Caller());  // trusted
-                    else
-                        (node->*method)(std::move(request), std::move(r));
-                });
+            send([node = &node_, method, request = std::move(request),
+                  r = std::move(resolve)]() mutable {
+                if constexpr (std::is_same_v<Method, WithCaller<Request, T>>)
+                    (node->*method)(std::move(request), std::move(r), Caller());  // trusted
+                else
+                    (node->*method)(std::move(request), std::move(r));
+            });
         };
         return calls_.wait<T>(std::move(start));
     }
     template <class Request, class T>
     base::Task<T> call(WithCaller<Request, T> method, Request request) {
-        return call_on<WithCaller<Request, T>, Request, T>(&store_, &node_, method,
-                                                           std::move(request));
+        return call_on<WithCaller<Request, T>, Request, T>(method, std::move(request));
     }
     template <class Request, class T>
     base::Task<T> call(void (Node::*method)(Request, Done<T>), Request request) {
-        return call_on<void (Node::*)(Request, Done<T>), Request, T>(&store_, &node_, method,
-                                                                     std::move(request));
+        return call_on<void (Node::*)(Request, Done<T>), Request, T>(method, std::move(request));
+    }
+
+    // The calls of a busy loop travel together, so that they share a log entry, an fsync and a
+    // ReadIndex.
+    void send(base::UniqueFunction<void()> call) {
+        if (base::running_loop() != &home_ || &home_ == &store_)
+            return store_.post(std::move(call));
+        unsent_->push_back(std::move(call));
+        if (unsent_->size() > 1) return;
+        home_.post_batched([&store = store_, weak = std::weak_ptr(unsent_)] {
+            if (const auto unsent = weak.lock())
+                store.post([all = std::exchange(*unsent, {})]() mutable {
+                    for (auto& one : all)
+                        one();
+                });
+        });
     }
 
     base::Loop& home_;
     base::Loop& store_;
     Node& node_;
     base::Calls calls_;
+    using Unsent = std::vector<base::UniqueFunction<void()>>;
+    std::shared_ptr<Unsent> unsent_ = std::make_shared<Unsent>();
     // Who wants to be told of progress. The store's loop only; what is posted there may outlast
     // this client.
     using Sinks = std::vector<std::weak_ptr<LocalWatcher::Sink>>;

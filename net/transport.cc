@@ -163,12 +163,15 @@ bool Transport::deliver(std::string_view bytes) {
 void Transport::want_flush() {
     if (dispatching_ || flushing_ || flush_posted_ || writing_ || !owner_) return;
     flush_posted_ = true;
-    asio::post(socket_.get_executor(),
-               [self = shared_from_this(), payer = base::current_account()] {
-                   const base::Charging charging(payer);
-                   self->flush_posted_ = false;
-                   self->flush();
-               });
+    auto run = [self = shared_from_this(), payer = base::current_account()] {
+        const base::Charging charging(payer);
+        self->flush_posted_ = false;
+        self->flush();
+    };
+    // In batches, responses share packets, and clients are woken less often.
+    if (base::Loop* loop = base::running_loop(); loop != nullptr && loop->is_saturated())
+        return loop->post_batched(std::move(run));
+    asio::post(socket_.get_executor(), std::move(run));
 }
 
 void Transport::flush_in_turn() {

@@ -49,7 +49,7 @@ class Transport : public std::enable_shared_from_this<Transport> {
     const base::AccountPtr& account() const { return account_; }
 
     // There is something for fill(): written at the end of the present on_data, or else once the
-    // loop has run what is queued now.
+    // loop has run what is queued now. A saturated loop writes it with its next batch.
     void want_flush();
     // The same at once. Not from within a callback of the owner.
     void flush();

@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "base/later.h"
+#include "base/load_meter.h"
 
 namespace base {
 namespace {
@@ -25,6 +26,51 @@ TEST(Loop, RunsPostedWorkInOrderOnItsThread) {
     EXPECT_FALSE(loop.on_loop());
     ASSERT_EQ(seen.size(), 100U);
     EXPECT_TRUE(std::is_sorted(seen.begin(), seen.end()));
+}
+
+TEST(Loop, ABatchRunsInOrderWhenTheLoopIsIdle) {
+    Loop loop("test");
+    std::string seen;
+    loop.post([&] {
+        loop.post_batched([&] { seen += "a"; });
+        loop.post([&] { seen += "1"; });
+        loop.post_batched([&] {
+            seen += "b";
+            loop.post_batched([&] { loop.stop(); });
+        });
+    });
+    loop.run();
+    EXPECT_EQ(seen, "1ab");
+}
+
+TEST(Loop, ALoopThatIsNeverIdleRunsItsBatchesAndBecomesSaturated) {
+    Loop loop("test");
+    int batches = 0;
+    int handlers = 0;
+    std::function<void()> spin = [&] {
+        ++handlers;
+        loop.post(spin);
+    };
+    std::function<void()> batch = [&] {
+        if (++batches > 3 && loop.is_saturated()) return loop.stop();
+        loop.post_batched(batch);
+    };
+    loop.post(spin);
+    loop.post(batch);
+    loop.run();
+    EXPECT_GT(handlers, 2 * batches);
+}
+
+TEST(LoadMeter, SaturationMeansLessThanATenthOfIdleTime) {
+    SteadyTime now;
+    LoadMeter meter(now);
+    for (const int idle_percent : {50, 2, 15, 5, 100}) {
+        for (int i = 0; i < 50; ++i) {
+            meter.begin_idle(now += Millis(100 - idle_percent));
+            meter.end_idle(now += Millis(idle_percent));
+        }
+        EXPECT_EQ(meter.is_saturated(now), idle_percent < 10) << idle_percent;
+    }
 }
 
 // One queue for all: what the loop posts to itself does not overtake what others posted before.
