@@ -15,6 +15,7 @@
 
 #include "base/account.h"
 #include "base/file.h"
+#include "base/memory.h"
 
 namespace base {
 namespace {
@@ -41,13 +42,20 @@ void collapse_heap_and_code() {
     constexpr double kBusyCores = 0.1;
     constexpr double kOwnShare = 0.02;
     pthread_setname_np(pthread_self(), "huge-pages");
+    std::size_t heap_then = 0;
     for (double before = 0;;) {
         std::this_thread::sleep_for(std::chrono::seconds(1));
         const double used = static_cast<double>(std::clock()) / CLOCKS_PER_SEC;
         const double own = std::chrono::duration<double>(thread_cpu_time()).count();
         // Starting up takes less than a CPU-second, and does not count as load.
-        if (used - before >= kBusyCores && own < (used - 1) * kOwnShare) collapse_heap_and_code();
+        const bool may_run = used - before >= kBusyCores && own < (used - 1) * kOwnShare;
         before = used;
+        // A pass reads the whole page map, and finds little unless the heap has grown.
+        const std::size_t heap = may_run ? anonymous_memory_bytes() : heap_then;
+        heap_then = std::min(heap_then, heap);
+        if (heap <= heap_then + heap_then / 16) continue;
+        collapse_heap_and_code();
+        heap_then = anonymous_memory_bytes();
     }
 }
 

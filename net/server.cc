@@ -524,9 +524,13 @@ void Server::Impl::tick() {
         reloaded = now;
         tls->reload_if_changed();
     }
-    for (auto it = connections.begin(); it != connections.end();) {
-        auto connection = *it++;  // a tick may end it and take it off the list, but no other
-        connection->tick(now);
+    // Many connections take turns, and each is checked at least at every fourth tick.
+    constexpr std::size_t kChecksPerTick = 2000;
+    const std::size_t all = connections.size();
+    for (auto left = std::max(std::min(all, kChecksPerTick), (all + 3) / 4); left > 0; --left) {
+        const auto connection = connections.front();
+        connections.splice(connections.end(), connections, connections.begin());
+        connection->tick(now);  // it may end this connection, but no other
     }
 }
 

@@ -342,8 +342,11 @@ void H2Exchange::submit(int status, const Headers& headers, std::optional<std::s
             (name != "content-length" || !length))
             fields.push_back(h2_field(name, value));
     if (length) fields.push_back(h2_field("content-length", size));
-    if (!is_grpc() && !headers.has("date"))
+    if (!is_grpc() && !headers.has("date")) {
         fields.push_back(h2_field("date", connection_->core().date()));
+        // Past dates would fill the HPACK table of every connection.
+        fields.back().flags |= NGHTTP2_NV_FLAG_NO_INDEX;
+    }
     protocol_->submit_response(this, fields, body);
 }
 

@@ -176,12 +176,11 @@ base::Status TlsSession::feed(std::string_view bytes, std::string_view* plain, s
     for (std::size_t used = 0;;) {
         room.resize(std::max(room.size(), used + SSL3_RT_MAX_PLAIN_LENGTH));
         const int n = SSL_read(ssl_, room.data() + used, SSL3_RT_MAX_PLAIN_LENGTH);
-        if (n > 0) {
-            used += static_cast<std::size_t>(n);
-            continue;
-        }
+        used += static_cast<std::size_t>(std::max(n, 0));
+        // Without input, another call would only allocate a record buffer.
+        if (n > 0 && (!in_.empty() || SSL_has_pending(ssl_) == 1)) continue;
         *plain = std::string_view(room).substr(0, used);
-        const int why = SSL_get_error(ssl_, n);
+        const int why = n > 0 ? SSL_ERROR_WANT_READ : SSL_get_error(ssl_, n);
         out_ = nullptr;
         if (why == SSL_ERROR_WANT_READ || why == SSL_ERROR_WANT_WRITE) return {};
         if (why == SSL_ERROR_ZERO_RETURN) {
