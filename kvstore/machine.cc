@@ -490,6 +490,25 @@ void Machine::measure_use() {
         });
 }
 
+void Machine::trim_memtable() {
+    constexpr std::int64_t kPeriodMs = 1000;
+    constexpr std::int64_t kLargeDatabaseBytes = 128 << 20;
+    if (now_ms() < trims_from_ms_ || busy_ || !has_space_) return;
+    trims_from_ms_ = now_ms() + kPeriodMs;
+    const std::uint64_t quarter = options_.database.write_buffer_bytes / 4;
+    const std::uint64_t before = std::exchange(memtable_bytes_, db_->memtable_bytes());
+    const bool is_slow = memtable_bytes_ > before && memtable_bytes_ - before < quarter;
+    if (!is_slow || memtable_bytes_ < quarter || memtable_bytes_ > 3 * quarter ||
+        db_->approximate_size() >= kLargeDatabaseBytes)
+        return;
+    trims_from_ms_ = INT64_MAX;
+    sync([this, alive = std::weak_ptr(alive_)](base::Result<raft::Position>) {
+        if (alive.expired()) return;
+        trims_from_ms_ = now_ms() + kPeriodMs;
+        memtable_bytes_ = db_->memtable_bytes();
+    });
+}
+
 std::uint64_t Machine::snapshot_bytes() const {
     return static_cast<std::uint64_t>(db_->approximate_size());
 }

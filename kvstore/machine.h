@@ -106,6 +106,10 @@ class Machine final : public StateMachine {
     // Once a compaction is through, and after a defragmentation: measures that off the loop, unless
     // it did so a moment ago. It takes a fiftieth of the time at most.
     void measure_use();
+    // Call at least once a second. A full-size memtable repays its memory only under fast writes,
+    // or in a large database, whose compactions are costly. Otherwise, this has it flushed in the
+    // background at a quarter of that size.
+    void trim_memtable();
     // The store as it stands, to be read on one other thread, or later.
     std::shared_ptr<const StoreView> view() const;
 
@@ -178,6 +182,8 @@ class Machine final : public StateMachine {
     LiveSize live_size_;
     std::int64_t measures_from_ms_ = 0;  // not before
     bool measures_ = false;
+    std::int64_t trims_from_ms_ = 0;
+    std::uint64_t memtable_bytes_ = 0;  // when trim_memtable() last looked
     bool busy_ = false;
     std::chrono::milliseconds pause_{0};                          // what has_room() found
     std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // what comes back later checks it

@@ -319,6 +319,7 @@ void Node::tick() {
     if (machine_.hub().behind() > 0) pump();
     used_bytes_ = options_.quota_bytes > 0 ? machine_.database().approximate_size() : 0;
     auto_compact();
+    machine_.trim_memtable();
     // A compaction that another member was asked for is this one's, too.
     if (machine_.store().scrubbing() && !scrubs_later_) scrub();
     for (auto& ask : std::exchange(ask_again_, {}))

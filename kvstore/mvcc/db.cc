@@ -223,6 +223,10 @@ std::unique_ptr<Cursor> Database::snapshot_cursor() const {
     return std::make_unique<LevelCursor>(*this, snapshot(), true);
 }
 
+std::uint64_t Database::memtable_bytes() const {
+    return level_->memory();
+}
+
 Rests Database::rests() const {
     return {[level = level_, then = level_->writes.load()]() mutable {
                 return level->written_since(&then);

@@ -131,6 +131,8 @@ class Database {
     // What waits for a full disk waits no more, on whichever thread, and this is only to be closed.
     void lose_patience() const;
 
+    // Bytes in the memtables.
+    std::uint64_t memtable_bytes() const;
     // Bytes on disk, about.
     std::int64_t approximate_size() const;
     // So many would be left by a defragmentation: walks through all that can be read, and makes

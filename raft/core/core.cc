@@ -207,7 +207,8 @@ void Core::maybe_repaired() {
 void Core::applied(Index index) {
     CHECK(index <= emitted_ && index >= applied_);
     applied_ = index;
-    log_.evict(applied_, options_.cache_bytes);
+    // Applied entries are kept for followers, and a single member has none.
+    log_.evict(applied_, options_.cache_bytes / (config().peers.size() > 1 ? 1 : 8));
 }
 
 void Core::compact(Index index) {

@@ -40,7 +40,7 @@ class MachineAside : public testing::Test, public WatchSink {
         options.directory = root_;
         options.database.slice_bytes = 100;
         options.database.write_buffer_bytes = 64 << 10;
-        options.now_ms = [] { return 0; };
+        options.now_ms = [this] { return now_ms_; };
         options.in_background = [this](Lane, auto work, auto then) {
             work_ = std::move(work);
             then_ = std::move(then);
@@ -79,9 +79,29 @@ class MachineAside : public testing::Test, public WatchSink {
     std::unique_ptr<Machine> machine_;
     base::UniqueFunction<void()> work_, then_;
     std::uint64_t index_ = 0;
+    std::int64_t now_ms_ = 0;
     std::int64_t deleted_ = 0;
     std::map<std::int64_t, std::size_t> seen_;
 };
+
+TEST_F(MachineAside, OnlyASlowlyFilledMemtableIsFlushedEarly) {
+    const auto flushes_after = [this](std::size_t bytes) {
+        machine_->database().put("filler", std::string(bytes, 'x'));
+        machine_->database().commit();
+        now_ms_ += 1000;
+        machine_->trim_memtable();
+        if (!work_) return false;
+        std::exchange(work_, nullptr)();
+        then_();
+        return true;
+    };
+    open();
+    EXPECT_FALSE(flushes_after(7'000));
+    EXPECT_TRUE(flushes_after(7'000));
+    EXPECT_LT(machine_->database().memtable_bytes(), 7'000U);
+    EXPECT_FALSE(flushes_after(18'000));
+    EXPECT_FALSE(flushes_after(18'000));
+}
 
 TEST_F(MachineAside, WhoWatchedItsKeysIsToldOfIt) {
     watch(1, "a15", "a16");
