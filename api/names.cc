@@ -167,6 +167,7 @@ std::string bad_label_value(std::string_view s) {
 
 std::string bad_path_segment(std::string_view s) {
     if (s == "." || s == "..") return fmt::format("may not be '{}'", s);
+    if (s.find('/') == s.npos && s.find('%') == s.npos) return {};
     Faults faults;
     for (const char c : {'/', '%'})
         faults.add(s.find(c) != std::string_view::npos, fmt::format("may not contain '{}'", c));

@@ -4,6 +4,7 @@
 
 #include "api/codec/wire.h"
 #include "api/proto/core_v1_reference.pb.h"
+#include "base/bytes.h"
 
 namespace api {
 
@@ -19,10 +20,12 @@ std::string text(const Descriptor& type, std::string_view message, const char* n
 }
 
 // The types of what is not set have no say: only fields that are there are walked.
-void collect(const Descriptor& type, std::string_view message, References* out) {
+void collect(const Descriptor& type, std::string_view message, std::string_view wanted,
+             References* out) {
     std::string_view rest = message;
     for (wire::Field field; wire::take_field(&rest, &field);) {
-        const auto* f = field.is_delimited ? type.FindFieldByNumber(field.number) : nullptr;
+        if (!field.is_delimited || !base::contains(field.bytes, wanted)) continue;
+        const auto* f = type.FindFieldByNumber(field.number);
         if (f == nullptr) continue;
         const std::string_view name = f->name();
         // SecretVolumeSource and the two of Azure Files name theirs as text.
@@ -36,7 +39,7 @@ void collect(const Descriptor& type, std::string_view message, References* out) 
             out->secrets.emplace(text(*part, field.bytes, "namespace"),
                                  text(*part, field.bytes, "name"));
         } else if (part != core::LocalObjectReference::descriptor()) {
-            collect(*part, field.bytes, out);
+            collect(*part, field.bytes, wanted, out);
         } else if (type.name().starts_with("ConfigMap")) {
             // ConfigMapKeySelector, ConfigMapProjection …; all others are to secrets.
             out->config_maps.insert(text(*part, field.bytes, "name"));
@@ -48,9 +51,9 @@ void collect(const Descriptor& type, std::string_view message, References* out) 
 
 }  // namespace
 
-References references_of(const Descriptor& type, std::string_view spec) {
+References references_of(const Descriptor& type, std::string_view spec, std::string_view name) {
     References out;
-    collect(type, spec, &out);
+    collect(type, spec, name, &out);
     return out;
 }
 

@@ -18,7 +18,9 @@ struct References {
 // Of a PodSpec or a PersistentVolumeSpec: what the kubelet needs to read. The Secrets of a CSI
 // controller are left out, because they give access to every volume of the storage system.
 References references_of(const Message& spec);
-// The same for a serialized one, which is not decoded.
-References references_of(const google::protobuf::Descriptor& type, std::string_view spec);
+// The same for a serialized one, which is not decoded. With a `name`, it is faster and may leave
+// out the references to other names.
+References references_of(const google::protobuf::Descriptor& type, std::string_view spec,
+                         std::string_view name = {});
 
 }  // namespace api

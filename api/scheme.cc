@@ -4,6 +4,7 @@
 #include <google/protobuf/message.h>
 
 #include <algorithm>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <map>
 
 #include "api/codec/types.h"
@@ -13,8 +14,7 @@ namespace api {
 namespace {
 
 struct Index {
-    std::map<std::tuple<std::string_view, std::string_view, std::string_view>, const ResourceInfo*>
-        by_plural;
+    boost::unordered_flat_map<std::array<std::string_view, 3>, const ResourceInfo*> by_plural;
     std::map<std::pair<std::string, std::string_view>, const ResourceInfo*> by_kind;
     std::map<std::string_view, const ResourceInfo*> by_message;
 

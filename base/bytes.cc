@@ -106,4 +106,9 @@ std::string hex_encode(std::string_view bytes) {
     return out;
 }
 
+bool contains(std::string_view text, std::string_view part) {
+    if (part.empty() || part.size() > text.size()) return part.empty();
+    return ::memmem(text.data(), text.size(), part.data(), part.size()) != nullptr;
+}
+
 }  // namespace base

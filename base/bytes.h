@@ -54,4 +54,7 @@ Result<std::string> base64url_decode(std::string_view text);
 // Lower case.
 std::string hex_encode(std::string_view bytes);
 
+// Faster than find() where the first letter of `part` is frequent, and never quadratic.
+bool contains(std::string_view text, std::string_view part);
+
 }  // namespace base

@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/unordered/unordered_flat_set.hpp>
 #include <string>
-#include <unordered_set>
 
 #include "api/codec/reader.h"
 
@@ -30,7 +30,7 @@ class Search {
 
   private:
     void object() {
-        std::unordered_set<std::string> seen;
+        boost::unordered_flat_set<std::string> seen;
         std::string key;
         bool first = true;
         in_.enter();

@@ -3,12 +3,14 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <bit>
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
 
 #include "api/codec/json.h"
 #include "api/codec/quote.h"
+#include "base/bytes.h"
 
 namespace api::codec {
 namespace {
@@ -47,6 +49,24 @@ constexpr std::array<bool, 256> kSpecial = [] {
         out[i] = i < 0x20 || i >= 0x80 || i == '"' || i == '\\';
     return out;
 }();
+
+// The position of the first special byte from `at` on, or one that is not in `text`.
+std::size_t skip_plain(std::string_view text, std::size_t at) {
+    constexpr std::uint64_t kEach = 0x0101010101010101;
+    for (; at + 8 <= text.size(); at += 8) {
+        const auto word = base::load_le<std::uint64_t>(text.data() + at);
+        // A subtraction sets the top bit of a byte that is too small. Its borrow can only affect
+        // later bytes.
+        const std::uint64_t special =
+            (word | (word - kEach * 0x20) | ((word ^ kEach * '"') - kEach) |
+             ((word ^ kEach * '\\') - kEach)) &
+            kEach * 0x80;
+        if (special != 0) return at + std::countr_zero(special) / 8;
+    }
+    while (at < text.size() && !kSpecial[static_cast<unsigned char>(text[at])])
+        ++at;
+    return at;
+}
 
 }  // namespace
 
@@ -104,11 +124,9 @@ void append_json_string(std::string* out, std::string_view text) {
     out->push_back('"');
     std::size_t run = 0;
     for (std::size_t i = 0; i < text.size();) {
+        i = skip_plain(text, i);
+        if (i == text.size()) break;
         const auto c = static_cast<unsigned char>(text[i]);
-        if (!kSpecial[c]) {
-            ++i;
-            continue;
-        }
         if (c >= 0x80) {
             if (const std::size_t n = utf8_length(text.substr(i)); n > 0) {
                 i += n;
@@ -235,8 +253,7 @@ bool Reader::scan_string(std::string_view* raw, bool* plain) {
     const std::size_t start = ++at_;
     *plain = true;
     for (;;) {
-        while (at_ < text_.size() && !kSpecial[static_cast<unsigned char>(text_[at_])])
-            ++at_;
+        at_ = skip_plain(text_, at_);
         if (at_ >= text_.size()) return fail("unexpected end of JSON input");
         const char c = text_[at_];
         if (c == '"') break;
@@ -261,6 +278,11 @@ bool Reader::unescape(std::string_view raw, std::string* out) {
     };
     for (std::size_t i = 0; i < raw.size();) {
         const char c = raw[i];
+        if (!kSpecial[static_cast<unsigned char>(c)]) {
+            out->push_back(c);
+            ++i;
+            continue;
+        }
         if (c != '\\') {
             const std::size_t n = utf8_length(raw.substr(i));
             out->append(n > 0 ? raw.substr(i, n) : kReplacement);

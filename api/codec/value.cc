@@ -44,6 +44,7 @@ class Builder {
     bool value(json::value* out) {
         switch (reader_.peek()) {
             case codec::Reader::Kind::kNull:
+                *out = nullptr;
                 return reader_.take_null();
             case codec::Reader::Kind::kBool: {
                 bool b = false;
@@ -59,9 +60,8 @@ class Builder {
                 return false;
             }
             case codec::Reader::Kind::kString: {
-                std::string text;
-                if (!reader_.take_string(&text)) return false;
-                *out = json::string(text);
+                if (!reader_.take_string(&text_)) return false;
+                out->emplace_string() = text_;
                 return true;
             }
             case codec::Reader::Kind::kArray:
@@ -75,24 +75,22 @@ class Builder {
     bool array(json::array* out) {
         if (!reader_.enter()) return false;
         for (bool first = true; reader_.next_element(&first);) {
-            json::value item;
-            if (!value(&item)) return false;
-            out->push_back(std::move(item));
+            if (!value(&out->emplace_back(nullptr))) return false;
         }
         return !reader_.failed();
     }
     bool object(json::object* out) {
         if (!reader_.enter()) return false;
-        std::string key;
-        for (bool first = true; reader_.next_key(&key, &first);) {
-            json::value item;
-            if (!value(&item)) return false;
-            out->insert_or_assign(key, std::move(item));
+        for (bool first = true; reader_.next_key(&text_, &first);) {
+            // Left to itself, it would grow at 1, 2, 3, 4 and 6 members.
+            if (out->size() == 1) out->reserve(6);
+            if (!value(&(*out)[text_])) return false;
         }
         return !reader_.failed();
     }
 
     codec::Reader reader_;
+    std::string text_;  // the latest key or string
     std::string why_;
 };
 

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 
+#include "api/codec/types.h"
 #include "base/bytes.h"
 
 namespace api::wire {
@@ -65,13 +66,35 @@ void visit_path(std::string_view message, std::span<const int> path, const Visit
             visit_path(field.bytes, path.subspan(1), visit);
 }
 
+// What a length-delimited field must contain.
+struct Content {
+    bool is_free = true;                  // a string, or an unknown field
+    const Descriptor* message = nullptr;  // null otherwise: a number, which is never delimited
+};
+
+// By field number. Descriptors take several times as long to look a field up.
+const std::vector<Content>& contents_of(const Descriptor& type) {
+    static codec::PerType<std::vector<Content>> known;
+    return known.get(&type, [](const Descriptor* d) {
+        auto out = std::make_unique<std::vector<Content>>();
+        for (int i = 0; i < d->field_count(); ++i) {
+            const FieldDescriptor& f = *d->field(i);
+            if (f.cpp_type() == FieldDescriptor::CPPTYPE_STRING) continue;
+            out->resize(std::max<std::size_t>(out->size(), f.number() + 1));
+            (*out)[f.number()] = {false, f.message_type()};
+        }
+        return out;
+    });
+}
+
 bool is_well_formed_within(const Descriptor& type, std::string_view message, int depth) {
     if (depth == 0) return false;
+    const auto& contents = contents_of(type);
     for (Field field; !message.empty();) {
         if (!next_field(&message, &field)) return false;
-        const auto* known = field.is_delimited ? type.FindFieldByNumber(field.number) : nullptr;
-        if (known == nullptr || known->cpp_type() == FieldDescriptor::CPPTYPE_STRING) continue;
-        const Descriptor* inner = known->message_type();
+        if (!field.is_delimited || field.number >= std::ssize(contents)) continue;
+        const auto [is_free, inner] = contents[field.number];
+        if (is_free) continue;
         if (inner == nullptr || !is_well_formed_within(*inner, field.bytes, depth - 1))
             return false;
     }

@@ -5,9 +5,9 @@
 
 #include <algorithm>
 #include <boost/json.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <optional>
 #include <set>
-#include <unordered_map>
 #include <utility>
 
 #include "api/codec/json.h"
@@ -94,19 +94,21 @@ bool is_deletion(const json::value& v) {
 
 // What a patch says where there is nothing to merge with: neither directives nor nulls, nor list
 // elements that are a directive.
-json::value plain(const json::value& v) {
-    if (const auto* object = v.if_object()) {
-        json::object out;
-        for (const auto& [key, item] : *object)
-            if (!is_directive(key) && !item.is_null() && !is_deletion(item))
-                out.insert_or_assign(key, plain(item));
-        return out;
-    }
-    if (const auto* array = v.if_array()) {
-        json::array out;
-        for (const auto& item : *array)
-            if (!has_directive(item)) out.push_back(plain(item));
-        return out;
+json::value plain(json::value v) {
+    if (auto* object = v.if_object()) {
+        const auto is_dropped = [](const json::key_value_pair& member) {
+            return is_directive(member.key()) || member.value().is_null() ||
+                   is_deletion(member.value());
+        };
+        if (std::ranges::any_of(*object, is_dropped))
+            for (auto& member : std::exchange(*object, json::object()))
+                if (!is_dropped(member)) object->emplace(member.key(), std::move(member.value()));
+        for (auto& member : *object)
+            if (member.value().is_structured()) member.value() = plain(std::move(member.value()));
+    } else if (auto* array = v.if_array(); array != nullptr && !array->empty()) {
+        array->erase(std::remove_if(array->begin(), array->end(), has_directive), array->end());
+        for (auto& item : *array)
+            item = plain(std::move(item));
     }
     return v;
 }
@@ -144,7 +146,7 @@ class Positions {
 
   private:
     std::string_view merge_key_;
-    std::unordered_map<std::string, std::size_t> places_;
+    boost::unordered_flat_map<std::string, std::size_t> places_;
 };
 
 // The list in the order that a patch asks for (`wanted`): its elements in that order; those that
@@ -170,6 +172,7 @@ json::array ordered(json::array list, const json::array& wanted, const Positions
     std::stable_sort(patched.begin(), patched.end(), by_rank);
     std::stable_sort(kept.begin(), kept.end(), by_rank);
     json::array out;
+    out.reserve(list.size());
     std::size_t i = 0;
     std::size_t j = 0;
     while (i < kept.size() || j < patched.size()) {
@@ -191,8 +194,8 @@ class StrategicMerger {
     static base::Status delete_from_list(json::object* original, std::string_view key,
                                          const json::value& doomed);
     base::Status apply_order(json::object* original, json::object* patch, const Schema& schema);
-    base::Status merge_field(json::object* original, std::string_view key,
-                             const json::value& change, const Schema& schema);
+    base::Status merge_field(json::object* original, std::string_view key, json::value change,
+                             const Schema& schema);
     base::Result<json::array> merge_list(json::array original, const json::array& patch,
                                          const FieldSchema& field);
     base::Result<json::array> merge_elements(json::array original, const json::array& patch,
@@ -295,19 +298,20 @@ base::Result<json::object> StrategicMerger::merge(json::object original, json::o
     }
     TRY_VOID(retain_keys(&original, &patch));
     TRY_VOID(apply_order(&original, &patch, schema));
-    for (const auto& [key, change] : patch) {
-        const std::string_view name = key;
+    for (auto& member : patch) {
+        const std::string_view name = member.key();
+        json::value& change = member.value();
         if (name.starts_with(kDeleteFrom)) {
             TRY_VOID(delete_from_list(&original, name.substr(kDeleteFrom.size()), change));
             continue;
         }
-        TRY_VOID(merge_field(&original, name, change, schema));
+        TRY_VOID(merge_field(&original, name, std::move(change), schema));
     }
     return original;
 }
 
 base::Status StrategicMerger::merge_field(json::object* original, std::string_view key,
-                                          const json::value& change, const Schema& schema) {
+                                          json::value change, const Schema& schema) {
     if (change.is_null()) {
         original->erase(key);
         return {};
@@ -319,20 +323,20 @@ base::Status StrategicMerger::merge_field(json::object* original, std::string_vi
         if (is_deletion(change))
             original->erase(key);
         else
-            original->insert_or_assign(key, plain(change));
+            original->insert_or_assign(key, plain(std::move(change)));
         return {};
     }
     TRY(const FieldSchema field, look_up(schema, key));
     if (objects && !field.replace) {
         TRY(json::object merged,
-            merge(std::move(before->get_object()), change.get_object(), field.value));
+            merge(std::move(before->get_object()), std::move(change.get_object()), field.value));
         *before = std::move(merged);
     } else if (arrays && field.merge) {
         TRY(json::array merged,
             merge_list(std::move(before->get_array()), change.get_array(), field));
         *before = std::move(merged);
     } else {
-        *before = objects ? change : plain(change);
+        *before = objects ? std::move(change) : plain(std::move(change));
     }
     return {};
 }
@@ -412,8 +416,7 @@ base::Result<json::array> StrategicMerger::merge_elements(json::array original,
 
 }  // namespace
 
-base::Result<json::value> strategic_merge_patch(const json::value& document,
-                                                const json::value& patch,
+base::Result<json::value> strategic_merge_patch(json::value document, const json::value& patch,
                                                 const google::protobuf::Descriptor* type) {
     if (!patch.is_object())
         return bad_request(
@@ -421,7 +424,8 @@ base::Result<json::value> strategic_merge_patch(const json::value& document,
                         patch.is_array()    ? "array"
                         : patch.is_string() ? "string"
                                             : "value"));
-    json::object original = document.is_object() ? document.get_object() : json::object();
+    json::object original =
+        document.is_object() ? std::move(document.get_object()) : json::object();
     TRY(json::object merged, StrategicMerger().merge(std::move(original), patch.get_object(),
                                                      Schema{&codec::type_info(type)}));
     return json::value(std::move(merged));

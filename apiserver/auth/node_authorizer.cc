@@ -50,8 +50,7 @@ api::References references_naming(const Cached& pod, const std::string& name) {
     static constexpr int kSpec[] = {core::Pod::kSpecFieldNumber};
     std::string buffer;
     const std::string_view spec = api::wire::find(pod.wire(&buffer), kSpec).value_or("");
-    if (spec.find(name) == std::string_view::npos) return {};
-    return api::references_of(*core::PodSpec::descriptor(), spec);
+    return api::references_of(*core::PodSpec::descriptor(), spec, name);
 }
 
 // The claim behind a volume of a pod; "" for volumes without one.
@@ -101,13 +100,17 @@ std::optional<std::string> node_of(const User& user) {
 bool NodeAuthorizer::any_pod(const std::string& node, std::string_view namespace_name,
                              const std::function<bool(const Cached&)>& matches) const {
     const auto& pods = api::resource_of<core::Pod>();
-    bool found = false;
+    std::vector<const Cached*> all;
     caches_.of(pods).for_each_on_node(node, pods.storage_key(namespace_name, ""),
                                       [&](const CachedPtr& pod) {
-                                          found = matches(*pod) && !is_mirror(*pod);
-                                          return !found;
+                                          all.push_back(pod.get());
+                                          return true;
                                       });
-    return found;
+    // A kubelet mostly reads for the pod that it is starting, which is the last one to have
+    // changed.
+    std::ranges::sort(all, std::greater(), &Cached::revision);
+    return std::ranges::any_of(
+        all, [&](const Cached* pod) { return matches(*pod) && !is_mirror(*pod); });
 }
 
 // The volume that is bound to what a pod mounts; null when there is none.

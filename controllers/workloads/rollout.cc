@@ -117,12 +117,23 @@ void sort_by_age(ReplicaSets* sets) {
     });
 }
 
+static bool same_template(const api::core::PodTemplateSpec& a,
+                          const api::core::PodTemplateSpec& b) {
+    if (!api::same(a.spec(), b.spec())) return template_bytes(a) == template_bytes(b);
+    // Equal specs need no normalizing, which would be most of the cost of a sync.
+    const auto metadata_bytes = [](const api::core::PodTemplateSpec& whole) {
+        api::core::PodTemplateSpec part;
+        *part.mutable_metadata() = whole.metadata();
+        return template_bytes(part);
+    };
+    return metadata_bytes(a) == metadata_bytes(b);
+}
+
 ReplicaSetPtr find_new(const Deployment& d, const ReplicaSets& sets) {
-    const std::string want = template_bytes(d.spec().template_());
     ReplicaSets by_age = sets;
     sort_by_age(&by_age);
     for (const auto& rs : by_age)
-        if (template_bytes(rs->spec().template_()) == want) return rs;
+        if (same_template(d.spec().template_(), rs->spec().template_())) return rs;
     return nullptr;
 }
 

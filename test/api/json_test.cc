@@ -449,6 +449,26 @@ TEST(Envelope, WatchFrames) {
     EXPECT_FALSE(api::take_watch_frame(&in, &got).has_value());
 }
 
+// Strings are scanned eight bytes at a time.
+TEST(Json, EveryByteIsHandledAtEveryPositionInAString) {
+    for (int byte = 0; byte < 256; ++byte)
+        for (std::size_t at = 0; at < 18; ++at) {
+            std::string text(18, '!');
+            text[at] = static_cast<char>(byte);
+            const bool needs_escape = byte < 0x20 || byte == '"' || byte == '\\';
+            ASSERT_EQ(api::parse_json('"' + text + '"').has_value(), !needs_escape) << byte;
+            const std::string json = api::json_text(boost::json::string(text));
+            if (byte >= 0x80) text.replace(at, 1, "\uFFFD");
+            ASSERT_EQ(boost::json::parse(json).as_string(), text);
+            ASSERT_EQ(api::parse_json(json).value().as_string(), text);
+        }
+}
+
+TEST(Json, TheLastOfEqualKeysReplacesTheOthers) {
+    const auto value = api::parse_json(R"({"a":{"x":1},"b":[1],"a":{"y":2},"b":null})");
+    EXPECT_EQ(api::json_text(value.value()), R"({"a":{"y":2},"b":null})");
+}
+
 }  // namespace
 TEST(JsonValue, NumbersAreExact) {
     // Each has all the digits that a double has.
