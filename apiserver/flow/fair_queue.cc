@@ -16,6 +16,8 @@ FairQueue::NodePtr FairQueue::Node::child(std::string name) {
     auto made = std::make_shared<Node>();
     made->parent_ = this;
     children_.emplace(std::move(name), made);
+    for (Node* node = this; node != nullptr; node = node->parent_)
+        ++node->descendants_;
     return made;
 }
 
@@ -32,7 +34,7 @@ void FairQueue::Node::push(std::uint64_t order, Work work) {
         Node& parent = *node->parent_;
         was_ready = parent.has_work();
         node->virtual_time_ = std::max(node->virtual_time_, parent.clock_);
-        node->place_ = parent.ready_.emplace(node->virtual_time_, node);
+        parent.ready_.insert(*node);
     }
 }
 
@@ -49,34 +51,35 @@ void FairQueue::Node::charge(std::chrono::nanoseconds used) {
         if (parent.parent_ == nullptr)
             node->virtual_time_ =
                 std::min(node->virtual_time_, parent.clock_ + kMaxLevelDebtSeconds / node->weight_);
-        if (!node->has_work()) continue;
-        auto entry = parent.ready_.extract(node->place_);
-        entry.key() = node->virtual_time_;
-        node->place_ = parent.ready_.insert(std::move(entry));
+        if (!node->has_work() || parent.ready_.size() == 1) continue;
+        parent.ready_.erase(parent.ready_.iterator_to(*node));
+        parent.ready_.insert(*node);
     }
 }
 
-void FairQueue::Node::prune() {
-    erase_if(children_, [](const auto& entry) {
+std::size_t FairQueue::Node::prune() {
+    descendants_ = 0;
+    erase_if(children_, [this](const auto& entry) {
         Node& node = *entry.second;
-        node.prune();
+        descendants_ += node.prune();
         return entry.second.use_count() == 1 && node.children_.empty() && !node.has_work();
     });
+    return descendants_ += children_.size();
 }
 
 FairQueue::Work FairQueue::pop() {
     CHECK(!empty());
     Node* node = &root_;
     while (node->work_.empty()) {
-        const auto [virtual_time, first] = *node->ready_.begin();
-        node->clock_ = std::max(node->clock_, virtual_time);
-        node = first;
+        Node& first = *node->ready_.begin();
+        node->clock_ = std::max(node->clock_, first.virtual_time_);
+        node = &first;
     }
     node->newest_is_next_ = node->alternates_ && !node->newest_is_next_;
     auto entry = node->work_.extract(node->newest_is_next_ ? std::prev(node->work_.end())
                                                            : node->work_.begin());
     for (; node->parent_ != nullptr && !node->has_work(); node = node->parent_)
-        node->parent_->ready_.erase(node->place_);
+        node->parent_->ready_.erase(node->parent_->ready_.iterator_to(*node));
     return std::move(entry.mapped());
 }
 

@@ -4,6 +4,7 @@
 // used the least time for its weight goes first. Time is charged after the work has run, so no cost
 // needs to be estimated. Pure.
 
+#include <boost/intrusive/set.hpp>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <chrono>
 #include <cstdint>
@@ -22,7 +23,7 @@ class FairQueue {
     // Keeps a node and its ancestors from being pruned. The queue must outlive its use.
     using NodePtr = std::shared_ptr<Node>;
 
-    class Node {
+    class Node : public boost::intrusive::set_base_hook<> {
       public:
         // Creates it at the first call, with weight 1. A node has either children or work.
         NodePtr child(std::string name);
@@ -38,7 +39,11 @@ class FairQueue {
       private:
         friend class FairQueue;
         bool has_work() const { return !work_.empty() || !ready_.empty(); }
-        void prune();
+        // Returns the number of descendants that remain.
+        std::size_t prune();
+        friend bool operator<(const Node& a, const Node& b) {
+            return a.virtual_time_ < b.virtual_time_;
+        }
 
         Node* parent_ = nullptr;
         double weight_ = 1;
@@ -48,8 +53,8 @@ class FairQueue {
         double clock_ = 0;
         boost::unordered_flat_map<std::string, NodePtr> children_;
         // The children that have work, by virtual time.
-        std::multimap<double, Node*> ready_;
-        std::multimap<double, Node*>::iterator place_;  // in the parent's ready_, if has_work()
+        boost::intrusive::multiset<Node> ready_;
+        std::size_t descendants_ = 0;
         std::multimap<std::uint64_t, Work> work_;
         bool alternates_ = false;
         bool newest_is_next_ = false;
@@ -59,11 +64,15 @@ class FairQueue {
     bool empty() const { return !root_.has_work(); }
     // CHECKs that there is work.
     Work pop();
-    // Forgets the nodes that have no work and that nobody holds.
-    void prune() { root_.prune(); }
+    // Forgets the nodes that have no work and that nobody holds, if the tree has doubled since it
+    // last did. So the flows of a steady cluster keep their nodes between heartbeats.
+    void prune() {
+        if (root_.descendants_ > 2 * kept_) kept_ = root_.prune();
+    }
 
   private:
     Node root_;
+    std::size_t kept_ = 0;
 };
 
 }  // namespace apiserver::flow

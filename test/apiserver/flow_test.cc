@@ -90,6 +90,19 @@ TEST_F(FairQueueTest, ALeafRunsItsWorkInOrderOrFromBothEnds) {
     }
 }
 
+TEST_F(FairQueueTest, IdleFlowsAreForgottenOnceTheTreeHasDoubled) {
+    const std::vector held{leaf("a", "1"), leaf("a", "2"), leaf("a", "3")};
+    queue_.prune();
+    const std::weak_ptr idle = leaf("a", "idle");
+    queue_.prune();
+    EXPECT_FALSE(idle.expired());
+    for (int i = 0; i < 4; ++i)
+        leaf("b", std::to_string(i));
+    queue_.prune();
+    EXPECT_TRUE(idle.expired());
+    EXPECT_EQ(leaf("a", "1"), held[0]);
+}
+
 class SeatsTest : public testing::Test {
   protected:
     Seats::LevelPtr add_level(const Seats::Limits& limits) {
