@@ -246,10 +246,11 @@ class Meter:
         self.lock = threading.Lock()
 
     def visit(self, pid: int, is_child: bool) -> Iterator[int]:
-        """Yields the resident pages of each process."""
+        """Yields the resident pages of each process. A child runs its parent's program, whose pages count once."""
         process = pathlib.Path(f"/proc/{pid}")
         try:
-            yield int((process / "statm").read_text().split()[1])
+            resident, from_files = map(int, (process / "statm").read_text().split()[1:3])
+            yield resident - from_files if is_child else resident
             child_name = (process / "comm").read_text().strip() + " (child)"
             tasks = list((process / "task").iterdir())
         except OSError:
