@@ -14,7 +14,7 @@ sources = files(
   'admission/service_index.cc', 'admission/service_repair.cc', 'admission/admission_metrics.cc', 'discovery/metrics_page.cc', 'http/request_series.cc',
   'admission/webhook.cc', 'admission/webhook_calls.cc', 'admission/webhooks.cc', 'admission/write.cc', 'audit/log.cc', 'audit/log_file.cc', 'audit/policy.cc',
   'audit/trail.cc', 'auth/authentication.cc', 'auth/authorizer.cc', 'auth/grants.cc', 'auth/impersonation.cc', 'auth/node_authorizer.cc', 'auth/rbac.cc',
-  'auth/service_account_tokens.cc', 'auth/user.cc', 'cache/cached.cc', 'cache/object_cache.cc', 'cache/recent_events.cc', 'cache/stored_object.cc',
+  'auth/service_account_tokens.cc', 'auth/user.cc', 'cache/cached.cc', 'cache/feed.cc', 'cache/object_cache.cc', 'cache/recent_events.cc', 'cache/stored_object.cc',
   'custom/conversion_review.cc', 'custom/converter.cc', 'custom/definitions.cc', 'discovery/discovery.cc', 'discovery/documents.cc', 'discovery/health.cc',
   'discovery/openid.cc', 'discovery/store_probe.cc', 'http/answer.cc', 'http/apply_handler.cc', 'http/context.cc', 'http/negotiate.cc', 'http/pretty.cc',
   'http/read_handlers.cc', 'http/request_info.cc', 'http/scale.cc', 'http/subresources.cc', 'http/watch_handler.cc', 'http/write_handlers.cc',

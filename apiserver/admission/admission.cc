@@ -307,6 +307,7 @@ base::Task<void> Admission::admit_request(AdmittedWrite request, const WriteCont
 }
 
 base::Task<void> Admission::confirm_request(AdmittedWrite request, const WriteContext& context) {
+    if (!is_configured()) co_return base::Status();
     co_return co_await ask_others(std::move(request), context);
 }
 

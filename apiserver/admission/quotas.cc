@@ -246,8 +246,9 @@ base::Task<void> check_name_is_free(Admitting write) {
     CO_TRY_VOID(co_await write.caches().wait_fresh());
     const std::string key =
         write.resource.storage_key(write.write.namespace_name, write.write.name);
-    const CachedPtr found = write.caches().of(write.resource).find(key);
-    if (!found) co_return base::Status();
+    const ObjectCache& cache = write.caches().of(write.resource);
+    const CachedPtr found = cache.find(key);
+    if (!found || !cache.check_loaded()) co_return base::Status();
     co_return name_is_taken(*write.write.asked, api::meta_of(write.subject()), found->object());
 }
 

@@ -76,6 +76,30 @@ std::string digest_of(const api::ResourceInfo& resource, std::string_view messag
 
 }  // namespace
 
+std::string with_resource_version(std::string_view message, std::int64_t revision) {
+    constexpr int kVersion = api::meta::ObjectMeta::kResourceVersionFieldNumber;
+    api::wire::Field stored;
+    CHECK(api::wire::take_field(&message, &stored) && stored.number == kMetadataField);
+    // The resourceVersion goes where an encoder would put it, in place of any that was stored.
+    std::string metadata;
+    metadata.reserve(stored.bytes.size() + 24);
+    bool has_version = false;
+    for (api::wire::Field field;;) {
+        const std::string_view before = stored.bytes;
+        const bool more = api::wire::take_field(&stored.bytes, &field);
+        if ((!more || field.number >= kVersion) && !std::exchange(has_version, true))
+            api::wire::append_field(&metadata, kVersion, std::to_string(revision));
+        if (!more) break;
+        if (field.number != kVersion || !field.is_delimited)
+            metadata.append(before.substr(0, before.size() - stored.bytes.size()));
+    }
+    std::string out;
+    out.reserve(metadata.size() + message.size() + 8);
+    api::wire::append_field(&out, kMetadataField, metadata);
+    out.append(message);
+    return out;
+}
+
 struct Cached::Forms {
     struct Encoded {
         const char* type = nullptr;  // of an event: nearly all watchers see the same
@@ -142,7 +166,9 @@ bool Cached::index_in_place(std::string* bytes, Packer* packer) {
     message_size_ = static_cast<std::uint32_t>(message.size());
     set_digest(digest_of(resource_, message));
     // A dictionary would keep a deleted Secret in memory. Leases change too often to repay it.
-    const bool packs = packer != nullptr && resource_.kind != "Secret" && resource_.kind != "Lease";
+    // Every node lists the Services with a field selector, which would decompress them all.
+    const bool packs = packer != nullptr && resource_.kind != "Secret" &&
+                       resource_.kind != "Lease" && resource_.kind != "Service";
     bytes_ = packs ? packer->pack(std::move(*bytes)) : PackedBytes(std::move(*bytes));
     g_total_saving += bytes_.saving();
     return true;
@@ -343,30 +369,9 @@ net::SharedBytes Cached::json_event(const char* type) const {
 }
 
 std::string Cached::message() const {
-    constexpr int kVersion = api::meta::ObjectMeta::kResourceVersionFieldNumber;
     if (!is_protobuf()) return api::stable_bytes(*object());
     std::string buffer;
-    std::string_view rest = wire(&buffer);
-    api::wire::Field stored;
-    CHECK(api::wire::take_field(&rest, &stored));
-    // The resourceVersion goes where an encoder would put it, in place of any that was stored.
-    std::string metadata;
-    metadata.reserve(stored.bytes.size() + 24);
-    bool has_version = false;
-    for (api::wire::Field field;;) {
-        const std::string_view before = stored.bytes;
-        const bool more = api::wire::take_field(&stored.bytes, &field);
-        if ((!more || field.number >= kVersion) && !std::exchange(has_version, true))
-            api::wire::append_field(&metadata, kVersion, std::to_string(revision_));
-        if (!more) break;
-        if (field.number != kVersion || !field.is_delimited)
-            metadata.append(before.substr(0, before.size() - stored.bytes.size()));
-    }
-    std::string out;
-    out.reserve(metadata.size() + rest.size() + 8);
-    api::wire::append_field(&out, kMetadataField, metadata);
-    out.append(rest);
-    return out;
+    return with_resource_version(wire(&buffer), revision_);
 }
 
 net::SharedBytes Cached::protobuf() const {

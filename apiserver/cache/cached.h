@@ -134,6 +134,9 @@ class Cached {
 };
 using CachedPtr = std::shared_ptr<const Cached>;
 
+// A serialized built-in object, which must begin with its metadata, as of `revision`.
+std::string with_resource_version(std::string_view message, std::int64_t revision);
+
 struct CacheEvent {
     std::int64_t revision = 0;
     CachedPtr object;    // null: deleted

@@ -4,65 +4,15 @@
 
 #include <algorithm>
 
+#include "api/status.h"
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/flow/phase.h"
 #include "base/clock.h"
-#include "base/log.h"
-#include "client/batch.h"
 #include "kvstore/mvcc/record.h"
 #include "schema/conversion/conversion.h"
 #include "schema/custom_resource.h"
 
 namespace apiserver {
-namespace {
-
-constexpr std::string_view kRoot = "/registry/";
-constexpr std::string_view kRootEnd = "/registry0";  // '0' follows '/'
-// What is asked of the store at a time, about: as many objects as the last ones let expect.
-constexpr std::size_t kPageBytes = 8 << 20;
-constexpr std::int64_t kFirstPage = 10;
-constexpr std::int64_t kMostAPage = 500;
-constexpr int kPagesAtOnce = 2;
-// How far back the store is asked what happened before the start, and how long that may take.
-constexpr std::int64_t kRecalled = 20'000;
-constexpr base::Millis kRecallTime{3000};
-constexpr base::Millis kAskProgress{20};
-constexpr base::Millis kRetryMin{50};
-constexpr base::Millis kRetryMax{2000};
-constexpr base::Millis kRetryEncrypted{5000};
-
-// 0 is for subscribers without a topic.
-std::size_t topic_hash(std::string_view topic) {
-    return topic.empty() ? 0 : std::hash<std::string_view>()(topic) | 1;
-}
-
-struct LoadPlan {
-    std::int64_t revision = 0;
-    std::deque<std::string> bounds{std::string(kRoot)};
-};
-
-// Splits /registry/ into pages. A range with a limit still counts all keys up to its end, so
-// without bounds loading would take quadratic time.
-base::Task<LoadPlan> plan_load(kvstore::Client* store) {
-    constexpr std::int64_t kKeysAtOnce = 200 * kMostAPage;
-    LoadPlan out;
-    for (bool more = true; more;) {
-        etcdserverpb::RangeRequest request;
-        request.set_key(out.bounds.back());
-        request.set_range_end(std::string(kRootEnd));
-        request.set_limit(kKeysAtOnce);
-        request.set_keys_only(true);
-        CO_TRY(const auto keys, co_await store->range(std::move(request)));
-        out.revision = keys.header().revision();
-        for (int i = kMostAPage; i < keys.kvs_size(); i += kMostAPage)
-            out.bounds.push_back(keys.kvs(i).key());
-        more = keys.more() && keys.kvs_size() > kMostAPage;
-    }
-    out.bounds.emplace_back(kRootEnd);
-    co_return out;
-}
-
-}  // namespace
 
 CachedPtr ObjectCache::find(std::string_view key) const {
     const auto it = objects().find(key);
@@ -91,7 +41,14 @@ std::size_t ObjectCache::count(std::string_view prefix, std::string_view from) c
         std::distance(objects().lower_bound(std::max(prefix, from)), objects().lower_bound(end)));
 }
 
+base::Status ObjectCache::check_loaded() const {
+    constexpr int kRetryAfterSeconds = 3;
+    if (!content_.is_loading) return {};
+    return api::too_many_requests("storage is (re)initializing", kRetryAfterSeconds);
+}
+
 base::Status ObjectCache::check_decodable(std::string_view key) const {
+    TRY_VOID(check_loaded());
     const auto it = content_.undecodable.lower_bound(key);
     if (it == content_.undecodable.end() ||
         (key.ends_with('/') ? !it->starts_with(key) : *it != key))
@@ -124,13 +81,9 @@ void ObjectCache::unsubscribe(Subscriber* subscriber) {
     subscribers_.erase(subscriber->place_);
 }
 
-std::string_view ObjectCache::namespace_topic(std::string_view key) const {
-    return key.substr(0, key.find('/', resource_.storage_prefix.size() + 1) + 1);
-}
-
 std::size_t ObjectCache::audience(std::string_view key) const {
     std::size_t out = 0;
-    for (const auto topic : std::set{std::string_view(), namespace_topic(key), key}) {
+    for (const auto topic : std::set{std::string_view(), namespace_topic(resource_, key), key}) {
         const std::size_t hash = topic_hash(topic);
         out += static_cast<std::size_t>(std::distance(
             subscribers_.lower_bound({hash, 0}), subscribers_.lower_bound({hash, UINT64_MAX})));
@@ -138,8 +91,7 @@ std::size_t ObjectCache::audience(std::string_view key) const {
     return out;
 }
 
-void ObjectCache::find_subscribers(std::string_view topic, std::vector<Place>* out) const {
-    const std::size_t hash = topic_hash(topic);
+void ObjectCache::find_subscribers(std::size_t hash, std::vector<Place>* out) const {
     for (auto it = subscribers_.lower_bound({hash, 0});
          it != subscribers_.end() && it->first.first == hash; ++it)
         out->push_back(it->first);
@@ -189,7 +141,6 @@ CacheEventPtr ObjectCache::apply(const kvstore::Event& event) {
 
 void ObjectCache::apply(const CacheEventPtr& event) {
     const Cached& shown = event->shown();
-    const std::string_view key = shown.key();
     content_.undecodable.erase(shown.key());
     replace(event->previous, event->object);
     if (stretched_until_ && base::steady_now() > *stretched_until_)
@@ -199,11 +150,9 @@ void ObjectCache::apply(const CacheEventPtr& event) {
 
     // Collected first: a subscriber may leave, or add one that begins after this event.
     std::vector<Place> told;
-    find_subscribers("", &told);
-    const auto prefix = namespace_topic(key);
-    const auto node_before = event->previous ? event->previous->node() : std::string_view();
-    for (const auto topic : {key, prefix, shown.node(), node_before})
-        if (!topic.empty()) find_subscribers(topic, &told);
+    find_subscribers(0, &told);
+    for (const std::size_t topic : topics_of(*event))
+        if (topic != 0) find_subscribers(topic, &told);
     if (told.empty()) return;
     // In the order of subscription, and once, though two topics may be the same.
     if (!std::ranges::is_sorted(told, {}, &Place::second))
@@ -303,154 +252,6 @@ void CacheSet::advance(std::int64_t revision) {
     revision_ = revision;
     while (!waiters_.empty() && waiters_.begin()->first.revision <= revision)
         waiters_.extract(waiters_.begin()).mapped()(true);
-}
-
-base::Awaitable<void> CacheSet::feed() {
-    auto pause = kRetryMin;
-    while (!tasks_.stopping()) {
-        const auto began = base::steady_now();
-        auto ended = co_await load_and_watch();
-        if (tasks_.stopping()) co_return;
-        if (!ended && ended.error().code == base::Code::kUnimplemented) {
-            LOG_ERROR("apiserver", "refusing to start the API server: {}", ended.error().message);
-            if (auto slept = co_await base::sleep_for(kRetryEncrypted); !slept) co_return;
-            continue;
-        }
-        if (!ended)
-            LOG_WARN("apiserver", "the datastore watch ended; reloading the caches: {}",
-                     ended.error().message);
-        if (base::steady_now() - began > kRetryMax) pause = kRetryMin;
-        if (auto slept = co_await base::sleep_for(pause); !slept) co_return;
-        pause = std::min(pause * 2, kRetryMax);
-    }
-}
-
-base::Task<std::int64_t> CacheSet::load() {
-    constexpr std::size_t kManyPages = 20;
-    CO_TRY(auto plan, co_await plan_load(&store_));
-    is_loading_many_ = plan.bounds.size() - 1 > kManyPages;
-    // Several at once, so that the datastore reads the next pages while this loop indexes one.
-    std::vector<base::Task<void>> readers;
-    for (int i = 0; i < kPagesAtOnce; ++i)
-        readers.push_back(load_ranges(&plan.bounds, plan.revision));
-    const auto results = co_await api::run_all(std::move(readers));
-    is_loading_many_ = false;
-    for (const base::Status& result : results)
-        CO_TRY_VOID(result);
-    co_return plan.revision;
-}
-
-base::Task<void> CacheSet::load_ranges(std::deque<std::string>* bounds, std::int64_t at) {
-    etcdserverpb::RangeRequest next;
-    next.set_limit(kFirstPage);
-    next.set_revision(at);
-    for (bool more = false; more || bounds->size() > 1;) {
-        if (tasks_.stopping()) co_return base::cancelled("the cache was stopped");
-        if (!more) {
-            next.set_key(bounds->front());
-            bounds->pop_front();
-            next.set_range_end(bounds->front());
-        }
-        CO_TRY(auto page, co_await store_.range(next));
-        more = page.more();
-        const std::size_t an_object =
-            1 + page.ByteSizeLong() / static_cast<std::size_t>(std::max(page.kvs_size(), 1));
-        next.set_limit(std::clamp<std::int64_t>(static_cast<std::int64_t>(kPageBytes / an_object),
-                                                1, kMostAPage));
-        for (auto& kv : *page.mutable_kvs()) {
-            next.set_key(kv.key() + '\0');
-            auto* cache = cache_of_key(kv.key());
-            if (cache == nullptr) continue;
-            if (is_encrypted(kv.value())) co_return missing_key(kv.key(), kv.value());
-            if (const auto object = Cached::make(cache->resource(), kv.key(), kv.mod_revision(),
-                                                 std::move(*kv.mutable_value()), cache->packer()))
-                cache->load(object);
-            else
-                cache->load_undecodable(kv.key());
-        }
-    }
-    co_return base::Status();
-}
-
-base::Task<void> CacheSet::recall(std::int64_t at) {
-    // What is compacted refuses at once: a half, a quarter, … of the way back may still be there.
-    for (std::int64_t back = std::min(kRecalled, at); back > 1; back /= 2) {
-        auto recalled = co_await recall_since(at - back, at);
-        if (recalled || recalled.error().code != base::Code::kOutOfRange) co_return recalled;
-    }
-    co_return base::Status();
-}
-
-base::Task<void> CacheSet::recall_since(std::int64_t since, std::int64_t at) {
-    kvstore::WatchOptions options;
-    options.key = kRoot;
-    options.range_end = kRootEnd;
-    options.start_revision = since + 1;
-    options.previous = true;
-    options.progress = true;
-    CO_TRY(watcher_, co_await store_.watch(std::move(options)));
-    const auto watcher = watcher_;
-    base::Timer late(loop_);
-    late.after(kRecallTime, [w = watcher.get()] { w->cancel(); });
-    // The last changes may have been of other keys: then only word of its progress ends it.
-    base::Timer ask(loop_);
-    ask.every(kAskProgress, [this] { store_.request_progress(); });
-    store_.request_progress();
-    for (std::int64_t reached = 0; reached < at;) {
-        auto update = co_await watcher->next();
-        if (!update) {
-            for (auto& [prefix, cache] : caches_)
-                cache->recalled(at);
-            co_return update.error();
-        }
-        for (const auto& event : update->events) {
-            const auto record = kvstore::RecordView::parse(event->record);
-            CHECK(record.has_value());
-            if (record->mod_revision > at) continue;
-            if (auto* cache = cache_of_key(event->key)) cache->recall(event);
-        }
-        reached = update->revision;
-    }
-    // Of the first one itself some changes may be compacted.
-    known_since_ = since + 1;
-    for (auto& [prefix, cache] : caches_)
-        cache->recalled(known_since_);
-    co_return base::Status();
-}
-
-base::Task<void> CacheSet::load_and_watch() {
-    reset();
-    CO_TRY(const std::int64_t at, co_await load());
-    known_since_ = at;
-    for (auto& [prefix, cache] : caches_)
-        cache->loaded(at);
-    if (auto recalled = co_await recall(at); !recalled)
-        LOG_INFO("apiserver", "watches cannot resume from before revision {}: {}", at,
-                 recalled.error().message);
-    if (tasks_.stopping()) co_return base::cancelled("the cache was stopped");
-    kvstore::WatchOptions options;
-    options.key = kRoot;
-    options.range_end = kRootEnd;
-    options.start_revision = at + 1;
-    options.progress = true;
-    CO_TRY(watcher_, co_await store_.watch(std::move(options)));
-    ready_ = true;
-    // Who waits is told even if nothing was written since; a restored store may stand lower.
-    revision_ = 0;
-    advance(at);
-    publish_content();
-    for (;;) {
-        CO_TRY(auto update, co_await watcher_->next());
-        std::vector<Change> changes;
-        for (auto& source : update.events) {
-            auto* cache = cache_of_key(source->key);
-            if (cache == nullptr) continue;
-            CacheEventPtr event = cache->apply(*source);
-            if (!followers_.empty()) changes.push_back({std::move(source), std::move(event)});
-        }
-        advance(update.revision);
-        publish(std::move(changes), update.revision);
-    }
 }
 
 base::Awaitable<bool> CacheSet::reach(std::int64_t revision, base::Millis timeout) {

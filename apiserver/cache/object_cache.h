@@ -51,6 +51,7 @@ class ObjectCache {
         std::set<std::string, std::less<>> undecodable;
         RecentEvents recent;
         std::size_t bytes = 0;  // of `objects`, as stored
+        bool is_loading = false;
     };
     // False ends the iteration.
     using Visit = std::function<bool(const CachedPtr&)>;
@@ -68,12 +69,18 @@ class ObjectCache {
     std::size_t count(std::string_view prefix, std::string_view from = {}) const;
     // InternalError, naming the key, if the value stored at `key` cannot be decoded. A `key` that
     // ends in '/' is a prefix. The methods above show the last decodable state of such an object,
-    // or nothing: check this before reporting that an object does not exist.
+    // or nothing: check this before reporting that an object does not exist. It includes
+    // check_loaded().
     base::Status check_decodable(std::string_view key) const;
+    // TooManyRequests while the objects are still being loaded. In a ready CacheSet, that can only
+    // be the case for Events.
+    base::Status check_loaded() const;
 
     // The events after `revision`, oldest first; false when some of them are no longer kept.
-    bool events_since(std::int64_t revision, std::vector<CacheEventPtr>* out) const {
-        return content_.recent.since(revision, out);
+    // `topic` narrows them as in subscribe().
+    bool events_since(std::int64_t revision, std::vector<CacheEventPtr>* out,
+                      std::string_view topic = {}) const {
+        return content_.recent.since(revision, out, topic);
     }
     // Keeps more events for the next minute, so that a watch that is behind can resume.
     void stretch_history();
@@ -91,6 +98,7 @@ class ObjectCache {
     // The feed's side.
     Packer* packer() { return &packer_; }
     void load(const CachedPtr& object);
+    void set_loading(bool is_loading) { content_.is_loading = is_loading; }
     void load_undecodable(std::string key) { content_.undecodable.insert(std::move(key)); }
     void loaded(std::int64_t revision) { content_.recent.begin(revision); }
     // After loaded(): what had happened before, in order, and then the revision up to which that is
@@ -110,9 +118,7 @@ class ObjectCache {
   private:
     using Place = std::pair<std::size_t, std::uint64_t>;
     void replace(const CachedPtr& previous, const CachedPtr& object);
-    // The topic of a key's namespace; "" without one.
-    std::string_view namespace_topic(std::string_view key) const;
-    void find_subscribers(std::string_view topic, std::vector<Place>* out) const;
+    void find_subscribers(std::size_t hash, std::vector<Place>* out) const;
 
     const api::ResourceInfo& resource_;
     Content content_;
@@ -170,6 +176,7 @@ class CacheSet {
     base::Awaitable<void> catch_up();
 
   private:
+    static constexpr std::string_view kRoot = "/registry/";
     struct Change {
         std::shared_ptr<const kvstore::Event> source;
         CacheEventPtr event;  // what the sequencer made of it; may be null
@@ -180,9 +187,22 @@ class CacheSet {
     base::Awaitable<bool> reach(std::int64_t revision, base::Millis timeout);
     base::Awaitable<void> feed();
     base::Task<void> load_and_watch();
+    // Applies the datastore's changes until the watch ends.
+    base::Task<void> follow();
+    // Returns the revision that it has loaded. In a large cluster, most objects are Events, which
+    // no other request needs. It leaves those to load_events_late().
     base::Task<std::int64_t> load();
-    // Takes ranges off the front of `bounds`, and loads them as of revision `at`.
-    base::Task<void> load_ranges(std::deque<std::string>* bounds, std::int64_t at);
+    // Runs beside follow(), and retries until the watch ends. It ends the watch itself if an Event
+    // cannot be decrypted.
+    base::Task<void> load_events_late(std::int64_t at);
+    base::Task<void> load_events(std::int64_t at);
+    // Key ranges, by their first key and their end.
+    using Pages = std::deque<std::pair<std::string, std::string>>;
+    // Adds the pages of a key range to `out`, and returns the datastore's revision.
+    base::Task<std::int64_t> plan_pages(std::string_view begin, std::string_view end, Pages* out);
+    // Loads them as of revision `at`.
+    base::Task<void> load_pages(Pages pages, std::int64_t at);
+    base::Task<void> read_pages(Pages* pages, std::int64_t at);
     // Reads what happened before `at`, where the caches stand, so that watches go on from there
     // after this process was started anew. As much as the store has and the caches keep.
     base::Task<void> recall(std::int64_t at);
@@ -215,6 +235,11 @@ class CacheSet {
     std::uint64_t next_waiter_ = 0;
     bool ready_ = false;
     bool is_loading_many_ = false;
+    // Cleared once an Event cannot be decrypted, which must keep the caches from becoming ready.
+    bool may_load_late_ = true;
+    bool watch_has_ended_ = false;
+    // The changes to Events since the revision that is being loaded.
+    std::vector<std::shared_ptr<const kvstore::Event>> late_changes_;
     std::int64_t revision_ = 0;
 };
 

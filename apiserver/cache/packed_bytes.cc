@@ -21,8 +21,8 @@ constexpr std::size_t kMinPackRoom = 256;
 // Returns the part of `out` that it has filled, or "" if `out` is too small.
 std::string_view compress_with(const std::string& dictionary, const std::string& bytes,
                                std::span<char> out) {
-    LZ4_stream_t stream;
-    LZ4_initStream(&stream, sizeof(stream));
+    // LZ4_loadDict() resets it.
+    thread_local LZ4_stream_t stream{};
     LZ4_loadDict(&stream, dictionary.data(), static_cast<int>(dictionary.size()));
     const int size =
         LZ4_compress_fast_continue(&stream, bytes.data(), out.data(),

@@ -17,6 +17,21 @@ kvstore::RecordView parse(const std::string& bytes) {
 
 }  // namespace
 
+std::size_t topic_hash(std::string_view topic) {
+    return topic.empty() ? 0 : std::hash<std::string_view>()(topic) | 1;
+}
+
+std::string_view namespace_topic(const api::ResourceInfo& resource, std::string_view key) {
+    return key.substr(0, key.find('/', resource.storage_prefix.size() + 1) + 1);
+}
+
+Topics topics_of(const CacheEvent& event) {
+    const Cached& shown = event.shown();
+    const bool has_moved = event.previous && event.previous->node() != shown.node();
+    return {topic_hash(shown.key()), topic_hash(namespace_topic(shown.resource(), shown.key())),
+            topic_hash(shown.node()), has_moved ? topic_hash(event.previous->node()) : 0};
+}
+
 void RecentEvents::begin(std::int64_t revision) {
     events_.clear();
     bytes_ = 0;
@@ -25,25 +40,29 @@ void RecentEvents::begin(std::int64_t revision) {
 
 void RecentEvents::add(CacheEventPtr event, std::size_t objects, bool stretched) {
     bytes_ += event->shown().size();
-    events_.push_back(std::move(event));
+    const Topics topics = topics_of(*event);
+    events_.push_back({std::move(event), topics});
     constexpr std::size_t kBytesEach = 4096;
     const std::size_t grown = objects / 8;
     const std::size_t factor = stretched ? 8 : 1;
     while (events_.size() > std::max(factor * kRecentEvents, grown) ||
            bytes_ > std::max(factor * kRecentBytes, grown * kBytesEach)) {
-        const auto& oldest = events_.front();
+        const auto& oldest = events_.front().event;
         bytes_ -= oldest->shown().size();
         complete_since_ = oldest->revision;
         events_.pop_front();
     }
 }
 
-bool RecentEvents::since(std::int64_t revision, std::vector<CacheEventPtr>* out) const {
+bool RecentEvents::since(std::int64_t revision, std::vector<CacheEventPtr>* out,
+                         std::string_view topic) const {
     if (revision < complete_since_) return false;
-    const auto from =
-        std::upper_bound(events_.begin(), events_.end(), revision,
-                         [](std::int64_t r, const CacheEventPtr& e) { return r < e->revision; });
-    out->assign(from, events_.end());
+    const std::size_t wanted = topic_hash(topic);
+    const auto revision_of = [](const Entry& entry) { return entry.event->revision; };
+    out->clear();
+    for (auto it = std::ranges::upper_bound(events_, revision, {}, revision_of);
+         it != events_.end(); ++it)
+        if (wanted == 0 || std::ranges::count(it->topics, wanted) > 0) out->push_back(it->event);
     return true;
 }
 

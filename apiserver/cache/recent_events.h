@@ -4,6 +4,7 @@
 
 #include <absl/container/btree_map.h>
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <memory>
@@ -22,6 +23,14 @@ using CachedObjects = absl::btree_map<std::string_view, CachedPtr>;
 inline constexpr std::size_t kRecentEvents = 4096;
 inline constexpr std::size_t kRecentBytes = 8 << 20;
 
+// The hash of a topic (ObjectCache::subscribe). Only the empty topic has 0.
+std::size_t topic_hash(std::string_view topic);
+// The topic of a key's namespace; "" without one.
+std::string_view namespace_topic(const api::ResourceInfo& resource, std::string_view key);
+// The hashes of the topics that an event belongs to. Unused ones are 0.
+using Topics = std::array<std::size_t, 4>;
+Topics topics_of(const CacheEvent& event);
+
 class RecentEvents {
   public:
     // Forgets all: what happened up to `revision` is unknown.
@@ -29,11 +38,18 @@ class RecentEvents {
     // A cache of many `objects` changes faster and takes longer to list, so its bounds grow:
     // to one event and 4 KiB for every eight objects. `stretched` keeps eight times the least.
     void add(CacheEventPtr event, std::size_t objects = 0, bool stretched = false);
-    // Those after `revision`, oldest first; false when some of them are not known.
-    bool since(std::int64_t revision, std::vector<CacheEventPtr>* out) const;
+    // Those after `revision`, oldest first; false when some of them are not known. With a `topic`,
+    // nearly all events of other topics are left out.
+    bool since(std::int64_t revision, std::vector<CacheEventPtr>* out,
+               std::string_view topic = {}) const;
 
   private:
-    std::deque<CacheEventPtr> events_;
+    // When all nodes resume their watches, each searches these without touching the objects.
+    struct Entry {
+        CacheEventPtr event;
+        Topics topics;
+    };
+    std::deque<Entry> events_;
     std::size_t bytes_ = 0;
     // Every event above it is in events_.
     std::int64_t complete_since_ = 0;

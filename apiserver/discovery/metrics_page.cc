@@ -34,6 +34,7 @@ CacheCensus take_census(ApiServer& server) {
         out.available[fmt::format("{}.{}", resource->version, resource->group)] = true;
         if (resource->storage_prefix.empty()) continue;
         const auto& content = caches.of(*resource).content();
+        if (content.is_loading) continue;
         out.objects[{std::string(resource->group), std::string(resource->plural)}] = {
             content.objects.size(), content.bytes};
     }

@@ -1,8 +1,7 @@
 #include "apiserver/http/request_info.h"
 
 #include <algorithm>
-#include <boost/algorithm/string/split.hpp>
-#include <boost/algorithm/string/trim.hpp>
+#include <boost/container/small_vector.hpp>
 
 #include "api/names.h"
 #include "api/selector.h"
@@ -13,10 +12,14 @@ namespace {
 
 // Empty segments are kept, and an escaped slash separates like any other: an aggregated API server
 // must read the same request from the path as the authorizer did.
-std::vector<std::string> split_path(std::string path) {
-    boost::trim_if(path, [](char c) { return c == '/'; });
-    std::vector<std::string> out;
-    boost::split(out, path, [](char c) { return c == '/'; });
+auto split_path(std::string_view path) {
+    while (path.starts_with('/'))
+        path.remove_prefix(1);
+    while (path.ends_with('/'))
+        path.remove_suffix(1);
+    boost::container::small_vector<std::string_view, 8> out;
+    for (std::size_t at = 0; at <= path.size(); at += out.back().size() + 1)
+        out.push_back(path.substr(at, path.find('/', at) - at));
     return out;
 }
 
@@ -99,7 +102,7 @@ base::Result<RequestInfo> parse_request(std::string_view method, std::string_vie
     if (at < parts.size()) info.name = parts[at++];
     if (at < parts.size() && path_verb != "proxy") info.subresource = parts[at++];
     for (; at < parts.size(); ++at)
-        info.rest += "/" + parts[at];
+        info.rest.append("/").append(parts[at]);
     info.verb = path_verb.empty() ? resource_verb(method, info) : path_verb;
     if (path_verb.empty() && (info.verb == "list" || info.verb == "watch"))
         info.name = selected_name(info);

@@ -48,7 +48,7 @@ bool takes(const api::ResourceInfo& resource, const RequestInfo& info, bool has_
 }  // namespace
 
 bool has_watch_prefix(const RequestInfo& info) {
-    return info.path.starts_with("/" + version_path(info) + "/watch/");
+    return info.verb == "watch" && info.path.starts_with("/" + version_path(info) + "/watch/");
 }
 
 base::Status check_route(const api::ResourceInfo& resource, const RequestInfo& info,

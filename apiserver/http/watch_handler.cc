@@ -4,6 +4,7 @@
 
 #include "api/status.h"
 #include "apiserver/custom/converter.h"
+#include "apiserver/flow/ticket.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/http/watch_stream.h"
 #include "apiserver/operations/read.h"
@@ -108,8 +109,11 @@ base::Task<void> handle_watch(ApiServer& server, std::shared_ptr<RequestContext>
     } else if (version > 0) {
         CO_TRY_VOID(co_await wait_for_version(server.caches(), version));
     }
+    // Clients retry a rejected request by themselves, unlike an error event.
+    CO_TRY_VOID(server.caches().of(*context->resource).check_loaded());
     if (version == 0 && !options.initial_events) options.since = server.caches().revision();
     options.timeout = std::chrono::seconds(seconds);
+    options.is_urgent = context->ticket->is_own();
     options.bookmark_group = std::hash<std::string>()(context->user.name);
     auto opened = CacheWatch::open(server.watches(), server.caches().of(*context->resource),
                                    server.caches().revision(), std::move(options));

@@ -59,7 +59,8 @@ class WatchResponse final : public flow::Consumer {
     void attach(std::shared_ptr<CacheWatch> watch) {
         watch_ = std::move(watch);
         watch_->offer_to([this](const WatchItem& item) {
-            if (!has_room() || !may_run()) return false;
+            // If the last bookmark waited for a turn, the watch's timeout could drop it.
+            if (!has_room() || (item.object && !may_run())) return false;
             const base::Charging charging(shared_from_this());
             return send(item);
         });

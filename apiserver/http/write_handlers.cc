@@ -26,6 +26,39 @@ api::TypeMeta type_of(const api::ResourceInfo& r) {
     return {r.api_version(), std::string(r.kind)};
 }
 
+// The response to a create, an update or a patch. Most clients want the bytes that were stored.
+class WriteResponse {
+  public:
+    explicit WriteResponse(RequestContext& context) : context_(context) {}
+
+    WriteContext write_context() {
+        WriteContext out = context_.write_context();
+        const Accepted& accepted = context_.accepted;
+        if (accepted.format == Format::kProtobuf && accepted.as.empty() && !context_.trail)
+            out.envelope = &envelope_;
+        return out;
+    }
+    // `written` is the registry's result for write_context().
+    void send(int status, const api::ObjectPtr& written) {
+        if (written) return respond_object(context_, status, *written, type_of(*context_.resource));
+        respond_json(context_, status, std::move(envelope_), context_.accepted.content_type());
+    }
+
+  private:
+    RequestContext& context_;
+    std::string envelope_;
+};
+
+base::Result<std::unique_ptr<api::Message>> decode_replacement(RequestContext& context,
+                                                               std::string_view body) {
+    const auto& resource = *context.resource;
+    TRY(auto decoded, decode_body(context, body, resource.message_name, type_of(resource)));
+    auto* m = api::mutable_meta(decoded.object.get());
+    TRY_VOID(match_name(context.info.name, *m));
+    TRY_VOID(match_namespace(resource, context.info.namespace_, m));
+    return std::move(decoded.object);
+}
+
 // Source: apimachinery's ValidatePatchOptions and ValidateFieldManager.
 void check_field_manager(const RequestContext& context, std::vector<api::FieldError>* errors) {
     constexpr std::size_t kMost = 128;
@@ -122,10 +155,11 @@ base::Task<void> handle_create(ApiServer& server, std::shared_ptr<RequestContext
     const auto& info = context->info;
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto decoded, decode_body(*context, body, resource.message_name, type_of(resource)));
+    WriteResponse response(*context);
     CO_TRY(auto created,
            co_await server.registry().create(resource, info.namespace_, std::move(decoded.object),
-                                             context->write_context()));
-    respond_object(*context, 201, *created, type_of(resource));
+                                             response.write_context()));
+    response.send(201, created);
     co_return base::Status();
 }
 
@@ -160,31 +194,34 @@ base::Task<void> handle_update(ApiServer& server, std::shared_ptr<RequestContext
     const auto& resource = *context->resource;
     const auto& info = context->info;
     CO_TRY(std::string body, co_await read_write(context));
-    CO_TRY(auto decoded, decode_body(*context, body, resource.message_name, type_of(resource)));
-    std::shared_ptr<api::Message> wanted = std::move(decoded.object);
-    auto* m = api::mutable_meta(wanted.get());
-    CO_TRY_VOID(match_name(info.name, *m));
-    CO_TRY_VOID(match_namespace(resource, info.namespace_, m));
+    CO_TRY(auto wanted, decode_replacement(*context, body));
+    const bool may_create = kinds::rules_of(resource).facts().create_on_update &&
+                            info.subresource.empty() &&
+                            api::meta_of(*wanted).resourceversion().empty();
+    // The first attempt takes the object. Retries are rare, and decode the body again.
     Registry::Transform replace =
-        [wanted, &resource](const api::Message&) -> base::Result<std::unique_ptr<api::Message>> {
+        [&](const api::Message&) -> base::Result<std::unique_ptr<api::Message>> {
+        if (!wanted) {
+            TRY(wanted, decode_replacement(*context, body));
+        }
         TRY_VOID(check_version_is_said(resource, api::meta_of(*wanted)));
-        return api::clone(*wanted);
+        return std::exchange(wanted, nullptr);
     };
+    WriteResponse response(*context);
     auto updated =
         co_await server.registry().update(resource, info.namespace_, info.name, info.subresource,
-                                          std::move(replace), context->write_context());
-    if (!updated && updated.error().code == base::Code::kNotFound &&
-        kinds::rules_of(resource).facts().create_on_update && info.subresource.empty() &&
-        m->resourceversion().empty()) {
+                                          std::move(replace), response.write_context());
+    if (!updated && updated.error().code == base::Code::kNotFound && may_create) {
         CO_TRY_VOID(co_await authorize_creation(server, *context));
+        CO_TRY(wanted, decode_replacement(*context, body));
         CO_TRY(auto created,
-               co_await server.registry().create(resource, info.namespace_, api::clone(*wanted),
-                                                 context->write_context()));
-        respond_object(*context, 201, *created, type_of(resource));
+               co_await server.registry().create(resource, info.namespace_, std::move(wanted),
+                                                 response.write_context()));
+        response.send(201, created);
         co_return base::Status();
     }
     if (!updated) co_return updated.error();
-    respond_object(*context, 200, **updated, type_of(resource));
+    response.send(200, *updated);
     co_return base::Status();
 }
 
@@ -211,10 +248,11 @@ base::Task<void> handle_patch(ApiServer& server, std::shared_ptr<RequestContext>
         return judge_unknown(*context, problems);
     };
     auto patch = patch_with(resource, patch_type, std::move(body), std::move(judge));
+    WriteResponse response(*context);
     CO_TRY(auto patched,
            co_await server.registry().update(resource, info.namespace_, info.name, info.subresource,
-                                             std::move(patch), context->write_context()));
-    respond_object(*context, 200, *patched, type_of(resource));
+                                             std::move(patch), response.write_context()));
+    response.send(200, patched);
     co_return base::Status();
 }
 

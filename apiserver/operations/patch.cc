@@ -18,10 +18,10 @@ namespace {
 base::Result<boost::json::value> patched_value(const api::Message& object,
                                                const api::TypeMeta& type, api::PatchType patch_type,
                                                const boost::json::value& patch) {
-    const auto before = api::to_value(object, type);
+    auto before = api::to_value(object, type);
     if (patch_type == api::PatchType::kJson) return api::json_patch(before, patch);
     if (patch_type == api::PatchType::kMerge) return api::merge_patch(before, patch);
-    return api::strategic_merge_patch(before, patch, object.GetDescriptor());
+    return api::strategic_merge_patch(std::move(before), patch, object.GetDescriptor());
 }
 
 // Only `scope` goes through JSON. False, and nothing is changed, where the patch is wrong.

@@ -44,13 +44,17 @@ base::Result<Selection> Selection::parse(const api::ResourceInfo& resource,
     auto parsed_fields = api::FieldSelector::parse(fields);
     if (!parsed_fields) return api::bad_request(parsed_fields.error().message);
     out.fields_ = std::move(*parsed_fields);
-    auto known = kinds::rules_of(resource).selectable(resource);
-    known.insert(
-        {{"metadata.name", "metadata.name"}, {"metadata.namespace", "metadata.namespace"}});
+    std::map<std::string, std::string> known;
     for (auto& term : out.fields_.terms()) {
+        if (term.field == "metadata.name" || term.field == "metadata.namespace") continue;
+        if (known.empty()) {
+            known = kinds::rules_of(resource).selectable(resource);
+            std::erase_if(known,
+                          [](const auto& row) { return row.first.starts_with("metadata."); });
+        }
         const auto it = known.find(term.field);
         if (it == known.end()) {
-            if (known.size() == 2 && !kinds::rules_of(resource).facts().unstructured)
+            if (known.empty() && !kinds::rules_of(resource).facts().unstructured)
                 return api::bad_request(
                     fmt::format("\"{}\" is not a known field selector: only \"metadata.name\", "
                                 "\"metadata.namespace\"",

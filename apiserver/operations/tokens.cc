@@ -75,29 +75,28 @@ Ref ref_to(const api::Message& object) {
 }
 
 // Says in `claims` what the token shall be bound to.
-base::Task<void> bind_token(Registry& registry, std::shared_ptr<const TokenRequest> request,
-                            api::TokenClaims* claims) {
-    if (!request->spec().has_boundobjectref()) co_return base::Status();
+base::Status bind_token(Registry& registry, const TokenRequest* request, api::TokenClaims* claims) {
+    if (!request->spec().has_boundobjectref()) return {};
     const auto& ref = request->spec().boundobjectref();
     const auto* resource = ref.apiversion() == "v1" ? api::find_kind("v1", ref.kind()) : nullptr;
     if (resource == nullptr ||
         (ref.kind() != "Pod" && ref.kind() != "Secret" && ref.kind() != "Node")) {
         const auto slash = ref.apiversion().find('/');
         const bool grouped = slash != std::string::npos;
-        co_return api::bad_request(fmt::format(
+        return api::bad_request(fmt::format(
             "cannot bind token to object of type {}/{}, Kind={}",
             grouped ? ref.apiversion().substr(0, slash) : "",
             grouped ? ref.apiversion().substr(slash + 1) : ref.apiversion(), ref.kind()));
     }
     const std::string ns = resource->namespaced ? claims->namespace_name : "";
-    CO_TRY(const CachedPtr found, co_await registry.get(*resource, ns, ref.name()));
+    TRY(const CachedPtr found, registry.get_cached(*resource, ns, ref.name()));
     const api::ObjectPtr object = found->object();
     if (ref.kind() == "Secret") claims->secret = ref_to(*object);
     if (ref.kind() == "Node") claims->node = ref_to(*object);
     if (ref.kind() == "Pod") {
         const auto pod = api::as<core::Pod>(object);
         if (pod->spec().serviceaccountname() != claims->account.name)
-            co_return api::bad_request(
+            return api::bad_request(
                 fmt::format("cannot bind token for serviceaccount \"{}\" to pod running with "
                             "different serviceaccount name.",
                             claims->account.name));
@@ -108,9 +107,9 @@ base::Task<void> bind_token(Registry& registry, std::shared_ptr<const TokenReque
         if (!name.empty()) claims->node = Ref{name, node ? node->uid() : ""};
     }
     if (!ref.uid().empty() && ref.uid() != api::meta_of(*object).uid())
-        co_return api::conflict(ref.kind(), ref.name(),
-                                fmt::format(fmt::runtime(kOtherUid), ref.uid()));
-    co_return base::Status();
+        return api::conflict(ref.kind(), ref.name(),
+                             fmt::format(fmt::runtime(kOtherUid), ref.uid()));
+    return {};
 }
 
 // How long the token holds; the request is told of less where its clients must ask again earlier.
@@ -157,6 +156,10 @@ base::Task<api::ObjectPtr> request_token(Registry& registry, ServiceAccountToken
                               namespace_name,
                               request,
                               nullptr};
+    // Admission and bind_token() both read the pod, and share one decoding.
+    const auto pod = registry.get_cached(api::resource_of<core::Pod>(), namespace_name,
+                                         request->spec().boundobjectref().name());
+    const api::ObjectPtr decoded = pod ? (*pod)->object() : nullptr;
     CO_TRY_VOID(co_await registry.admission().admit_request(write, context));
     CO_TRY_VOID(complete(*account, tokens, request.get()));
     CO_TRY_VOID(co_await registry.admission().confirm_request(write, context));
@@ -166,7 +169,9 @@ base::Task<api::ObjectPtr> request_token(Registry& registry, ServiceAccountToken
     claims.namespace_name = namespace_name;
     claims.account = ref_to(*account);
     claims.audiences.assign(request->spec().audiences().begin(), request->spec().audiences().end());
-    CO_TRY_VOID(co_await bind_token(registry, request, &claims));
+    // The caches may have been reset while a webhook was called.
+    if (!registry.caches().ready()) CO_TRY_VOID(co_await registry.caches().wait_fresh());
+    CO_TRY_VOID(bind_token(registry, request.get(), &claims));
     set_times(tokens, request.get(), context.warnings, &claims);
     auto token = tokens.sign(std::move(claims));
     if (!token) co_return api::internal("failed to generate token: " + token.error().message);

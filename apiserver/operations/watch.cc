@@ -37,6 +37,7 @@ CacheWatch::CacheWatch(WatchSet& set, ObjectCache& cache, Options options)
 
 base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(WatchSet& set, ObjectCache& cache,
                                                            std::int64_t revision, Options options) {
+    TRY_VOID(cache.check_loaded());
     std::shared_ptr<CacheWatch> watch(new CacheWatch(set, cache, std::move(options)));
     const Options& o = watch->options_;
     std::vector<CacheEventPtr> missed;
@@ -45,7 +46,7 @@ base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(WatchSet& set, Object
         watch->state_ = begin_scan(cache, o.selection);
         if (o.initial_events)
             watch->queue_.push_back({{WatchItem::Type::kBookmark, nullptr, revision, true}});
-    } else if (cache.events_since(o.since, &missed)) {
+    } else if (cache.events_since(o.since, &missed, o.selection.topic())) {
         for (const auto& event : missed)
             if (auto item = watch->select(event)) watch->queue_.push_back({std::move(*item)});
         count_initial_events(cache.resource(), watch->queue_.size());
@@ -67,7 +68,10 @@ base::SteadyTime CacheWatch::next_due(base::SteadyTime now) const {
     if (!options_.bookmarks || end - kLastBookmark <= now) return end;
     // Most watches are of one ConfigMap or Secret, which is as cheap to list again as to resume.
     const base::Millis period = kBookmarkEvery * (options_.selection.is_one_key() ? 10 : 1);
-    const base::Millis phase(options_.bookmark_group % static_cast<std::size_t>(period.count()));
+    // Phases are coarse, so that bookmarks wake the loop only ten times a second.
+    constexpr base::Millis kPhaseStep{100};
+    const auto phase =
+        kPhaseStep * static_cast<int>(options_.bookmark_group % (period / kPhaseStep));
     const auto after = std::max(now, began_ + kFirstBookmark);
     const auto tick = after - (after.time_since_epoch() + phase) % period + period;
     return std::min(tick, end - kLastBookmark);
@@ -115,7 +119,8 @@ std::optional<WatchItem> CacheWatch::select(const CacheEventPtr& change) const {
 void CacheWatch::on_event(const CacheEventPtr& event) {
     auto item = select(event);
     if (!item) return;
-    const bool defer = waiting_ && reader_ && (deferred_ || set_.should_defer(*event));
+    const bool defer =
+        waiting_ && reader_ && !options_.is_urgent && (deferred_ || set_.should_defer(*event));
     if (defer || has_items() || !offer(*item)) push(std::move(*item), defer);
 }
 

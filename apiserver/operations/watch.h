@@ -44,6 +44,8 @@ class CacheWatch final : public ObjectCache::Subscriber,
         bool bookmarks = false;
         // It is not cancelled when the definition of a custom `resource` changes.
         bool survives_redefinition = false;
+        // It gets each event immediately, however many other watches get it too.
+        bool is_urgent = false;
         // Watches with the same number get their bookmarks together, so that those of one client
         // share a packet.
         std::size_t bookmark_group = 0;

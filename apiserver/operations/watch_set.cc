@@ -13,6 +13,8 @@ constexpr base::Millis kPaceInterval{10};
 // So a deferred event waits 10 ms for every 50 watches, but for about a second at most.
 constexpr std::size_t kWatchesPerInterval = 50;
 constexpr std::size_t kMaxIntervals = 100;
+// A saturated loop sends fewer and fuller packets, which leaves its time to requests.
+constexpr std::size_t kSaturatedSlowdown = 5;
 
 }  // namespace
 
@@ -89,6 +91,7 @@ void WatchSet::defer(std::weak_ptr<CacheWatch> watch) {
 void WatchSet::run_deferred() {
     longest_round_ = std::max(longest_round_, deferred_.size());
     std::size_t left = std::max(kWatchesPerInterval, longest_round_ / kMaxIntervals);
+    if (loop_.is_saturated()) left /= kSaturatedSlowdown;
     for (; left > 0 && !deferred_.empty(); --left) {
         const auto watch = deferred_.front().lock();
         deferred_.pop_front();

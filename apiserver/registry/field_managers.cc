@@ -147,24 +147,44 @@ std::string text_of(const boost::json::object& object, const char* name) {
     return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
 }
 
-// The usual write changes what its manager owns already, and nobody else does: then only the time
-// of his entry is new. False when it may be more than that.
-bool renew(ManagedFields* entries, const apply::Author& by, const apply::Difference& difference) {
-    api::meta::ManagedFieldsEntry* own = nullptr;
+// Records an update without parsing the entries that it leaves alone. Most updates change only what
+// their manager owns already, so that only a time is new. After false, `entries` is unspecified.
+bool update_affected(ManagedFields* entries, const apply::Author& by, MessageChanges& changes) {
+    const apply::Difference& difference = *changes.in(by.api_version);
     const apply::FieldSet changed = difference.changed();
+    api::meta::ManagedFieldsEntry* own = nullptr;
+    std::vector<const api::meta::ManagedFieldsEntry*> affected;
+    bool owners_change = false;
     for (auto& entry : *entries) {
         if (entry.apiversion() != by.api_version) return false;
         const std::string& fields = entry.fieldsv1().raw();
-        if (apply::common_members(fields, difference.removed) > 0) return false;
-        const std::size_t common = apply::common_members(fields, changed);
         const bool mine = entry.operation() == "Update" && entry.manager() == by.manager &&
                           entry.subresource() == by.subresource;
-        if (common != (mine ? changed.size() : 0)) return false;
+        if (!mine && !apply::may_overlap(fields, changed) &&
+            !apply::may_overlap(fields, difference.removed))
+            continue;
+        owners_change = owners_change || apply::common_members(fields, difference.removed) > 0 ||
+                        apply::common_members(fields, changed) != (mine ? changed.size() : 0);
         if (mine) own = &entry;
+        affected.push_back(&entry);
     }
-    if (changed.empty()) return true;
-    if (own == nullptr) return false;
-    *own->mutable_time() = by.time;
+    if (!owners_change && changed.empty()) return true;
+    if (!owners_change && own != nullptr) {
+        *own->mutable_time() = by.time;
+    } else {
+        // Merging the oldest entries needs all of them.
+        if (entries->size() >= apply::Managers::kMaxUpdaters) return false;
+        ManagedFields all = std::exchange(*entries, {});
+        ManagedFields some;
+        for (auto& entry : all)
+            (std::ranges::count(affected, &entry) > 0 ? some : *entries).Add(std::move(entry));
+        auto managers = apply::Managers::parse(some);
+        if (!managers) return false;
+        managers->update(changes, by);
+        managers->write(&some);
+        for (auto& entry : some)
+            entries->Add(std::move(entry));
+    }
     apply::sort(entries);
     return true;
 }
@@ -256,7 +276,7 @@ void own_changed(const api::ResourceInfo& asked, const WriteContext& context,
             *entries = std::move(sent);
         else
             *entries = had;
-        if (renew(entries, author, *changes.in(author.api_version))) return;
+        if (update_affected(entries, author, changes)) return;
     }
     auto managers = apply::Managers::parse(edited ? sent : had);
     if (!managers || managers->entries().empty()) managers = apply::Managers::parse(had);

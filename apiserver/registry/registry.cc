@@ -126,6 +126,39 @@ void name_owners_once(api::meta::ObjectMeta* m, const WriteContext& context) {
              context);
 }
 
+// What a write returns once it has its revision. Of the object and its stored `value`, it keeps
+// only the one that the caller needs.
+class PendingResult {
+  public:
+    PendingResult(const api::ResourceInfo& asked, const WriteContext& context,
+                  std::shared_ptr<api::Message> object, const std::string& value) {
+        if (context.envelope != nullptr && api::is_envelope(value) &&
+            asked.storage_version == asked.api_version()) {
+            envelope_ = context.envelope;
+            value_ = value;
+        } else {
+            object_ = std::move(object);
+        }
+    }
+
+    api::ObjectPtr at(std::int64_t revision) {
+        if (object_) {
+            api::mutable_meta(object_.get())->set_resourceversion(std::to_string(revision));
+            return std::move(object_);
+        }
+        const auto stored = api::decode_envelope(value_);
+        CHECK(stored.has_value());
+        *envelope_ =
+            api::encode_envelope_raw(stored->type, with_resource_version(stored->raw, revision));
+        return nullptr;
+    }
+
+  private:
+    std::shared_ptr<api::Message> object_;
+    std::string value_;
+    std::string* envelope_ = nullptr;
+};
+
 }  // namespace
 
 WriteContext WriteContext::own() {
@@ -153,11 +186,18 @@ base::Task<std::string> Registry::encode(const api::ResourceInfo& resource, api:
 base::Task<CachedPtr> Registry::get(const api::ResourceInfo& resource, std::string namespace_name,
                                     std::string name) {
     CO_TRY_VOID(co_await caches_.wait_fresh());
-    const std::string key = resource.storage_key(namespace_name, name);
-    CO_TRY_VOID(caches_.of(resource).check_decodable(key));
-    auto found = caches_.of(resource).find(key);
-    if (!found) co_return api::not_found(resource.qualified(), name);
+    CO_TRY(auto found, get_cached(resource, namespace_name, name));
     co_return co_await converter_->show(std::move(found), resource);
+}
+
+base::Result<CachedPtr> Registry::get_cached(const api::ResourceInfo& resource,
+                                             std::string_view namespace_name,
+                                             std::string_view name) {
+    const std::string key = resource.storage_key(namespace_name, name);
+    TRY_VOID(caches_.of(resource).check_decodable(key));
+    auto found = caches_.of(resource).find(key);
+    if (!found) return api::not_found(resource.qualified(), name);
+    return found;
 }
 
 base::Task<CachedPtr> Registry::read_store(const api::ResourceInfo& resource, std::string key) {
@@ -311,12 +351,10 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
             co_await admission_->release(std::move(reserved), nullptr);
             co_return value.error();
         }
+        PendingResult result(asked, context, shared, *value);
         auto written =
             co_await write(resource, std::move(key), std::move(*value), 0, context.term, &found);
-        if (written && *written) {
-            m->set_resourceversion(std::to_string(**written));
-            co_return api::ObjectPtr(std::move(shared));
-        }
+        if (written && *written) co_return result.at(**written);
         if (written && generated && attempt < kNameAttempts) {
             m->set_name(base_name + api::random_suffix(kSuffixLetters));
             continue;
@@ -382,6 +420,7 @@ base::Task<void> Registry::set_value(const api::ResourceInfo& resource, CachedPt
     const auto timed = api::clone(*stored);
     if (take_times(*old, timed.get()) && rules.encode(resource, *timed) == current->bytes()) {
         take_times(*old, out->object.get());
+        out->value = current->bytes();
         out->same = true;
     }
     co_return base::Status();
@@ -402,7 +441,7 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
             fresh = true;
         }
         if (!current) co_return api::not_found(asked.qualified(), name);
-        const api::ObjectPtr old = current->object();
+        api::ObjectPtr old = current->object();
         auto changed = co_await change(resource, asked, current, subresource, transform, context);
         // The cache may be behind: what it has neither refuses a change nor makes it one that
         // changes nothing. A write on it is refused by the store.
@@ -414,41 +453,37 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
             continue;
         }
         if (!changed) co_return changed.error();
-        const std::shared_ptr<api::Message> object = changed->object;
-        auto* m = api::mutable_meta(object.get());
         // The last finalizer of an object that is being deleted is gone: so is the object.
-        const bool gone = is_due(*object);
+        const bool gone = is_due(*changed->object);
         // As upstream, an unchanged update rewrites an object whose encryption is out of date.
         if (changed->same && !gone && !context.dry_run)
             if (auto* encrypting = encryption::EncryptingStore::of(store_)) {
                 CO_TRY(const bool stale, co_await encrypting->is_stale(key));
                 changed->same = !stale;
-                if (stale) changed->value = current->bytes();
             }
-        // A write that changes nothing is none: it makes no revision and no event.
-        if (context.dry_run || (changed->same && !gone)) {
-            m->set_resourceversion(std::to_string(current->revision()));
-            co_return api::ObjectPtr(object);
-        }
+        Reserved freed = reserved_by(*old);
+        for (const auto& kept : gone ? Reserved() : reserved_by(*changed->object))
+            freed.erase(kept);
+        // Freed before the wait for the datastore, the objects' memory serves the next request
+        // while it is still in the processor's cache.
+        old.reset();
+        PendingResult result(asked, context, std::move(changed->object), changed->value);
         const std::int64_t revision = current->revision();
-        std::optional<std::int64_t> written;
+        // A write that changes nothing is none: it makes no revision and no event.
+        if (context.dry_run || (changed->same && !gone)) co_return result.at(revision);
         if (gone) {
-            Reserved held = reserved_by(*old);
-            held.insert(changed->reserved.begin(), changed->reserved.end());
-            CO_TRY(const bool erased, co_await erase(resource, key, revision, std::move(held),
+            freed.insert(changed->reserved.begin(), changed->reserved.end());
+            CO_TRY(const bool erased, co_await erase(resource, key, revision, std::move(freed),
                                                      context.term, &current));
-            if (erased) written = revision;
+            if (erased) co_return result.at(revision);
         } else if (auto room = flow::admit_growth(current->size(), changed->value.size()); !room) {
-            co_await admission_->release(std::move(changed->reserved), old);
+            co_await admission_->release(std::move(changed->reserved), object_of(current));
             co_return room.error();
         } else {
-            CO_TRY(written, co_await write(resource, key, std::move(changed->value), revision,
-                                           context.term, &current));
-        }
-        if (written) {
-            m->set_resourceversion(std::to_string(*written));
-            if (!gone) co_await admission_->release(reserved_by(*old), object);
-            co_return api::ObjectPtr(object);
+            CO_TRY(const auto written, co_await write(resource, key, std::move(changed->value),
+                                                      revision, context.term, &current));
+            if (written && !freed.empty()) co_await admission_->release(std::move(freed), nullptr);
+            if (written) co_return result.at(*written);
         }
         co_await admission_->release(std::move(changed->reserved), object_of(current));
         fresh = true;

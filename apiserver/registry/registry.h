@@ -51,6 +51,9 @@ struct WriteContext {
     std::vector<std::pair<std::string, std::chrono::nanoseconds>>* webhook_calls = nullptr;
     // The HTTP request, whose trace context webhooks get. Null if there is none.
     const net::Exchange* exchange = nullptr;
+    // For a caller that needs the written object only as a protobuf envelope. create() and update()
+    // may then put that here and return null, which saves encoding the object a second time.
+    std::string* envelope = nullptr;
 
     // Of what the API server writes by itself.
     static WriteContext own();
@@ -83,6 +86,11 @@ class Registry {
     // The object as of now (not older than any write acknowledged before the call). NotFound.
     base::Task<CachedPtr> get(const api::ResourceInfo& resource, std::string namespace_name,
                               std::string name);
+
+    // The same as the cache has it, in the stored version. It is as recent as the caller's last
+    // get().
+    base::Result<CachedPtr> get_cached(const api::ResourceInfo& resource,
+                                       std::string_view namespace_name, std::string_view name);
 
     // Stores a new object. `object` is completed: name, uid, defaults, what admission adds.
     base::Task<api::ObjectPtr> create(const api::ResourceInfo& resource, std::string namespace_name,

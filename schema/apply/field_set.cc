@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <optional>
+#include <utility>
 
 #include "api/codec/reader.h"
 #include "schema/apply/element.h"
@@ -131,16 +132,16 @@ bool read_below(Reader* in, Below* out) {
 }
 
 // Both sets' nodes in order, those of equal elements together. `visit` is given one or two.
-template <class Visit>
-void zip(const std::vector<FieldSet::Node>& a, const std::vector<FieldSet::Node>& b, Visit visit) {
+template <class Left, class Right, class Visit>
+void zip(Left& a, Right& b, Visit visit) {
     auto left = a.begin();
     auto right = b.begin();
     while (left != a.end() || right != b.end()) {
         const auto by_element = left == a.end()    ? std::weak_ordering::greater
                                 : right == b.end() ? std::weak_ordering::less
                                                    : left->element <=> right->element;
-        const FieldSet::Node* l = by_element > 0 ? nullptr : &*left++;
-        const FieldSet::Node* r = by_element < 0 ? nullptr : &*right++;
+        auto* l = by_element > 0 ? nullptr : &*left++;
+        auto* r = by_element < 0 ? nullptr : &*right++;
         visit(l, r);
     }
 }
@@ -216,7 +217,7 @@ void FieldSet::add(PathElement element, bool member, FieldSet below) {
         return;
     }
     at->member |= member;
-    at->below = at->below.empty() ? std::move(below) : at->below.union_with(below);
+    at->below.merge(std::move(below));
 }
 
 void FieldSet::insert(const Path& path) {
@@ -228,7 +229,7 @@ void FieldSet::insert(const Path& path) {
         below = std::move(outer);
         member = false;
     }
-    *this = union_with(below);
+    merge(std::move(below));
 }
 
 void FieldSet::cut(const PathElement& element) {
@@ -276,30 +277,38 @@ void FieldSet::for_each_below(Path* path, const std::function<void(const Path&)>
     }
 }
 
-FieldSet FieldSet::union_with(const FieldSet& other) const {
-    if (empty()) return other;
-    if (other.empty()) return *this;
-    FieldSet out;
-    zip(nodes_, other.nodes_, [&](const Node* a, const Node* b) {
-        if (a == nullptr || b == nullptr) {
-            out.nodes_.push_back(a != nullptr ? *a : *b);
-            return;
-        }
-        out.nodes_.push_back({a->element, a->member || b->member, a->below.union_with(b->below)});
+void FieldSet::merge(FieldSet other) {
+    if (empty()) std::swap(nodes_, other.nodes_);
+    if (other.empty()) return;
+    auto own = std::exchange(nodes_, {});
+    nodes_.reserve(own.size() + other.nodes_.size());
+    zip(own, other.nodes_, [&](Node* a, Node* b) {
+        Node& node = nodes_.emplace_back(std::move(a != nullptr ? *a : *b));
+        if (a == nullptr || b == nullptr) return;
+        node.member |= b->member;
+        node.below.merge(std::move(b->below));
     });
+}
+
+void FieldSet::subtract(const FieldSet& other) {
+    if (empty() || other.empty()) return;
+    zip(nodes_, other.nodes_, [](Node* a, const Node* b) {
+        if (a == nullptr || b == nullptr) return;
+        a->member &= !b->member;
+        a->below.subtract(b->below);
+    });
+    std::erase_if(nodes_, [](const Node& node) { return !node.member && node.below.empty(); });
+}
+
+FieldSet FieldSet::union_with(const FieldSet& other) const {
+    FieldSet out = *this;
+    out.merge(other);
     return out;
 }
 
 FieldSet FieldSet::difference(const FieldSet& other) const {
-    if (empty() || other.empty()) return *this;
-    FieldSet out;
-    zip(nodes_, other.nodes_, [&](const Node* a, const Node* b) {
-        if (a == nullptr) return;
-        if (b == nullptr)
-            out.nodes_.push_back(*a);
-        else
-            out.add(a->element, a->member && !b->member, a->below.difference(b->below));
-    });
+    FieldSet out = *this;
+    out.subtract(other);
     return out;
 }
 

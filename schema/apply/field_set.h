@@ -70,6 +70,9 @@ class FieldSet {
     // A path leaves only itself, not what is below it.
     FieldSet difference(const FieldSet& other) const;
     FieldSet intersection(const FieldSet& other) const;
+    // union_with() and difference() in place, which copies nothing.
+    void merge(FieldSet other);
+    void subtract(const FieldSet& other);
 
     // In order, each a member or with something below it.
     const std::vector<Node>& nodes() const { return nodes_; }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/codec/reader.h"
+#include "base/bytes.h"
 
 namespace api::apply {
 
@@ -59,6 +60,17 @@ std::size_t count(Reader* in, const FieldSet& set, bool* self) {
 }
 
 }  // namespace
+
+bool may_overlap(std::string_view fields_v1, const FieldSet& set) {
+    // Managers usually own different top-level fields, such as spec and status.
+    const auto is_absent = [&](const FieldSet::Node& node) {
+        const std::string& name = node.element.text;
+        return node.element.kind == PathElement::Kind::kField &&
+               std::ranges::all_of(name, [](char c) { return c >= 'a' && c <= 'z'; }) &&
+               !base::contains(fields_v1, "\"f:" + name + '"') && !base::contains(fields_v1, "\\u");
+    };
+    return set.nodes().size() > 2 || !std::ranges::all_of(set.nodes(), is_absent);
+}
 
 std::size_t common_members(std::string_view fields_v1, const FieldSet& set) {
     if (set.empty()) return 0;

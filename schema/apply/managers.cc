@@ -8,7 +8,6 @@ namespace api::apply {
 
 namespace {
 
-constexpr std::size_t kMaxUpdaters = 10;
 constexpr std::string_view kAncient = "ancient-changes";
 constexpr std::string_view kFieldsType = "FieldsV1";
 
@@ -96,14 +95,14 @@ void Managers::update(Changes& changes, const Author& by) {
                   [&](const Entry& e) { return changes.in(e.head.apiversion()) == nullptr; });
     for (Entry& entry : entries_) {
         const Difference& difference = *changes.in(entry.head.apiversion());
-        entry.fields = entry.fields.difference(difference.removed)
-                           .difference(difference.added)
-                           .difference(difference.modified);
+        for (const FieldSet* fields :
+             {&difference.removed, &difference.added, &difference.modified})
+            entry.fields.subtract(*fields);
     }
     const Difference* mine = changes.in(by.api_version);
     if (mine != nullptr && !(mine->added.empty() && mine->modified.empty())) {
         Entry& own = of(by, "Update");
-        own.fields = own.fields.union_with(mine->changed());
+        own.fields.merge(mine->changed());
         *own.head.mutable_time() = by.time;
     }
     drop_empty();
@@ -112,8 +111,7 @@ void Managers::update(Changes& changes, const Author& by) {
 
 void Managers::cap_updaters() {
     const auto is_updater = [](const Entry& e) { return !e.is_applied(); };
-    auto too_many = std::count_if(entries_.begin(), entries_.end(), is_updater) -
-                    static_cast<std::ptrdiff_t>(kMaxUpdaters);
+    auto too_many = std::count_if(entries_.begin(), entries_.end(), is_updater) - kMaxUpdaters;
     if (too_many <= 0) return;
     std::sort(entries_.begin(), entries_.end(),
               [](const Entry& a, const Entry& b) { return comes_first(a.head, b.head); });

@@ -39,6 +39,8 @@ class Managers {
         bool is_applied() const { return head.operation() == "Apply"; }
     };
 
+    static constexpr int kMaxUpdaters = 10;
+
     // InvalidArgument for entries that are none.
     static base::Result<Managers> parse(const Entries& entries);
     // Appliers first, then by age.

@@ -52,11 +52,10 @@ Difference Comparison::run(const Message& before, const Message& after, const Me
     Difference out{FieldSet::of(std::move(added_)), FieldSet::of(std::move(modified_)),
                    FieldSet::of(std::move(removed_))};
     if (before_ == after_) return out;
-    const Difference rest =
-        compare(closed_and_parsed(before_), closed_and_parsed(after_), type.type);
-    out.added = out.added.union_with(rest.added);
-    out.modified = out.modified.union_with(rest.modified);
-    out.removed = out.removed.union_with(rest.removed);
+    Difference rest = compare(closed_and_parsed(before_), closed_and_parsed(after_), type.type);
+    out.added.merge(std::move(rest.added));
+    out.modified.merge(std::move(rest.modified));
+    out.removed.merge(std::move(rest.removed));
     return out;
 }
 

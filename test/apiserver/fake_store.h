@@ -37,7 +37,7 @@ class FakeStore final : public test::MemoryStore {
         out.mutable_header()->set_revision(revision);
         for (int i = 0; i < objects; ++i) {
             const std::string key = "/registry/unknown/" + std::to_string(10'000 + i);
-            if (key < request.key()) continue;
+            if (key < request.key() || key >= request.range_end()) continue;
             if (out.kvs_size() == request.limit()) {
                 out.set_more(true);
                 break;

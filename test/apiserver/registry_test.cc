@@ -5,6 +5,7 @@
 
 #include <boost/json/parse.hpp>
 
+#include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/proto/coordination_v1.pb.h"
 #include "api/proto/core_v1_config.pb.h"
@@ -27,6 +28,25 @@ TEST_F(RegistryTest, WhatASecretSaysInPlainTextBecomesItsData) {
         replace("Secret", "s", R"({"data":{"b":"Yg=="},"stringData":{"c":"x"},"type":"Opaque"})");
     EXPECT_HAS(changed, R"("data":{"b":"Yg==","c":"eA=="})");
     EXPECT_LACKS(changed, "stringData");
+}
+
+TEST_F(RegistryTest, AWritesEnvelopeIsWhatAReadReturns) {
+    const auto& maps = *api::find_kind("v1", "ConfigMap");
+    std::string envelope;
+    WriteContext context;
+    context.envelope = &envelope;
+    const auto expect_stored = [&](const base::Result<api::ObjectPtr>& written) {
+        EXPECT_EQ(written.value(), nullptr);
+        sync();
+        const auto object = registry_.get_cached(maps, "n", "m").value()->object();
+        EXPECT_EQ(std::exchange(envelope, {}), api::encode_envelope({"v1", "ConfigMap"}, *object));
+    };
+    expect_stored(run(registry_.create(
+        maps, "n", parse("v1", "ConfigMap", R"({"metadata":{"name":"m"}})"), context)));
+    const auto patch = patch_with(maps, api::PatchType::kMerge, R"({"data":{"a":"b"}})", nullptr);
+    // The second one changes nothing.
+    for (int i = 0; i < 2; ++i)
+        expect_stored(run(registry_.update(maps, "n", "m", "", patch, context)));
 }
 
 // It may have been stopped for any time, and know nothing of it.

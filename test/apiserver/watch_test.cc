@@ -103,6 +103,21 @@ class WatchTest : public testing::Test {
     }
 };
 
+TEST_F(WatchTest, HistoryIsNarrowedToATopic) {
+    put("a", "red");
+    put("b", "red");
+    remove("a");
+    const auto count = [&](const std::string& topic) {
+        std::vector<CacheEventPtr> events;
+        EXPECT_TRUE(cache_.events_since(1, &events, topic));
+        return std::ssize(events);
+    };
+    EXPECT_EQ(count(""), 3);
+    EXPECT_EQ(count(key("")), 3);
+    EXPECT_EQ(count(key("a")), 2);
+    EXPECT_EQ(count("/registry/configmaps/other/"), 0);
+}
+
 TEST_F(WatchTest, BeginsWithTheStateOrAfterAVersion) {
     put("a", "red");
     put("b", "red");

@@ -1,0 +1,172 @@
+#include <gtest/gtest.h>
+
+#include <boost/asio/detached.hpp>
+
+#include "api/codec/envelope.h"
+#include "api/proto/core_v1_event.pb.h"
+#include "api/status.h"
+#include "apiserver/operations/watch.h"
+#include "kvstore/mvcc/record.h"
+#include "test/apiserver/memory_store.h"
+
+namespace apiserver {
+namespace {
+
+// It has no history, and withholds the values of Events until release() is called.
+class SlowEventStore final : public test::MemoryStore {
+  public:
+    base::Task<etcdserverpb::RangeResponse> range(etcdserverpb::RangeRequest request) override {
+        auto out = co_await MemoryStore::range(request);
+        if (request.keys_only() || !request.key().starts_with("/registry/events/")) co_return out;
+        auto hold = [this](base::UniqueFunction<void(base::Status)> f) { held_ = std::move(f); };
+        CO_TRY_VOID(co_await base::suspend<base::Status>(hold));
+        co_return out;
+    }
+    base::Task<std::shared_ptr<kvstore::Watcher>> watch(kvstore::WatchOptions options) override {
+        if (options.previous) co_return kvstore::errors::compacted();
+        co_return feed_;
+    }
+    bool is_holding() const { return static_cast<bool>(held_); }
+    void release(base::Status status = {}) { std::exchange(held_, nullptr)(std::move(status)); }
+    void end_watch() { feed_->cancel(); }
+
+  private:
+    using Update = base::Result<kvstore::WatchUpdate>;
+    struct Feed final : kvstore::Watcher {
+        base::Task<kvstore::WatchUpdate> next() override {
+            return base::suspend<Update>([this](auto f) { waiting = std::move(f); });
+        }
+        void send(Update update) {
+            if (waiting) std::exchange(waiting, nullptr)(std::move(update));
+        }
+        void cancel() override { send(base::unavailable("the watch ended")); }
+        std::int64_t created_revision() const override { return 0; }
+        base::UniqueFunction<void(Update)> waiting;
+    };
+
+    void on_change(const std::string& key, const mvccpb::KeyValue* now) override {
+        auto event = std::make_shared<kvstore::Event>();
+        event->key = key;
+        event->is_delete = now == nullptr;
+        event->record = now != nullptr
+                            ? now->SerializeAsString()
+                            : kvstore::RecordView{.key = key, .mod_revision = revision()}.encode();
+        feed_->send(kvstore::WatchUpdate{revision(), {event}});
+    }
+
+    std::shared_ptr<Feed> feed_ = std::make_shared<Feed>();
+    base::UniqueFunction<void(base::Status)> held_;
+};
+
+class LateEvents : public testing::Test {
+  protected:
+    void start(int other_objects) {
+        for (int i = 0; i < other_objects; ++i)
+            store_.set("/registry/unknown/" + std::to_string(i), "");
+        for (const char* name : {"changed", "deleted", "kept"})
+            put(name, "old");
+        sequencer_.start({&follower_});
+        run_until_held();
+    }
+    void TearDown() override {
+        boost::asio::co_spawn(loop_.context(), sequencer_.stop(), boost::asio::detached);
+        loop_.context().poll();
+        if (store_.is_holding()) release();
+    }
+
+    void put(const std::string& name, const std::string& reason) {
+        api::core::Event event;
+        event.mutable_metadata()->set_name(name);
+        event.set_reason(reason);
+        store_.set("/registry/events/n/" + name, api::encode_envelope({"v1", "Event"}, event));
+        loop_.context().poll();
+    }
+    void release(base::Status status = {}) {
+        store_.release(std::move(status));
+        loop_.context().poll();
+    }
+    void run_until_held() {
+        while (!store_.is_holding())
+            loop_.context().run_one();
+        loop_.context().poll();
+    }
+
+    std::string list(CacheSet& caches) const {
+        if (!caches.ready()) return "not ready";
+        if (const auto status = caches.of(events_).check_decodable("/registry/events/"); !status)
+            return std::to_string(api::http_status(status.error()));
+        std::string out;
+        for (const auto& [key, cached] : caches.of(events_).objects()) {
+            const auto event = api::as<api::core::Event>(cached->object());
+            out += event->metadata().name() + "=" + event->reason() + " ";
+        }
+        return out;
+    }
+    std::string list() {
+        EXPECT_EQ(list(follower_), list(sequencer_));
+        return list(sequencer_);
+    }
+
+    const api::ResourceInfo& events_ = api::resource_of<api::core::Event>();
+    base::Loop loop_{"test"};
+    SlowEventStore store_;
+    CacheSet sequencer_{loop_, store_};
+    CacheSet follower_{loop_, store_, &sequencer_};
+};
+
+TEST_F(LateEvents, ASmallClusterLoadsThemBeforeItIsReady) {
+    start(100);
+    EXPECT_EQ(list(), "not ready");
+    release();
+    EXPECT_EQ(list(), "changed=old deleted=old kept=old ");
+}
+
+TEST_F(LateEvents, ChangesDuringTheLoadReachListsAndResumedWatches) {
+    start(11'000);
+    const std::int64_t before = store_.revision();
+    put("changed", "new");
+    put("added", "new");
+    store_.erase("/registry/events/n/deleted");
+    loop_.context().poll();
+    EXPECT_EQ(list(), "429");
+    EXPECT_EQ(follower_.revision(), store_.revision());
+    WatchSet watches(loop_);
+    EXPECT_FALSE(CacheWatch::open(watches, follower_.of(events_), before, {.since = before}));
+
+    release();
+    put("later", "new");
+    EXPECT_EQ(list(), "added=new changed=new kept=old later=new ");
+    std::vector<CacheEventPtr> missed;
+    EXPECT_TRUE(follower_.of(events_).events_since(before, &missed));
+    EXPECT_EQ(missed.size(), 4U);
+}
+
+TEST_F(LateEvents, AFailedLoadIsRepeatedWithoutEndingOtherWatches) {
+    start(11'000);
+    WatchSet watches(loop_);
+    auto& secrets = follower_.of(*api::find_kind("v1", "Secret"));
+    const auto watch = CacheWatch::open(watches, secrets, store_.revision(), {}).value();
+    put("changed", "new");
+    release(kvstore::errors::compacted());
+    run_until_held();
+    put("added", "new");
+    EXPECT_EQ(list(), "429");
+    release();
+    EXPECT_EQ(list(), "added=new changed=new deleted=old kept=old ");
+    EXPECT_TRUE(watch->is_idle());
+}
+
+TEST_F(LateEvents, ALoadThatOutlivesItsWatchIsDiscarded) {
+    start(11'000);
+    put("changed", "new");
+    store_.end_watch();
+    put("changed", "newest");
+    release();
+    run_until_held();
+    EXPECT_EQ(list(), "429");
+    release();
+    EXPECT_EQ(list(), "changed=newest deleted=old kept=old ");
+}
+
+}  // namespace
+}  // namespace apiserver
