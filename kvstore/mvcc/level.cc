@@ -159,21 +159,25 @@ std::uint64_t Database::Level::number(const char* property) const {
 }
 
 base::Status Database::Level::write_memtable() {
-    leveldb::WriteBatch empty;
-    if (is_simulated()) {
-        // A write of no batch begins a new memtable; the one before becomes a table.
-        before_waiting();
-        (void)db_->Write(leveldb::WriteOptions(), nullptr);
-        before_waiting();
-    } else {
-        // The same, and waits for it, while others go on writing. No table has such a key.
-        const leveldb::Slice nowhere;
-        const TablesEnv::Unheld unheld(env());
-        db_->CompactRange(&nowhere, &nowhere);
+    // LevelDB silently drops the request if it groups it with another thread's write.
+    const std::uint64_t before = TablesEnv::own_memtable_switches();
+    while (TablesEnv::own_memtable_switches() == before) {
+        leveldb::WriteBatch empty;
+        if (is_simulated()) {
+            // A write of no batch begins a new memtable; the one before becomes a table.
+            before_waiting();
+            (void)db_->Write(leveldb::WriteOptions(), nullptr);
+            before_waiting();
+        } else {
+            // The same, and waits for it, while others go on writing. No table has such a key.
+            const leveldb::Slice nowhere;
+            const TablesEnv::Unheld unheld(env());
+            db_->CompactRange(&nowhere, &nowhere);
+        }
+        // LevelDB answers every write with what went wrong in the background.
+        const auto status = db_->Write(leveldb::WriteOptions(), &empty);
+        if (!status.ok()) return to_error(status, "sync " + options.directory);
     }
-    // LevelDB answers every write with what went wrong in the background.
-    const auto status = db_->Write(leveldb::WriteOptions(), &empty);
-    if (!status.ok()) return to_error(status, "sync " + options.directory);
     return {};
 }
 

@@ -41,7 +41,13 @@ class NoLog final : public leveldb::WritableFile {
     leveldb::Status Sync() override { return {}; }
 };
 
+thread_local std::uint64_t memtable_switches = 0;
+
 }  // namespace
+
+std::uint64_t TablesEnv::own_memtable_switches() {
+    return memtable_switches;
+}
 
 // A table or a catalogue. Before each block of a table there may be a rest.
 class TablesEnv::Output final : public leveldb::WritableFile {
@@ -104,6 +110,7 @@ leveldb::Status TablesEnv::NewWritableFile(const std::string& name, leveldb::Wri
         return status;
     }
     *out = new NoLog;
+    ++memtable_switches;
     // Each memtable has a log of its own: the one before is full. LevelDB's lock is held until that
     // can be seen by what runs now.
     std::unique_lock lock(mutex_);

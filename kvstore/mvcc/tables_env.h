@@ -51,6 +51,8 @@ class TablesEnv final : public leveldb::EnvWrapper {
     bool is_patient() const { return patient_; }
     // Of the tables that are being written: they take the place of others, which are still there.
     std::uint64_t half_written() const { return half_written_; }
+    // How often LevelDB has switched to a new memtable in a call of the calling thread.
+    static std::uint64_t own_memtable_switches();
 
     // Both are asked on LevelDB's thread, and may ask LevelDB.
     struct Policy {

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <map>
 #include <stdexcept>
+#include <thread>
 
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/mvcc/unfinished.h"
@@ -110,6 +111,30 @@ TEST_F(MvccTest, AnUnfinishedDeletionOfWhatIsNotThereIsDamage) {
     }
 }
 
+TEST_F(MvccTest, ABulkPutFindsTheKeysThatItReplaces) {
+    int round = 0;
+    for (const bool is_committed : {false, true}) {
+        for (const int existing : {100, 101, 120, 140, 141}) {
+            ASSERT_TRUE(db_->sync());
+            open();
+            const std::string prefix = std::to_string(++round) + "/";
+            put(prefix + std::to_string(existing), "old");
+            if (is_committed) db_->commit();
+            pb::TxnRequest txn;
+            for (int i = 140; i > 100; --i) {
+                auto* one = txn.add_success()->mutable_request_put();
+                one->set_key(prefix + std::to_string(i));
+                one->set_prev_kv(true);
+            }
+            const auto out = store_->txn(txn).value();
+            for (int i = 140; i > 100; --i)
+                EXPECT_EQ(out.responses(140 - i).response_put().prev_kv().value(),
+                          i == existing ? "old" : "");
+            db_->commit();
+        }
+    }
+}
+
 // Memory that never empties, because no table can be written: whoever waits for it must learn why.
 TEST(Database, WaitingForRoomEndsWhereLevelDBHasFailed) {
     struct NoTables final : leveldb::EnvWrapper {
@@ -142,6 +167,49 @@ TEST(Database, WaitingForRoomEndsWhereLevelDBHasFailed) {
         EXPECT_THROW(wait(), std::runtime_error);
     }
     std::filesystem::remove_all(directory);
+}
+
+// With eight level-0 tables, LevelDB delays a write, and groups it with what is queued meanwhile.
+TEST(Database, ASyncBehindADelayedWriteIsDurable) {
+    struct Backlog final : leveldb::EnvWrapper {
+        Backlog() : EnvWrapper(leveldb::Env::Default()) {}
+        // Slows compactions down more than flushes, which create only one table.
+        leveldb::Status NewWritableFile(const std::string& name,
+                                        leveldb::WritableFile** out) override {
+            if (!is_delayed) target()->SleepForMicroseconds(5'000);
+            return target()->NewWritableFile(name, out);
+        }
+        void SleepForMicroseconds(int) override {
+            // The first delayed write has found the memtable full, and switches it anyway.
+            if (std::this_thread::get_id() != writer || ++delays != 3) return;
+            is_delayed = true;
+            on_delay();
+            target()->SleepForMicroseconds(100'000);
+        }
+        const std::thread::id writer = std::this_thread::get_id();
+        std::atomic<bool> is_delayed = false;
+        int delays = 0;
+        std::function<void()> on_delay;
+    } env;
+    Database::Options options;
+    options.directory =
+        std::filesystem::temp_directory_path() / ("database-" + base::random_uuid());
+    options.env = &env;
+    options.write_buffer_bytes = 64 << 10;
+    auto db = Database::open(options).value();
+    std::thread syncing;
+    env.on_delay = [&] { syncing = std::thread([&] { EXPECT_TRUE(db->sync()); }); };
+    int writes = 0;
+    while (!env.is_delayed && writes < 100'000) {
+        db->put(base::random_uuid(), base::random_uuid());
+        db->put("writes", std::to_string(++writes));
+        db->commit();
+    }
+    ASSERT_TRUE(env.is_delayed);
+    syncing.join();
+    db.reset();
+    EXPECT_GE(std::stoi(Database::open(options).value()->get("writes").value()), writes - 1);
+    std::filesystem::remove_all(options.directory);
 }
 
 // How often LevelDB's thread rests while it writes out a memtable of `kKeys` keys, when in each
