@@ -9,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/account.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/planted.h"
@@ -81,6 +82,25 @@ void Database::fail(const base::Error& error) const {
 std::optional<std::string> Database::get(std::string_view key) const {
     if (const auto* written = batch_ ? batch_->find(key) : nullptr) return written->get();
     return get(key, pinned_.get());
+}
+
+std::optional<std::string> Database::get_uncommitted(std::string_view key) const {
+    const auto* written = batch_ ? batch_->find(key) : nullptr;
+    return written != nullptr ? written->get() : std::nullopt;
+}
+
+bool Database::is_known_vacant(std::string_view first, std::string_view last) {
+    using Clock = std::chrono::steady_clock;
+    if (Clock::now() < probes_from_) return false;
+    const auto before = base::thread_cpu_time();
+    LevelCursor cursor(*this, snapshot(), false);
+    cursor.seek(first);
+    const bool is_vacant = !cursor.valid() || cursor.key() > last;
+    // A seek steps over all deleted keys that follow. Slow or futile ones get 2% of the time.
+    const auto cost = base::thread_cpu_time() - before;
+    if (!level_->is_simulated() && (!is_vacant || cost > std::chrono::microseconds(200)))
+        probes_from_ = Clock::now() + 50 * cost;
+    return is_vacant;
 }
 
 Database::Snapshot Database::snapshot() const {

@@ -73,6 +73,10 @@ class Database {
     std::function<void(const base::Error&)> on_failure;
 
     std::optional<std::string> get(std::string_view key) const;
+    // Reads only the batch.
+    std::optional<std::string> get_uncommitted(std::string_view key) const;
+    // True only if no committed key lies in [first, last]. It may return false without looking.
+    bool is_known_vacant(std::string_view first, std::string_view last);
     void put(std::string_view key, std::string_view value);
     void erase(std::string_view key);
     // How long to wait before more is written, so that LevelDB's compaction keeps up: from a number
@@ -159,6 +163,7 @@ class Database {
     Snapshot pinned_;               // what reads see; null: everything
     std::unique_ptr<Batch> batch_;  // null until something is written
     bool in_slices_ = false;
+    std::chrono::steady_clock::time_point probes_from_;  // for is_known_vacant()
     Pacer pacer_;
     std::size_t unpaced_bytes_ = 0;             // written since it was last asked
     bool paused_ = false;                       // by what it then answered

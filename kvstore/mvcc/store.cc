@@ -160,7 +160,9 @@ class MvccStore::Writer {
         response->mutable_header();
         response->set_succeeded(plan.succeeded);
         std::size_t nested = 0;
-        for (const auto& op : plan.succeeded ? request.success() : request.failure()) {
+        const auto& branch = plan.succeeded ? request.success() : request.failure();
+        find_vacancy(branch);
+        for (const auto& op : branch) {
             auto* out = response->add_responses();
             if (op.has_request_put()) *out->mutable_response_put() = put_response(op.request_put());
             if (op.has_request_delete_range())
@@ -176,6 +178,20 @@ class MvccStore::Writer {
     }
 
   private:
+    // A bulk load puts adjacent new keys, for which one seek replaces all lookups.
+    void find_vacancy(const google::protobuf::RepeatedPtrField<pb::RequestOp>& branch) {
+        constexpr int kManyPuts = 32;
+        if (branch.size() < kManyPuts) return;
+        std::vector<std::string_view> keys;
+        for (const auto& op : branch)
+            if (op.has_request_put()) keys.push_back(op.request_put().key());
+        if (keys.size() < kManyPuts) return;
+        const auto span = std::ranges::minmax(keys);
+        if (store_.db_->is_known_vacant(schema::current_key(span.min),
+                                        schema::current_key(span.max)))
+            vacant_ = span;
+    }
+
     // The newest version of a key.
     struct Newest {
         std::string at;
@@ -185,7 +201,8 @@ class MvccStore::Writer {
     Newest newest(std::string_view key) const {
         Newest out;
         out.at = schema::current_key(key);
-        out.head = store_.db_->get(out.at);
+        const bool is_vacant = vacant_ && vacant_->min <= key && key <= vacant_->max;
+        out.head = is_vacant ? store_.db_->get_uncommitted(out.at) : store_.db_->get(out.at);
         if (out.head) out.record = parse(*out.head);
         return out;
     }
@@ -242,6 +259,8 @@ class MvccStore::Writer {
     std::int64_t revision_;
     std::int64_t changes_ = 0;
     std::int64_t new_keys_ = 0;
+    // No committed key lies in it. Views of the request.
+    std::optional<std::ranges::min_max_result<std::string_view>> vacant_;
     std::shared_ptr<RevisionEvents> events_;  // null: nobody is told
 };
 
