@@ -280,6 +280,7 @@ class LocalClient final : public api::Client {
                                                  options.field_selector));
         watch.initial_events = options.send_initial_events;
         watch.bookmarks = true;
+        watch.is_urgent = true;
         watch.survives_redefinition = true;
         if (!options.resource_version.empty())
             watch.since = std::strtoll(options.resource_version.c_str(), nullptr, 10);

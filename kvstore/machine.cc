@@ -502,11 +502,14 @@ void Machine::trim_memtable() {
         db_->approximate_size() >= kLargeDatabaseBytes)
         return;
     trims_from_ms_ = INT64_MAX;
-    sync([this, alive = std::weak_ptr(alive_)](base::Result<raft::Position>) {
-        if (alive.expired()) return;
-        trims_from_ms_ = now_ms() + kPeriodMs;
-        memtable_bytes_ = db_->memtable_bytes();
-    });
+    // It may wait for a compaction, which must not hold up applies. The next write reports errors.
+    in_background(
+        Lane::kLong, [db = db_] { (void)db->sync(); },
+        [this, alive = std::weak_ptr(alive_)] {
+            if (alive.expired()) return;
+            trims_from_ms_ = now_ms() + kPeriodMs;
+            memtable_bytes_ = db_->memtable_bytes();
+        });
 }
 
 std::uint64_t Machine::snapshot_bytes() const {

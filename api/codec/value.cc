@@ -31,7 +31,8 @@ bool number(std::string_view text, json::value* out) {
 
 class Builder {
   public:
-    Builder(std::string_view text, int max_depth) : reader_(text, max_depth) {}
+    Builder(std::string_view text, int max_depth)
+        : reader_(text, max_depth), is_small_(text.size() <= 64 << 10) {}
 
     base::Result<json::value> all() {
         json::value out;
@@ -83,13 +84,14 @@ class Builder {
         if (!reader_.enter()) return false;
         for (bool first = true; reader_.next_key(&text_, &first);) {
             // Left to itself, it would grow at 1, 2, 3, 4 and 6 members.
-            if (out->size() == 1) out->reserve(6);
+            if (is_small_ && out->size() == 1) out->reserve(6);
             if (!value(&(*out)[text_])) return false;
         }
         return !reader_.failed();
     }
 
     codec::Reader reader_;
+    const bool is_small_;
     std::string text_;  // the latest key or string
     std::string why_;
 };

@@ -160,8 +160,9 @@ base::Task<void> CacheSet::read_pages(Pages* pages, std::int64_t at) {
         }
         CO_TRY(auto page, co_await store_.range(next));
         more = page.more();
+        if (page.kvs().empty()) continue;
         const std::size_t an_object =
-            1 + page.ByteSizeLong() / static_cast<std::size_t>(std::max(page.kvs_size(), 1));
+            1 + page.ByteSizeLong() / static_cast<std::size_t>(page.kvs_size());
         next.set_limit(std::clamp<std::int64_t>(static_cast<std::int64_t>(kPageBytes / an_object),
                                                 1, kMostAPage));
         for (auto& kv : *page.mutable_kvs()) {

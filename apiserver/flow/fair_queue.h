@@ -65,10 +65,9 @@ class FairQueue {
     // CHECKs that there is work.
     Work pop();
     // Forgets the nodes that have no work and that nobody holds, if the tree has doubled since it
-    // last did. So the flows of a steady cluster keep their nodes between heartbeats.
-    void prune() {
-        if (root_.descendants_ > 2 * kept_) kept_ = root_.prune();
-    }
+    // last did, or after about 20 calls. So the flows of a steady cluster keep their nodes between
+    // heartbeats.
+    void prune() { kept_ = root_.descendants_ > 2 * kept_ ? root_.prune() : kept_ * 31 / 32; }
 
   private:
     Node root_;

@@ -115,9 +115,11 @@ void Ticket::join_flow(const std::string& resource) {
                                    context_->user.in_group("kubeadm:cluster-admins"));
     const Level& cpu_level =
         is_administrator ? *control_.priorities().levels().at("exempt") : schema_->level();
-    flow_node_ = cpu_level.cpu->child(flow_)->child(method.empty()       ? user
-                                                    : method == "ByUser" ? std::string()
-                                                                         : info.namespace_);
+    constexpr std::size_t kLongestNamespace = 63;
+    flow_node_ = cpu_level.cpu->child(flow_)->child(
+        method.empty()       ? user
+        : method == "ByUser" ? std::string()
+                             : info.namespace_.substr(0, kLongestNamespace));
     const bool is_nobody = *payer_.user == kNobody;
     if (!is_nobody && *payer_.user != user) payer_.user = std::make_shared<const std::string>(user);
     // The method of a non-resource request is any word that the client likes.

@@ -220,6 +220,13 @@ base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selectio
     }
 
     auto& cache = registry.caches().of(*query.resource);
+    // As upstream, only a list of bounded cost goes to the datastore while the cache loads.
+    if (!cache.check_loaded() && options.limit > 0 && query.name.empty() &&
+        options.label_selector.empty() && options.field_selector.empty()) {
+        auto page =
+            list_at(registry, query.resource, std::move(selection), options.limit, {kNow, ""});
+        co_return co_await std::move(page);
+    }
     const bool one_object =
         !query.name.empty() && (!query.resource->namespaced || !query.namespace_name.empty());
     CO_TRY_VOID(

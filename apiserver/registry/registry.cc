@@ -186,7 +186,13 @@ base::Task<std::string> Registry::encode(const api::ResourceInfo& resource, api:
 base::Task<CachedPtr> Registry::get(const api::ResourceInfo& resource, std::string namespace_name,
                                     std::string name) {
     CO_TRY_VOID(co_await caches_.wait_fresh());
-    CO_TRY(auto found, get_cached(resource, namespace_name, name));
+    CachedPtr found;
+    if (caches_.of(resource).check_loaded()) {
+        CO_TRY(found, get_cached(resource, namespace_name, name));
+    } else {
+        CO_TRY(found, co_await read_store(resource, resource.storage_key(namespace_name, name)));
+        if (!found) co_return api::not_found(resource.qualified(), name);
+    }
     co_return co_await converter_->show(std::move(found), resource);
 }
 

@@ -207,8 +207,9 @@ void Core::maybe_repaired() {
 void Core::applied(Index index) {
     CHECK(index <= emitted_ && index >= applied_);
     applied_ = index;
-    // Applied entries are kept for followers, and a single member has none.
-    log_.evict(applied_, options_.cache_bytes / (config().peers.size() > 1 ? 1 : 8));
+    // The cache serves followers, and a backlog of entries to apply.
+    const bool is_needed = config().peers.size() > 1 || applied_ < log_.commit();
+    log_.evict(applied_, options_.cache_bytes / (is_needed ? 1 : 8));
 }
 
 void Core::compact(Index index) {

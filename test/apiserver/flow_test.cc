@@ -103,6 +103,16 @@ TEST_F(FairQueueTest, IdleFlowsAreForgottenOnceTheTreeHasDoubled) {
     EXPECT_EQ(leaf("a", "1"), held[0]);
 }
 
+TEST_F(FairQueueTest, TheFlowsOfABurstAreForgottenWithoutFurtherGrowth) {
+    std::vector held{leaf("a", "1"), leaf("a", "2")};
+    queue_.prune();
+    const std::weak_ptr idle = held[0];
+    held.clear();
+    for (int i = 0; i < 24; ++i)
+        queue_.prune();
+    EXPECT_TRUE(idle.expired());
+}
+
 class SeatsTest : public testing::Test {
   protected:
     Seats::LevelPtr add_level(const Seats::Limits& limits) {

@@ -5,6 +5,7 @@
 #include "api/codec/envelope.h"
 #include "api/proto/core_v1_event.pb.h"
 #include "api/status.h"
+#include "apiserver/operations/read.h"
 #include "apiserver/operations/watch.h"
 #include "kvstore/mvcc/record.h"
 #include "test/apiserver/memory_store.h"
@@ -12,12 +13,13 @@
 namespace apiserver {
 namespace {
 
-// It has no history, and withholds the values of Events until release() is called.
+// It has no history, and withholds the first read of Events until release() is called.
 class SlowEventStore final : public test::MemoryStore {
   public:
     base::Task<etcdserverpb::RangeResponse> range(etcdserverpb::RangeRequest request) override {
         auto out = co_await MemoryStore::range(request);
-        if (request.keys_only() || !request.key().starts_with("/registry/events/")) co_return out;
+        if (held_ || request.keys_only() || !request.key().starts_with("/registry/events/"))
+            co_return out;
         auto hold = [this](base::UniqueFunction<void(base::Status)> f) { held_ = std::move(f); };
         CO_TRY_VOID(co_await base::suspend<base::Status>(hold));
         co_return out;
@@ -139,6 +141,30 @@ TEST_F(LateEvents, ChangesDuringTheLoadReachListsAndResumedWatches) {
     std::vector<CacheEventPtr> missed;
     EXPECT_TRUE(follower_.of(events_).events_since(before, &missed));
     EXPECT_EQ(missed.size(), 4U);
+}
+
+TEST_F(LateEvents, GetsAndPlainPagesComeFromTheDatastoreMeanwhile) {
+    start(11'000);
+    Registry registry(store_, sequencer_);
+    const auto status_of = [this](auto task) {
+        int status = 0;
+        const auto run = [&]() -> base::Awaitable<void> {
+            const auto result = co_await std::move(task);
+            status = result ? 200 : api::http_status(result.error());
+        };
+        boost::asio::co_spawn(loop_.context(), run(), boost::asio::detached);
+        while (status == 0)
+            loop_.context().run_one();
+        return status;
+    };
+    EXPECT_EQ(status_of(registry.get(events_, "n", "kept")), 200);
+    EXPECT_EQ(status_of(registry.get(events_, "n", "missing")), 404);
+    ListQuery query{.resource = &events_};
+    EXPECT_EQ(status_of(list_objects(registry, query)), 429);
+    query.options.limit = 2;
+    EXPECT_EQ(status_of(list_objects(registry, query)), 200);
+    query.options.label_selector = "a=b";
+    EXPECT_EQ(status_of(list_objects(registry, query)), 429);
 }
 
 TEST_F(LateEvents, AFailedLoadIsRepeatedWithoutEndingOtherWatches) {
