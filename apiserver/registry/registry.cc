@@ -475,7 +475,7 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
         old.reset();
         PendingResult result(asked, context, std::move(changed->object), changed->value);
         const std::int64_t revision = current->revision();
-        // A write that changes nothing is none: it makes no revision and no event.
+        // A no-op update creates no revision and no event.
         if (context.dry_run || (changed->same && !gone)) co_return result.at(revision);
         if (gone) {
             freed.insert(changed->reserved.begin(), changed->reserved.end());

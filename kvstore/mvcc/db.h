@@ -75,7 +75,7 @@ class Database {
     std::optional<std::string> get(std::string_view key) const;
     // Reads only the batch.
     std::optional<std::string> get_uncommitted(std::string_view key) const;
-    // True only if no committed key lies in [first, last]. It may return false without looking.
+    // True only if [first, last] contains no committed key. May return false without checking.
     bool is_known_vacant(std::string_view first, std::string_view last);
     void put(std::string_view key, std::string_view value);
     void erase(std::string_view key);

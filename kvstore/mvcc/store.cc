@@ -259,7 +259,7 @@ class MvccStore::Writer {
     std::int64_t revision_;
     std::int64_t changes_ = 0;
     std::int64_t new_keys_ = 0;
-    // No committed key lies in it. Views of the request.
+    // A key range that contains no committed key. Its bounds point into the request.
     std::optional<std::ranges::min_max_result<std::string_view>> vacant_;
     std::shared_ptr<RevisionEvents> events_;  // null: nobody is told
 };
