@@ -147,15 +147,15 @@ TEST_F(LateEvents, GetsAndPlainPagesComeFromTheDatastoreMeanwhile) {
     start(11'000);
     Registry registry(store_, sequencer_);
     const auto status_of = [this](auto task) {
-        int status = 0;
+        std::optional<int> status;
         const auto run = [&]() -> base::Awaitable<void> {
             const auto result = co_await std::move(task);
             status = result ? 200 : api::http_status(result.error());
         };
         boost::asio::co_spawn(loop_.context(), run(), boost::asio::detached);
-        while (status == 0)
+        while (!status.has_value())
             loop_.context().run_one();
-        return status;
+        return *status;
     };
     EXPECT_EQ(status_of(registry.get(events_, "n", "kept")), 200);
     EXPECT_EQ(status_of(registry.get(events_, "n", "missing")), 404);
