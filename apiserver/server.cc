@@ -156,16 +156,14 @@ base::Awaitable<void> ApiServer::send_clients_away() {
     constexpr base::Millis kNotice{500};
     if (auto slept = co_await base::sleep_for(kNotice); !slept) co_return;
     http_->retire();
-    end_watches();
-}
-
-void ApiServer::end_watches() {
-    watches_.hand_over();
+    co_await watches_.hand_over();
 }
 
 base::Awaitable<void> ApiServer::stop(base::Millis drain) {
     stopping_ = true;
-    end_watches();
+    // GOAWAY goes first, or clients would reopen their watches on the same connections.
+    if (http_) http_->begin_drain();
+    watches_.tasks().spawn("end watches", watches_.hand_over());
     flow_->reject_waiting();
     co_await tasks_.stop();
     if (endpoints_ && caches_.ready())
@@ -176,12 +174,13 @@ base::Awaitable<void> ApiServer::stop(base::Millis drain) {
     co_await definitions_.stop();
     proxy_clients_.close();
     co_await api_services_->stop();
+    co_await watches_.hand_over();
     base::Timer drained(loop_);
     drained.after(drain, [this] { close_access(); });
     if (http_) co_await http_->stop(drain);
     close_access();
     co_await external_tokens_->join();
-    end_watches();
+    co_await watches_.hand_over();
     co_await flow_->drain();
     co_await watches_.tasks().stop();
     // Their last requests still need the feed.

@@ -185,8 +185,10 @@ class Server {
     // Asks clients to go elsewhere, and serves on until stop(): an HTTP/1.1 connection ends with
     // its next answer, one of HTTP/2 takes no further requests.
     void retire();
-    // Stops accepting, sends GOAWAY, lets running exchanges end for up to `drain`, closes all
-    // connections, joins the handlers.
+    // Stops accepting and sends GOAWAY. Each connection closes when its exchanges have ended.
+    void begin_drain();
+    // Calls begin_drain(), lets running exchanges end for up to `drain`, closes all connections,
+    // joins the handlers.
     base::Awaitable<void> stop(base::Millis drain);
     ServerStats stats() const;
 

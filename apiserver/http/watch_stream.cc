@@ -151,6 +151,7 @@ class WatchResponse final : public flow::Consumer {
         enqueue([this] {
             while (!failed_ && !finished_ && has_room() && !base::turn_is_over()) {
                 if (watch_->is_idle()) return sleep();
+                if (!watch_->has_items()) return finish(watch_->ended());
                 const auto item = watch_->take();
                 if (!item) break;
                 send(*item);

@@ -51,6 +51,8 @@ base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(WatchSet& set, Object
             if (auto item = watch->select(event)) watch->queue_.push_back({std::move(*item)});
         count_initial_events(cache.resource(), watch->queue_.size());
     } else {
+        // The client will list again, and must not be too late a second time.
+        cache.stretch_history();
         return api::expired(o.since, revision);
     }
     watch->initial_ = watch->queue_.size();

@@ -26,9 +26,20 @@ void WatchSet::cancel_if(const std::function<bool(const CacheWatch&)>& predicate
         watch->cancel();
 }
 
-void WatchSet::hand_over() {
-    while (!due_.empty())
-        due_.begin()->second->shared_from_this()->hand_over();
+base::Awaitable<void> WatchSet::hand_over() {
+    constexpr int kAtOnce = 64;
+    std::vector<std::pair<std::size_t, std::weak_ptr<CacheWatch>>> open;
+    for (const auto& [place, watch] : due_)
+        open.emplace_back(watch->options_.bookmark_group, watch->weak_from_this());
+    std::ranges::stable_sort(open, {}, [](const auto& entry) { return entry.first; });
+    int ended = 0;
+    for (const auto& entry : open) {
+        const auto watch = entry.second.lock();
+        if (!watch || watch->over_) continue;
+        watch->hand_over();
+        if (++ended % kAtOnce != 0) continue;
+        if (auto slept = co_await base::sleep_for(base::Millis(0)); !slept) co_return;
+    }
 }
 
 std::shared_ptr<WatchSet::Match> WatchSet::share_match(std::string signature) {

@@ -29,8 +29,10 @@ class WatchSet {
 
     std::size_t size() const { return due_.size(); }
     void cancel_if(const std::function<bool(const CacheWatch&)>& predicate);
-    // Ends every watch with CacheWatch::hand_over().
-    void hand_over();
+    // Ends the watches that are open now with CacheWatch::hand_over(). It goes client by client,
+    // so that their last frames share packets, and lets the loop serve requests in between.
+    // Calls may overlap. A canceled call leaves the remaining watches open.
+    base::Awaitable<void> hand_over();
     // For coroutines that serve a watch after its request handler has returned.
     base::TaskGroup& tasks() { return tasks_; }
 

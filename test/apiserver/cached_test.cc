@@ -164,6 +164,10 @@ class CacheIndexes : public testing::Test {
         return Selection::parse(pod_resource(), c.namespace_name, "", c.labels, c.fields).value();
     }
 
+    void begin_hand_over() {
+        boost::asio::co_spawn(loop_.context(), watches_.hand_over(), [](const auto&) {});
+    }
+
     base::Loop loop_{"test"};
     std::int64_t revision_ = 1;
     ObjectCache cache_{pod_resource(), &revision_};
@@ -201,10 +205,59 @@ TEST_F(CacheIndexes, AShutdownGivesABookmarkOnlyToWatchesThatHaveReadEverything)
     const auto lagging = CacheWatch::open(watches_, cache_, 1, options).value();
     while (!prompt->take())
         change();
-    watches_.hand_over();
+    begin_hand_over();
+    loop_.context().poll();
     EXPECT_EQ(watches_.size(), 0U);
     EXPECT_EQ(prompt->take().value_or(WatchItem()).revision, revision_);
     EXPECT_FALSE(lagging->take());
+}
+
+TEST_F(CacheIndexes, OverlappingShutdownsEndWatchesInSlicesClientByClient) {
+    std::vector<std::shared_ptr<CacheWatch>> watches;
+    std::vector<std::size_t> ended;
+    for (std::size_t i = 0; i < 1000; ++i) {
+        const CacheWatch::Options options{
+            .selection = selection(kCases[0]), .bookmarks = true, .bookmark_group = i * 7 % 1000};
+        watches.push_back(CacheWatch::open(watches_, cache_, 1, options).value());
+        watches.back()->on_end([&, group = options.bookmark_group] { ended.push_back(group); });
+    }
+    begin_hand_over();
+    begin_hand_over();
+    while (ended.empty())
+        loop_.context().run_one();
+    EXPECT_LT(ended.size(), 200U);
+    while (watches_.size() > 0)
+        loop_.context().run_one();
+    EXPECT_TRUE(std::ranges::is_sorted(ended));
+    for (const auto& watch : watches)
+        EXPECT_EQ(watch->take().value_or(WatchItem()).revision, revision_);
+}
+
+TEST_F(CacheIndexes, AnExpiredWatchExtendsTheHistoryForItsNextAttempt) {
+    const auto resumes_after_many_changes = [this] {
+        const std::int64_t listed = revision_;
+        for (std::size_t i = 0; i < kRecentEvents * 5 / 4; ++i)
+            change();
+        return static_cast<bool>(CacheWatch::open(watches_, cache_, revision_, {.since = listed}));
+    };
+    EXPECT_FALSE(resumes_after_many_changes());
+    EXPECT_TRUE(resumes_after_many_changes());
+}
+
+TEST_F(CacheIndexes, AnUrgentWatchIsNotPaced) {
+    std::vector<std::shared_ptr<CacheWatch>> watches;
+    std::vector<int> read(WatchSet::kImmediateWatches + 2);
+    for (int& count : read) {
+        const CacheWatch::Options options{.selection = selection(kCases[0]),
+                                          .is_urgent = &count == &read.back()};
+        auto& watch = watches.emplace_back(CacheWatch::open(watches_, cache_, 1, options).value());
+        watch->offer_to([&count](const WatchItem&) { return ++count > 0; });
+        watch->when_ready([](int) {});
+    }
+    while (read.front() == 0)
+        change();
+    EXPECT_EQ(read[WatchSet::kImmediateWatches], 0);
+    EXPECT_EQ(read.back(), 1);
 }
 
 TEST_F(CacheIndexes, AWideEventIsPacedAndTheLastBookmarkFollowsIt) {

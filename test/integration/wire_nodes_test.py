@@ -184,6 +184,15 @@ def heartbeats_renew_the_lease_and_restore_the_node():
     eventually("the renewal is measured", lambda: any(report["latency_us"]["lease"] for report in all_reports()))
 
 
+def a_stopping_server_gets_no_new_watches_and_nodes_resume_without_lists():
+    watches, lists = selected(KUBELET, "watch"), selected(KUBELET, "list")
+    cluster.cluster("stop-member", "m1")
+    equal(selected(KUBELET, "watch"), watches)
+    cluster.cluster("up")
+    becomes("the watches have resumed", lambda: (selected(KUBELET, "watch") - watches).total(), 6)
+    equal(selected(KUBELET, "list"), lists)
+
+
 def a_watch_resumes_and_lists_again_when_its_version_has_expired():
     spec = {"nodeName": NODES[0], "containers": [CONTAINER]}
     create("Pod", "old", spec=spec)
@@ -229,6 +238,7 @@ main(
         a_deleted_pod_is_stopped_and_removed,
         a_node_opens_another_connection_for_more_than_100_watches,
         heartbeats_renew_the_lease_and_restore_the_node,
+        a_stopping_server_gets_no_new_watches_and_nodes_resume_without_lists,
         a_watch_resumes_and_lists_again_when_its_version_has_expired,
         unusable_flags_are_rejected,
     ]
