@@ -107,6 +107,16 @@ base::Status use_ca(SSL_CTX* ctx, const PemSource& source, bool tell_clients,
     return {};
 }
 
+// For a certificate without a chain, OpenSSL would build and verify one from the trusted CAs in
+// every handshake.
+void build_chain_once(SSL_CTX* ctx) {
+    STACK_OF(X509)* chain = nullptr;
+    SSL_CTX_get0_chain_certs(ctx, &chain);
+    if (chain == nullptr && SSL_CTX_build_cert_chain(ctx, SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR) > 0)
+        SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
+    ERR_clear_error();
+}
+
 base::Status use_limits(SSL_CTX* ctx, const TlsLimits& limits) {
     SSL_CTX_set_min_proto_version(ctx, limits.only_tls13 ? TLS1_3_VERSION : TLS1_2_VERSION);
     std::string of_tls12, of_tls13;
@@ -181,6 +191,7 @@ base::Status TlsContext::load() {
     // An authority of the given file ends the chain, even when another one has signed it.
     X509_STORE_set_flags(SSL_CTX_get_cert_store(ctx.get()), X509_V_FLAG_PARTIAL_CHAIN);
     TRY_VOID(server_ ? load_server(ctx.get()) : load_client(ctx.get()));
+    if (server_) build_chain_once(ctx.get());
     SSL_CTX_free(context_);  // sessions that live hold their own reference
     context_ = ctx.release();
     ++generation_;
