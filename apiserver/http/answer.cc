@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <set>
+
 #include "apiserver/flow/phase.h"
 #include "net/flush.h"
 
@@ -13,8 +15,12 @@ net::Headers headers_of(const RequestContext& context, std::string_view content_
     // headers (Python's 100), and so long ones.
     constexpr std::size_t kMost = 50;
     std::size_t left = 4096;
-    for (std::size_t i = 0; i < context.warnings.size() && i < kMost && left > 0; ++i) {
-        const auto warning = std::string_view(context.warnings[i]).substr(0, left);
+    // Admission warns again each time that a write is retried.
+    std::set<std::string_view> sent;
+    for (const std::string_view text : context.warnings) {
+        if (sent.size() == kMost || left == 0) break;
+        if (text.empty() || !sent.insert(text).second) continue;
+        const auto warning = text.substr(0, left);
         left -= warning.size();
         std::string quoted;
         for (char c : warning) {

@@ -15,7 +15,8 @@ CRITICAL = {"scopeName": "PriorityClass", "operator": "In", "values": ["system-n
 class Hook(Json):
     def answer(self, path, review):
         caller = f"{self.headers['authorization']} {(self.connection.getpeercert() or {}).get('subject')}"
-        return {**review, "response": {"uid": review["request"]["uid"], "allowed": True, "warnings": [path + caller]}}
+        warnings = [path + caller, "", path + caller]  # the client gets one
+        return {**review, "response": {"uid": review["request"]["uid"], "allowed": True, "warnings": warnings}}
 
 
 def config_flag(*more, **plugins):
