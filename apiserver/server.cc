@@ -146,9 +146,19 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
 }
 
 void ApiServer::leave() {
-    if (!std::exchange(leaving_, true)) tasks_.spawn("farewell", send_clients_away());
+    if (std::exchange(leaving_, true)) return;
+    tasks_.spawn("withdraw endpoint", withdraw_endpoint());
+    tasks_.spawn("farewell", send_clients_away());
     for (ApiServer* worker : workers_)
         worker->loop_.post([worker] { worker->leave(); });
+}
+
+base::Awaitable<void> ApiServer::withdraw_endpoint() {
+    if (!endpoints_ || !caches_.ready()) co_return;
+    if (auto withdrawn = co_await endpoints_->withdraw(); !withdrawn)
+        LOG_DEBUG("apiserver",
+                  "cannot remove this server from the endpoints of the kubernetes Service: {}",
+                  withdrawn.error().message);
 }
 
 base::Awaitable<void> ApiServer::send_clients_away() {
@@ -166,11 +176,7 @@ base::Awaitable<void> ApiServer::stop(base::Millis drain) {
     watches_.tasks().spawn("end watches", watches_.hand_over());
     flow_->reject_waiting();
     co_await tasks_.stop();
-    if (endpoints_ && caches_.ready())
-        if (auto withdrawn = co_await endpoints_->withdraw(); !withdrawn)
-            LOG_DEBUG("apiserver",
-                      "cannot remove this server from the endpoints of the kubernetes Service: {}",
-                      withdrawn.error().message);
+    co_await withdraw_endpoint();
     co_await definitions_.stop();
     proxy_clients_.close();
     co_await api_services_->stop();

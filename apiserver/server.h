@@ -167,6 +167,7 @@ class ApiServer {
     base::Awaitable<void> keep_endpoints();
     base::Awaitable<void> keep_flow_conditions();
     base::Awaitable<void> send_clients_away();
+    base::Awaitable<void> withdraw_endpoint();
     void end_watches(const CustomResourceDefinition& of);
     base::Awaitable<void> stop_workers(base::Millis drain);
     bool all_bootstrapped() const { return sequencer_.unbootstrapped_ == 0; }

@@ -94,7 +94,8 @@ class H1Protocol final : public ServerProtocol {
     std::size_t queued() const { return queued_; }
     void exchange_done(H1Exchange& exchange);
     void close();
-    bool must_close() const { return eof_ || c_.draining() || c_.retiring() || c_.core().retiring; }
+    bool is_leaving() const { return c_.draining() || c_.retiring() || c_.core().retiring; }
+    bool must_close() const { return eof_ || is_leaving(); }
     void resume();
 
   private:
@@ -233,7 +234,7 @@ void H1Exchange::done() {
     finished_ = true;
     auto self = shared_from_this();
     H1Protocol* protocol = protocol_;
-    const bool keep = keep_alive_;
+    const bool keep = keep_alive_ && !protocol->is_leaving();
     conclude(true, base::cancelled("the response is already complete"));
     if (!keep) protocol->close();
     protocol->exchange_done(*this);

@@ -111,6 +111,9 @@ base::Task<void> handle_watch(ApiServer& server, std::shared_ptr<RequestContext>
     }
     // Clients retry a rejected request by themselves, unlike an error event.
     CO_TRY_VOID(server.caches().of(*context->resource).check_loaded());
+    if (server.stopping())
+        co_return api::too_many_requests("The apiserver is shutting down, please try again later.",
+                                         1);
     if (version == 0 && !options.initial_events) options.since = server.caches().revision();
     options.timeout = std::chrono::seconds(seconds);
     options.is_urgent = context->ticket->is_own();

@@ -207,20 +207,22 @@ base::Task<void> MasterEndpoints::write(std::vector<Master> masters) {
 base::Task<void> MasterEndpoints::publish() {
     // The lease of a drained member expires, and the other servers remove its address.
     CO_TRY(const auto status, co_await registry_.store().status());
-    if (kvstore::is_drained(status)) co_return base::Status();
+    if (is_withdrawn_ || kvstore::is_drained(status)) co_return base::Status();
     CO_TRY_VOID(co_await renew());
     CO_TRY(auto masters, co_await living());
     co_return co_await write(std::move(masters));
 }
 
 base::Task<void> MasterEndpoints::withdraw() {
+    is_withdrawn_ = true;
     if (lease_ == 0) co_return base::Status();
     // Where nobody leads, the lease's own end has to do.
     CO_TRY(const auto status, co_await registry_.store().status());
     if (status.leader() == 0) co_return base::Status();
     etcdserverpb::LeaseRevokeRequest request;
-    request.set_id(std::exchange(lease_, 0));
-    CO_TRY_VOID(co_await registry_.store().lease_revoke(std::move(request)));
+    request.set_id(lease_);
+    const auto revoked = co_await registry_.store().lease_revoke(std::move(request));
+    if (!revoked && revoked.error().code != base::Code::kNotFound) co_return revoked.error();
     CO_TRY(auto masters, co_await living());
     co_return co_await write(std::move(masters));
 }

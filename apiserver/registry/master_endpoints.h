@@ -25,6 +25,7 @@ class MasterEndpoints {
 
     base::Task<void> publish();
     // Takes this server out, when it stops in good order.
+    // From then on, publish() does nothing. A repeated call completes an interrupted one.
     base::Task<void> withdraw();
 
   private:
@@ -43,6 +44,7 @@ class MasterEndpoints {
     std::string address_;
     std::uint16_t port_;
     std::int64_t lease_ = 0;
+    bool is_withdrawn_ = false;
 };
 
 }  // namespace apiserver
