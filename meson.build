@@ -44,10 +44,23 @@ if cpp.get_id() == 'clang'
   add_project_arguments('-fsized-deallocation', '-fno-plt', language: 'cpp')
 endif
 
+pgo = get_option('pgo')
+assert(pgo == '' or cpp.get_id() == 'clang', '-Dpgo requires Clang')
+if pgo == 'generate'
+  add_project_arguments('-fprofile-generate', language: 'cpp')
+  add_project_link_arguments('-fprofile-generate', language: 'cpp')
+elif pgo != ''
+  # Code that the training missed may be hot for a user, so it is not optimized for size.
+  # The warning is about functions that differ from the profile, such as main() of each test.
+  add_project_arguments('-fprofile-use=' + pgo, '-mllvm', '-pgso=false', '-Wno-backend-plugin', language: 'cpp')
+  # Keeps the hot functions together.
+  add_project_link_arguments('-Wl,-z,keep-text-section-prefix', language: 'cpp')
+endif
+
 # What the simulator and the fuzzers run for minutes is optimized where the rest is not (the sanitized build).
 hot = get_option('optimization') == '0' and get_option('b_sanitize') != 'none' ? ['optimization=1'] : []
 # What is on no request's way is optimized less than the rest.
-cold = get_option('optimization') == '0' ? [] : ['optimization=1']
+cold = get_option('optimization') == '0' or pgo != '' ? [] : ['optimization=1']
 
 # Generated messages carry no sanitizer and little optimisation: they are most of what there is to compile and least of what there is to debug.
 generated = ['warning_level=0', 'werror=false', 'b_sanitize=none', 'b_ndebug=true', 'debug=false'] + cold
