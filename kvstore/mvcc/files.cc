@@ -49,6 +49,9 @@ class SystemFiles final : public Files {
         fs::rename(from, to, ec);
         return status_of(ec, "rename " + from + " to " + to);
     }
+    base::Status sync_directory(const std::string& path) override {
+        return base::sync_directory(path);
+    }
     bool exists(const std::string& path) override { return ::access(path.c_str(), F_OK) == 0; }
     base::DiskSpace space(const std::string& path) override { return base::disk_space(path); }
     base::Status reserve(const std::string& path, std::uint64_t bytes) override {

@@ -25,6 +25,8 @@ class Files {
     // A file, or a directory with all that is in it; no error when there is none.
     virtual base::Status remove_all(const std::string& path) = 0;
     virtual base::Status rename(const std::string& from, const std::string& to) = 0;
+    // Makes the names in a directory durable.
+    virtual base::Status sync_directory(const std::string& path) = 0;
     virtual bool exists(const std::string& path) = 0;
     // Of the disk that `path` lies on.
     virtual base::DiskSpace space(const std::string& path) = 0;

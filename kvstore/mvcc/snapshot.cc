@@ -105,6 +105,10 @@ base::Result<std::unique_ptr<Database>> DatabaseDirectory::reopen(const Database
     return Database::open(options_);
 }
 
+base::Status DatabaseDirectory::sync_names() {
+    return files_.sync_directory(path_of(current_));
+}
+
 base::Result<std::unique_ptr<DatabaseDirectory::Installer>> DatabaseDirectory::install() {
     const std::uint64_t generation = current_ + 1;
     TRY_VOID(files_.remove_all(path_of(generation)));

@@ -46,6 +46,9 @@ class DatabaseDirectory {
     base::Result<std::unique_ptr<Database>> open();
     // After an install: opens the new generation. That of `old` is removed once nobody reads it.
     base::Result<std::unique_ptr<Database>> reopen(const Database& old);
+    // Makes the file names of the open generation durable. Unlike Database::sync(), it does not
+    // wait for a running compaction.
+    base::Status sync_names();
 
     // Receives a stream of SnapshotSource into a generation of its own. Bytes may come cut
     // anywhere.

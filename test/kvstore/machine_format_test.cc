@@ -1,7 +1,9 @@
 // What a machine does with data that another version of the program wrote.
 
 #include <gtest/gtest.h>
+#include <leveldb/env.h>
 
+#include <atomic>
 #include <filesystem>
 
 #include "base/random.h"
@@ -51,6 +53,28 @@ TEST(MachineFormat, ADatabaseOfAnotherVersionIsRefusedAndStaysAsItIs) {
         (*db)->commit();
         ASSERT_TRUE((*db)->sync());
     }
+    std::filesystem::remove_all(root);
+}
+
+// After a crash, that thread may be busy with a long compaction.
+TEST(MachineFormat, OpeningNeedsNothingFromTheCompactionThread) {
+    struct Counting final : leveldb::EnvWrapper {
+        Counting() : EnvWrapper(leveldb::Env::Default()) {}
+        void Schedule(void (*work)(void*), void* argument) override {
+            ++scheduled;
+            target()->Schedule(work, argument);
+        }
+        std::atomic<int> scheduled = 0;
+    } env;
+    const auto root = std::filesystem::temp_directory_path() / ("machine-" + base::random_uuid());
+    std::filesystem::create_directories(root);
+    Machine::Options options;
+    options.directory = root;
+    options.database.env = &env;
+    options.now_ms = [] { return 0; };
+    auto machine = Machine::open(std::move(options)).value();
+    EXPECT_EQ(env.scheduled, 0);
+    machine.reset();
     std::filesystem::remove_all(root);
 }
 

@@ -262,6 +262,13 @@ base::Status SimEnv::reserve(const std::string& path, std::uint64_t) {
     return {};
 }
 
+base::Status SimEnv::sync_directory(const std::string&) {
+    if (ended_) return base::internal_error("the process has ended");
+    SimFs::File any;
+    fs_.sync(any);
+    return {};
+}
+
 base::Status SimEnv::rename(const std::string& from, const std::string& to) {
     if (ended_) return base::internal_error("the process has ended");
     fs_.rename(from, to);

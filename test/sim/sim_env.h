@@ -56,6 +56,7 @@ class SimEnv final : public leveldb::Env, public kvstore::Files {
     base::Status make_directories(const std::string& path) override;
     base::Result<std::vector<std::string>> directories_in(const std::string& path) override;
     base::Status remove_all(const std::string& path) override;
+    base::Status sync_directory(const std::string& path) override;
     base::Status rename(const std::string& from, const std::string& to) override;
     bool exists(const std::string& path) override { return fs_.find(path) != nullptr; }
     base::DiskSpace space(const std::string& path) override;
