@@ -152,9 +152,7 @@ base::Status Machine::load() {
     TRY(std::shared_ptr<Database> db, db_ ? directory_.reopen(*db_) : directory_.open());
     // What applied() says from now on lasts: a log that lacks some of it begins anew behind it.
     // LevelDB's own opening leaves its last rename to the operating system.
-    if (const auto synced = directory_.sync_names();
-        !synced && synced.error().code != base::Code::kResourceExhausted)
-        return synced;
+    TRY_VOID(directory_.sync_names());
     db_.swap(db);
     // To close it, and to remove its files, may take long.
     if (db)

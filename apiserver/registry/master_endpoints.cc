@@ -210,7 +210,10 @@ base::Task<void> MasterEndpoints::publish() {
     if (is_withdrawn_ || kvstore::is_drained(status)) co_return base::Status();
     CO_TRY_VOID(co_await renew());
     CO_TRY(auto masters, co_await living());
-    co_return co_await write(std::move(masters));
+    CO_TRY_VOID(co_await write(std::move(masters)));
+    // This may have undone a concurrent withdrawal.
+    if (is_withdrawn_) co_return co_await withdraw();
+    co_return base::Status();
 }
 
 base::Task<void> MasterEndpoints::withdraw() {

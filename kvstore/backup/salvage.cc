@@ -48,6 +48,8 @@ class Survivor {
         machine.directory = directory + "/db";
         machine.now_ms = [this] { return clock_.now().count(); };
         TRY(machine_, Machine::open(std::move(machine)));
+        // Waits for a pending compaction, so that corruption in its input is an error here.
+        TRY_VOID(machine_->database().sync());
         TRY(disk_, raft::PosixDisk::open(loop_, directory + "/log"));
         ReplicaOptions replica;
         replica.id = options_.id;
