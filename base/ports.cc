@@ -12,7 +12,8 @@ namespace base {
 
 namespace {
 
-constexpr std::uint64_t kLowest = 10'000;
+// Above the fixed ports of Kubernetes components (10248 to 10259), which may be bound later.
+constexpr std::uint64_t kLowest = 10'300;
 constexpr std::uint64_t kHighest = 32'000;
 constexpr int kTries = 10'000;
 
@@ -37,7 +38,7 @@ Result<std::vector<std::uint16_t>> free_loopback_ports(std::size_t n) {
         const auto port = static_cast<std::uint16_t>(random.between(kLowest, kHighest));
         if (std::ranges::find(out, port) == out.end() && can_be_bound(port)) out.push_back(port);
     }
-    if (out.size() < n) return unavailable("too few free ports between 10000 and 32000");
+    if (out.size() < n) return unavailable("too few free ports between 10300 and 32000");
     return out;
 }
 

@@ -19,6 +19,7 @@
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/haproxy.h"
 #include "hosts/lifecycle/http_call.h"
+#include "hosts/lifecycle/role_serving.h"
 #include "hosts/lifecycle/settings.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/store_call.h"
@@ -36,6 +37,18 @@ constexpr base::Millis kCallTimeout{3000};
 // Each member has a loopback address of its own for the ports of its scheduler and controllers.
 std::string component_address(std::ptrdiff_t member_index) {
     return fmt::format("127.0.0.{}", member_index + 1);
+}
+
+// The first member's components share 127.0.0.1 with the range of --base-port, and would take one
+// of its ports as soon as the owner is down. Returns configuration lines.
+std::string disable_component_ports_in_range(const ClusterOptions& options) {
+    const RoleServingConfig defaults;
+    std::string out;
+    for (const auto& [name, port] : {std::pair("controllers", defaults.controllers_port),
+                                     {"scheduler", defaults.scheduler_port}})
+        if (port >= options.base_port && port <= options.base_port + 3 * options.members)
+            out += fmt::format("{}-secure-port: 0\n", name);
+    return out;
 }
 
 std::string own_directory() {
@@ -176,6 +189,7 @@ base::Status Cluster::make_configurations() const {
             m.name, api::json_quote(path(m.name, "data")), token(), kHost, m.peer_port, kHost,
             m.client_port, kHost, m.api_port, initial);
         text += fmt::format("bind-address: {}\n", component_address(&m - members_.data()));
+        if (&m == members_.data()) text += disable_component_ports_in_range(options_);
         if (options_.insecure)
             text += "insecure: true\n";
         else

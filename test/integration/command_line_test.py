@@ -3,6 +3,7 @@
 import os
 import subprocess
 import tempfile
+import time
 
 from harness import COXCTL, COXSWAIN, Cluster, contains, equal, eventually, free_port, main, run
 
@@ -86,6 +87,18 @@ def every_address_is_a_place_to_listen_and_none_to_be_found_at():
             store.wait(20)
 
 
+def a_health_port_does_not_take_the_port_of_a_member_that_is_down():
+    c = Cluster("--members", 3, "--base-port", 10251)  # m2 serves the API on 10257
+    c.cluster("kill-member", "m2")
+    c.cluster("kill-member", "m1")
+    c.cluster("start-member", "m1")
+    eventually("m1 is back", lambda: c.status()["members"][0]["healthy"])
+    time.sleep(2)  # for its controllers to start
+    c.cluster("start-member", "m2")
+    eventually("m2 is back", c.healthy, seconds=15)
+    c.close()
+
+
 def help_tells_every_command():
     text = run(COXSWAIN, "--help")
     for command in ("server", "store", "apiserver", "scheduler", "controllers", "hollow-nodes"):
@@ -95,4 +108,4 @@ def help_tells_every_command():
 
 main([bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
       another_process_with_a_members_old_pid_is_left_alone, every_address_is_a_place_to_listen_and_none_to_be_found_at,
-      help_tells_every_command])
+      a_health_port_does_not_take_the_port_of_a_member_that_is_down, help_tells_every_command])

@@ -117,7 +117,7 @@ def free_port():
     while True:
         s = socket.socket()
         try:
-            s.bind(("127.0.0.1", random.randint(10000, 32000)))
+            s.bind(("127.0.0.1", random.randint(10300, 32000)))
         except OSError:
             s.close()
             continue
