@@ -1,6 +1,7 @@
 // GET of a watch.
 
 #include <boost/asio/co_spawn.hpp>
+#include <boost/container_hash/hash.hpp>
 
 #include "api/status.h"
 #include "apiserver/custom/converter.h"
@@ -13,6 +14,7 @@
 #include "apiserver/proxy/headers.h"
 #include "apiserver/server.h"
 #include "base/random.h"
+#include "net/connection.h"
 #include "net/websocket.h"
 
 namespace apiserver {
@@ -117,7 +119,10 @@ base::Task<void> handle_watch(ApiServer& server, std::shared_ptr<RequestContext>
     if (version == 0 && !options.initial_events) options.since = server.caches().revision();
     options.timeout = std::chrono::seconds(seconds);
     options.is_urgent = context->ticket->is_own();
+    // By connection, because all pods of a DaemonSet, such as kube-proxy, are one user.
     options.bookmark_group = std::hash<std::string>()(context->user.name);
+    if (const auto connection = net::account_of(*context->exchange))
+        boost::hash_combine(options.bookmark_group, connection.get());
     auto opened = CacheWatch::open(server.watches(), server.caches().of(*context->resource),
                                    server.caches().revision(), std::move(options));
     CO_TRY(const WatchSink sink, co_await open_sink(context));
