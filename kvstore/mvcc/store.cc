@@ -439,7 +439,8 @@ bool MvccStore::scrub(int budget) {
     {
         // A snapshot cursor bypasses the block cache, which has no use for what is being deleted.
         auto cursor = db_->has_uncommitted() ? db_->cursor() : db_->snapshot_cursor();
-        for (cursor->seek(from.empty() ? schema::revision_key(0) : from); cursor->valid();
+        // A seek to an earlier revision would step over all the tombstones of earlier compactions.
+        for (cursor->seek(from.empty() ? schema::revision_key(scrubbed_) : from); cursor->valid();
              cursor->next()) {
             const auto at = schema::parse_revision_key(cursor->key());
             if (!at || at->revision > compacted_) break;

@@ -39,6 +39,21 @@ TEST_F(MvccTest, AFrozenFrontSeesNothingOfAFork) {
     EXPECT_EQ(MvccStore(*late).revision(), 2);
 }
 
+TEST_F(MvccTest, ACompactionDoesNotReadTheTombstonesOfEarlierOnes) {
+    const auto reads_to_compact = [this](int changes) {
+        for (int i = 0; i < changes; ++i)
+            put("a", "1");
+        EXPECT_TRUE(store_->compact(put("a", "1") - 1));
+        db_->commit();
+        EXPECT_TRUE(db_->sync());
+        const int before = env_.reads;
+        EXPECT_FALSE(store_->scrub(changes + 3));
+        return env_.reads - before;
+    };
+    EXPECT_GT(reads_to_compact(10'000), 30);
+    EXPECT_LT(reads_to_compact(1), 10);
+}
+
 // What was cut off after some of its slices leaves no trace, and is then carried out as if nothing
 // had been.
 TEST_F(MvccTest, ADeletionThatWasCutOffIsTakenBack) {
