@@ -70,6 +70,7 @@ base::Status Database::Level::open() {
     o.write_buffer_size = options.write_buffer_bytes;
     o.block_cache = cache_.get();
     o.max_open_files = static_cast<int>(std::min(kOpenFiles, base::max_open_files() / 4));
+    if (!is_simulated()) env_.park();
     leveldb::DB* db = nullptr;
     auto status = leveldb::DB::Open(o, options.directory, &db);
     if (is_disk_full(status) && options.make_room && options.make_room())

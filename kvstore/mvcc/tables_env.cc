@@ -138,6 +138,11 @@ leveldb::Status TablesEnv::NewSequentialFile(const std::string& name,
 void TablesEnv::Schedule(void (*function)(void*), void* argument) {
     {
         const std::lock_guard lock(mutex_);
+        if (is_parked_) {
+            work_ = {function, argument};
+            waits_ = true;
+            return;
+        }
         if (policy_.too_much) {
             work_ = {function, argument};
             function = &TablesEnv::run;
@@ -190,9 +195,17 @@ void TablesEnv::release(std::unique_lock<std::mutex> lock) {
     target()->Schedule(&TablesEnv::run, this);
 }
 
-void TablesEnv::hold_back(Policy policy) {
+void TablesEnv::park() {
     const std::lock_guard lock(mutex_);
+    is_parked_ = true;
+}
+
+void TablesEnv::hold_back(Policy policy) {
+    std::unique_lock lock(mutex_);
     policy_ = std::move(policy);
+    // The first memtable has no full one before it.
+    if (std::exchange(is_parked_, false)) memtable_is_full_ = false;
+    release(std::move(lock));
 }
 
 void TablesEnv::reconsider() {
@@ -203,6 +216,7 @@ void TablesEnv::let_go() {
     lose_patience();
     std::unique_lock lock(mutex_);
     policy_ = {};
+    is_parked_ = false;
     asked_.wait(lock, [this] { return !asks_; });
     release(std::move(lock));
 }

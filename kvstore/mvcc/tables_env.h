@@ -61,6 +61,9 @@ class TablesEnv final : public leveldb::EnvWrapper {
         // Others are at work, and nobody waits for what is written. Null: never.
         std::function<bool()> may_rest;
     };
+    // Nothing that is scheduled runs before hold_back() or let_go(). For the opening of LevelDB,
+    // which starts a pending compaction before a policy can ask it anything.
+    void park();
     // From now on.
     void hold_back(Policy policy);
     // The policy is asked again about what waits.
@@ -108,6 +111,7 @@ class TablesEnv final : public leveldb::EnvWrapper {
     bool memtable_is_full_ = false;  // and to be written out
     // LevelDB schedules nothing before what it scheduled last has run.
     Work work_;
+    bool is_parked_ = false;
     bool waits_ = false;
     bool asks_ = false;  // one of the policy's questions
     // On LevelDB's thread.

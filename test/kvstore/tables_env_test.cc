@@ -27,6 +27,9 @@ class TablesEnvTest : public testing::Test {
                      fmt::format("coxswain-tables-{}-{}", ::getpid(),
                                  testing::UnitTest::GetInstance()->current_test_info()->name());
         std::filesystem::remove_all(directory_);
+        open();
+    }
+    void open() {
         leveldb::Options options;
         options.create_if_missing = true;
         options.env = &env_;
@@ -129,6 +132,29 @@ TEST_F(TablesEnvTest, WithAReasonItCompacts) {
         ASSERT_TRUE(db_->Put({}, "more", "v").ok());
     ASSERT_TRUE(db_->Write({}, nullptr).ok());  // it asks when it has written the memtable out
     EXPECT_TRUE(eventually([&] { return tables() < 3; }));
+}
+
+TEST_F(TablesEnvTest, ACompactionThatIsPendingAtStartupObeysThePolicy) {
+    std::atomic<bool> has_room = false;
+    const TablesEnv::Policy policy{[&] { return has_room.load(); }, nullptr};
+    env_.hold_back(policy);
+    while (tables(0) < 4)
+        add_table(0);
+    // A copy has the files that a crash would leave.
+    const auto crashed = directory_.string() + "-crashed";
+    std::filesystem::copy(directory_, crashed);
+    TearDown();
+    directory_ = crashed;
+    env_.park();
+    open();
+    a_while();
+    env_.hold_back(policy);
+    a_while();
+    EXPECT_EQ(tables(0), 4);
+    has_room = true;
+    env_.reconsider();
+    EXPECT_TRUE(eventually([&] { return tables(0) == 0; }));
+    env_.let_go();
 }
 
 TEST_F(TablesEnvTest, WhatIsAskedForIsNotHeldBack) {
