@@ -130,34 +130,25 @@ base::Task<ListPage> list_at(Registry& registry, const api::ResourceInfo* resour
     }
 }
 
-// What the objects that changed since a revision were then, by key. Null: there was none.
-using Undone = std::map<std::string_view, CachedPtr>;
-
 // A page from the cache, from the key `from` on, with the changes in `undone` taken back.
-base::Awaitable<ListPage> page_of(const ObjectCache* cache, Selection selection, std::int64_t limit,
-                                  std::int64_t revision, std::string from, Undone undone) {
+base::Task<ListPage> page_of(ObjectCache* cache, Selection selection, std::int64_t limit,
+                             std::int64_t revision, std::string from, Undone undone) {
     ListPage page;
     page.revision = revision;
-    // One more than the limit tells where the next page begins.
-    const std::size_t most =
-        limit > 0 ? static_cast<std::size_t>(limit) + 1 + undone.size() : SIZE_MAX;
-    Scan scan = begin_scan(*cache, selection, from, most);
     std::int64_t total = 0;
-    if (selection.everything() && limit > 0 &&
-        std::ssize(scan.objects) + std::ssize(undone) > limit) {
+    if (selection.everything() && limit > 0) {
         total = static_cast<std::int64_t>(cache->count(selection.prefix(), from));
         for (const auto& [key, object] : undone)
             total += (object ? 1 : 0) - (cache->find(key) ? 1 : 0);
     }
-    page.items = co_await finish_scan(std::move(scan), &selection, most);
-    if (!undone.empty()) {
-        std::erase_if(page.items,
-                      [&](const CachedPtr& now) { return undone.contains(now->key()); });
-        const auto unchanged = std::ssize(page.items);
-        for (const auto& [key, old] : undone)
-            if (old && selection.matches(*old)) page.items.push_back(old);
-        std::ranges::inplace_merge(page.items, page.items.begin() + unchanged, {}, &Cached::key);
+    // One more than the limit tells where the next page begins.
+    const std::size_t most = limit > 0 ? static_cast<std::size_t>(limit) + 1 : SIZE_MAX;
+    Scan scan(*cache, selection, std::move(from), most, std::move(undone));
+    while (!scan.is_complete()) {
+        co_await base::yield();
+        scan.advance();
     }
+    CO_TRY(page.items, scan.take());
     if (limit == 0 || std::ssize(page.items) <= limit) co_return page;
     const std::string& next = page.items[static_cast<std::size_t>(limit)]->key();
     page.continue_token = encode_token({revision, next.substr(selection.prefix().size())});
@@ -175,7 +166,7 @@ base::Task<ListPage> list_past(Registry& registry, const api::ResourceInfo* reso
     probe.set_revision(std::max<std::int64_t>(token.revision, 0));
     probe.set_count_only(true);
     const auto kept = co_await registry.store().range(std::move(probe));
-    const auto& cache = registry.caches().of(*resource);
+    auto& cache = registry.caches().of(*resource);
     std::vector<CacheEventPtr> since;
     if (!kept || token.revision <= 0 || !registry.caches().ready() ||
         token.revision > registry.caches().revision() ||

@@ -1,34 +1,68 @@
 #include "apiserver/operations/scan.h"
 
+#include <algorithm>
+
+#include "api/status.h"
+
 namespace apiserver {
 
-Scan begin_scan(const ObjectCache& cache, const Selection& selection, std::string_view from,
-                std::size_t most) {
-    Scan scan;
-    const bool takes_all = selection.everything();
-    const auto visit = [&](const CachedPtr& object) {
-        if (!takes_all && (!scan.is_complete() || base::turn_is_over())) {
-            scan.objects.push_back(object);
-        } else if (selection.matches(*object)) {
-            scan.objects.push_back(object);
-            ++scan.checked;
-        }
-        return scan.checked < most;
-    };
-    selection.for_each_candidate(cache, visit, from);
-    return scan;
+Scan::Scan(ObjectCache& cache, const Selection& selection, std::string from, std::size_t most,
+           Undone undone)
+    : cache_(cache),
+      selection_(selection),
+      next_key_(std::move(from)),
+      most_(most),
+      undone_(std::move(undone)) {
+    advance();
+    if (is_walking_) cache_.subscribe(this, selection_.topic());
 }
 
-base::Awaitable<std::vector<CachedPtr>> finish_scan(Scan scan, const Selection* selection,
-                                                    std::size_t most) {
-    std::size_t found = scan.checked;
-    for (std::size_t i = scan.checked; i < scan.objects.size() && found < most; ++i) {
-        if (base::turn_is_over()) co_await base::yield();
-        CachedPtr object = std::move(scan.objects[i]);
-        if (selection->matches(*object)) scan.objects[found++] = std::move(object);
+void Scan::advance() {
+    if (is_walking_) walk();
+    while (!is_walking_ && !undone_.empty()) {
+        CachedPtr old = std::move(undone_.extract(undone_.begin()).mapped());
+        if (old && selection_.matches(*old)) found_.push_back(std::move(old));
+        if (base::turn_is_over()) return;
     }
-    scan.objects.resize(found);
-    co_return std::move(scan.objects);
+}
+
+void Scan::walk() {
+    const bool takes_all = selection_.everything();
+    const Cached* paused_after = nullptr;
+    const auto visit = [&](const CachedPtr& object) {
+        if (!undone_.contains(object->key()) && selection_.matches(*object))
+            found_.push_back(object);
+        if (found_.size() == most_) return false;
+        if (!takes_all && base::turn_is_over()) paused_after = object.get();
+        return paused_after == nullptr;
+    };
+    selection_.for_each_candidate(cache_, visit, next_key_);
+    if (paused_after == nullptr) return end_walk();
+    next_key_ = paused_after->key() + '\0';
+}
+
+void Scan::end_walk() {
+    if (std::exchange(is_walking_, false)) cache_.unsubscribe(this);
+    unchanged_ = std::ssize(found_);
+}
+
+base::Result<std::vector<CachedPtr>> Scan::take() {
+    CHECK(is_complete());
+    if (was_reset_) return api::too_many_requests("storage is (re)initializing", 1);
+    std::ranges::inplace_merge(found_, found_.begin() + unchanged_, {}, &Cached::key);
+    found_.resize(std::min(found_.size(), most_));
+    return std::move(found_);
+}
+
+void Scan::on_event(const CacheEventPtr& event) {
+    const std::string& key = event->shown().key();
+    if (key >= next_key_ && key.starts_with(selection_.prefix()))
+        undone_.try_emplace(key, event->previous);
+}
+
+void Scan::on_reset() {
+    was_reset_ = true;
+    end_walk();
 }
 
 }  // namespace apiserver

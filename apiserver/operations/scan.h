@@ -1,28 +1,51 @@
 #pragma once
-// Finds the cached objects that a selection matches, as of one moment, without holding the loop for
-// long. API loop.
+// Scan: finds the cached objects that a selection matches, as of one moment, without holding the
+// loop for long. It walks the live cache, and remembers the old state of whatever changes ahead of
+// it between turns. API loop.
 
 #include <cstdint>
+#include <map>
+#include <string>
 #include <vector>
 
 #include "apiserver/operations/selection.h"
 
 namespace apiserver {
 
-struct Scan {
-    // In key order. The first `checked` match, and the others have not been looked at.
-    std::vector<CachedPtr> objects;
-    std::size_t checked = 0;
+// What objects that have changed were before, by key. Null: there was none.
+using Undone = std::map<std::string, CachedPtr, std::less<>>;
 
-    bool is_complete() const { return checked == objects.size(); }
+class Scan final : ObjectCache::Subscriber {
+  public:
+    // Looks for the first `most` matches from the key `from` on, in the present state with `undone`
+    // taken back, and takes its first turn. `cache` and `selection` outlive it.
+    Scan(ObjectCache& cache, const Selection& selection, std::string from = {},
+         std::size_t most = SIZE_MAX, Undone undone = {});
+    ~Scan() override { end_walk(); }
+    Scan(const Scan&) = delete;
+    Scan& operator=(const Scan&) = delete;
+
+    bool is_complete() const { return !is_walking_ && undone_.empty(); }
+    // Continues until it is complete or the turn is over.
+    void advance();
+    // Once it is complete: the matches in key order. TooManyRequests if the cache was reloaded.
+    base::Result<std::vector<CachedPtr>> take();
+
+  private:
+    void on_event(const CacheEventPtr& event) override;
+    void on_reset() override;
+    void walk();
+    void end_walk();
+
+    ObjectCache& cache_;
+    const Selection& selection_;
+    std::string next_key_;
+    const std::size_t most_;
+    Undone undone_;  // skipped by the walk, and matched after it
+    std::vector<CachedPtr> found_;
+    std::ptrdiff_t unchanged_ = 0;  // how many of those the walk found
+    bool is_walking_ = true;
+    bool was_reset_ = false;
 };
-
-// Matches objects from the key `from` on until it has `most`, or until the turn is over. In that
-// case it takes all remaining candidates.
-Scan begin_scan(const ObjectCache& cache, const Selection& selection, std::string_view from = {},
-                std::size_t most = SIZE_MAX);
-// Matches the rest, in further turns. `selection` outlives the call.
-base::Awaitable<std::vector<CachedPtr>> finish_scan(Scan scan, const Selection* selection,
-                                                    std::size_t most = SIZE_MAX);
 
 }  // namespace apiserver

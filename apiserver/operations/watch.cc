@@ -43,7 +43,8 @@ base::Result<std::shared_ptr<CacheWatch>> CacheWatch::open(WatchSet& set, Object
     std::vector<CacheEventPtr> missed;
     if (o.since == 0 || o.initial_events) {
         TRY_VOID(cache.check_decodable(o.selection.prefix()));
-        watch->state_ = begin_scan(cache, o.selection);
+        watch->scan_ = std::make_unique<Scan>(cache, o.selection);
+        watch->take_scanned_state();
         if (o.initial_events)
             watch->queue_.push_back({{WatchItem::Type::kBookmark, nullptr, revision, true}});
     } else if (cache.events_since(o.since, &missed, o.selection.topic())) {
@@ -179,8 +180,7 @@ void CacheWatch::check_lag() {
 }
 
 std::size_t CacheWatch::backlog_bytes() const {
-    return queued_bytes_ + queue_.size() * sizeof(Queued) +
-           state_.objects.capacity() * sizeof(CachedPtr);
+    return queued_bytes_ + queue_.size() * sizeof(Queued) + state_.capacity() * sizeof(CachedPtr);
 }
 
 void CacheWatch::cut_off() {
@@ -192,7 +192,8 @@ void CacheWatch::cut_off() {
 
 void CacheWatch::drop_backlog() {
     queue_.clear();
-    state_ = {};
+    scan_.reset();
+    state_ = std::vector<CachedPtr>();
     queued_bytes_ = initial_ = state_taken_ = staged_ = 0;
 }
 
@@ -237,13 +238,21 @@ base::Awaitable<std::optional<WatchItem>> CacheWatch::next() {
     }
 }
 
+void CacheWatch::take_scanned_state() {
+    if (!scan_->is_complete()) return;
+    auto objects = std::exchange(scan_, nullptr)->take();
+    if (objects)
+        state_ = std::move(*objects);
+    else
+        drop_backlog();  // on_reset() has ended the watch
+}
+
 base::Awaitable<void> CacheWatch::prepare() {
-    if (!state_.is_complete()) {
-        // A copy, so that the watch has items meanwhile and can be ended.
-        auto objects = co_await finish_scan(state_, &options_.selection);
-        if (state_.objects.empty()) co_return;
-        state_.objects = std::move(objects);
-        state_.checked = state_.objects.size();
+    if (scan_) {
+        co_await base::yield();
+        if (!scan_) co_return;
+        scan_->advance();
+        take_scanned_state();
     } else if (auto converted = co_await convert(); !converted) {
         drop_backlog();
         end(std::move(converted));
@@ -258,9 +267,9 @@ void CacheWatch::stage_state() {
     const auto changes = queue_.begin();
     for (std::size_t i = 0; i < staged_; ++i)
         queue_.insert(changes,
-                      Queued{{WatchItem::Type::kAdded, std::move(state_.objects[state_taken_++])}});
+                      Queued{{WatchItem::Type::kAdded, std::move(state_[state_taken_++])}});
     if (state_left() > 0) return;
-    state_ = {};
+    state_ = std::vector<CachedPtr>();
     state_taken_ = 0;
 }
 
@@ -286,7 +295,7 @@ std::optional<WatchItem> CacheWatch::take() {
 }
 
 std::optional<WatchItem> CacheWatch::pop() {
-    if (!state_.is_complete()) return std::nullopt;
+    if (scan_) return std::nullopt;
     if (staged_ == 0 && state_left() > 0) stage_state();
     if (queue_.empty()) return std::nullopt;
     WatchItem& first = queue_.front().item;

@@ -68,11 +68,11 @@ class CacheWatch final : public ObjectCache::Subscriber,
     // Makes items ready when take() has returned none although has_items(): finishes selecting the
     // initial state, or has objects converted.
     base::Awaitable<void> prepare();
-    bool has_items() const { return !queue_.empty() || state_left() > 0; }
+    bool has_items() const { return !queue_.empty() || scan_ || state_left() > 0; }
     // Whether next() would wait.
     bool is_idle() const { return !has_items() && !over_; }
     // Whether items remain from before it was opened.
-    bool is_starting() const { return initial_ > 0 || state_left() > 0; }
+    bool is_starting() const { return initial_ > 0 || scan_ || state_left() > 0; }
     // The memory that its items keep. Other watches may share most of it.
     std::size_t backlog_bytes() const;
     // Instead of next(), while it is idle: `wake` is called once, when it no longer is. It must
@@ -108,7 +108,8 @@ class CacheWatch final : public ObjectCache::Subscriber,
     void deliver();
     void drop_front();
     void drop_backlog();
-    std::size_t state_left() const { return state_.objects.size() - state_taken_; }
+    std::size_t state_left() const { return state_.size() - state_taken_; }
+    void take_scanned_state();
     // Moves the next objects of the initial state to the front of the queue.
     void stage_state();
     bool is_behind() const;
@@ -148,7 +149,8 @@ class CacheWatch final : public ObjectCache::Subscriber,
     std::size_t queued_bytes_ = 0;
     // How many in the queue are of the beginning.
     std::size_t initial_ = 0;
-    Scan state_;  // the initial state
+    std::unique_ptr<Scan> scan_;  // until it has found the initial state
+    std::vector<CachedPtr> state_;
     std::size_t state_taken_ = 0;
     std::size_t staged_ = 0;  // how many in the queue are from state_
     struct Lag {

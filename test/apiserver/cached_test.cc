@@ -191,12 +191,73 @@ TEST_F(CacheIndexes, ListsAndWatchesSelectWhatAScanDoes) {
                     watched[i][item->object->key()] = item->object->revision();
             }
             std::map<std::string, std::int64_t> listed;
-            for (const auto& object : begin_scan(cache_, selection(kCases[i])).objects)
+            const auto objects = Scan(cache_, selection(kCases[i])).take().value();
+            for (const auto& object : objects)
                 listed[object->key()] = object->revision();
             ASSERT_EQ(listed, scan(kCases[i])) << "case " << i;
             ASSERT_EQ(watched[i], listed) << "case " << i;
         }
     }
+}
+
+// While it exists, every turn is over at once.
+struct SpentTurn {
+    struct Account : base::Account {
+        void charge(std::chrono::nanoseconds) override {}
+        bool may_run() override { return true; }
+        void enqueue(base::UniqueFunction<void()> work) override { work(); }
+    };
+    SpentTurn() {
+        while (!base::turn_is_over()) {
+        }
+    }
+    base::Charging charging{std::make_shared<Account>()};
+};
+
+TEST_F(CacheIndexes, AScanShowsItsFirstMomentWhateverChangesBetweenTurns) {
+    const SpentTurn spent;
+    int turns = 0;
+    for (std::size_t round = 0; round < 100; ++round) {
+        for (const Case& c : kCases) {
+            change();
+            const std::size_t most = 1 + round % 10;
+            const auto all = scan(c);
+            std::vector<std::pair<std::string, std::int64_t>> expected(all.begin(), all.end());
+            expected.resize(std::min(most, expected.size()));
+            const Selection selected = selection(c);
+            Scan slow(cache_, selected, "", most);
+            for (; !slow.is_complete(); ++turns) {
+                change();
+                change();
+                slow.advance();
+            }
+            const auto objects = slow.take().value();
+            decltype(expected) found(objects.size());
+            std::ranges::transform(objects, found.begin(), [](const CachedPtr& object) {
+                return std::pair(object->key(), object->revision());
+            });
+            ASSERT_EQ(found, expected) << c.labels << " " << c.fields;
+        }
+    }
+    EXPECT_GT(turns, 1000);
+}
+
+TEST_F(CacheIndexes, AReloadFailsAnUnfinishedScanInsteadOfShorteningIt) {
+    while (cache_.objects().size() < 3)
+        change();
+    const auto colored = Selection::parse(pod_resource(), "", "", "color", "").value();
+    auto spent = std::make_unique<SpentTurn>();
+    Scan slow(cache_, colored);
+    const CacheWatch::Options options{.selection = colored, .initial_events = true};
+    const auto watch = CacheWatch::open(watches_, cache_, revision_, options).value();
+    spent.reset();
+    cache_.clear();
+    slow.advance();
+    EXPECT_FALSE(slow.take());
+    boost::asio::co_spawn(loop_.context(), watch->prepare(), [](const auto&) {});
+    loop_.context().poll();
+    EXPECT_FALSE(watch->has_items());
+    EXPECT_FALSE(watch->ended());
 }
 
 TEST_F(CacheIndexes, AShutdownGivesABookmarkOnlyToWatchesThatHaveReadEverything) {
