@@ -27,11 +27,16 @@ bool Seats::may_seat(const Level& level, std::int64_t limit, const Flow& flow) {
     return level.limits.exempt || level.executing == 0 || flow.used < limit - level.used;
 }
 
-void Seats::seat(Claim* claim) {
-    claim->level_->used += claim->width_;
-    ++claim->level_->executing;
-    claim->flow_->used += claim->width_;
-    ++claim->flow_->executing;
+void Seats::count(const Claim& claim, int sign) {
+    Level& level = *claim.level_;
+    Flow& flow = *claim.flow_;
+    level.used += sign * claim.width_;
+    level.executing += sign;
+    flow.used += sign * claim.width_;
+    flow.executing += sign;
+    if (flow.waiting.empty()) return;
+    level.backlog.erase(flow.place);
+    flow.place = level.backlog.emplace(flow.used, &flow);
 }
 
 void Seats::dequeue(Claim* claim) {
@@ -58,10 +63,10 @@ Seats::Outcome Seats::request(Claim* claim, LevelPtr level_ptr, const std::strin
     claim->flow_ = &flow;
     claim->width_ = width;
     if (seated) {
-        seat(claim);
+        count(*claim, 1);
         return Outcome::kGranted;
     }
-    if (flow.waiting.empty()) flow.place = level.backlog.insert(level.backlog.end(), &flow);
+    if (flow.waiting.empty()) flow.place = level.backlog.emplace(flow.used, &flow);
     claim->place_ = flow.waiting.insert(flow.waiting.end(), claim);
     claim->on_grant_ = std::move(on_grant);
     ++level.waiting;
@@ -72,14 +77,10 @@ void Seats::release(Claim* claim) {
     if (claim->flow_ == nullptr) return;
     Flow& flow = *claim->flow_;
     const LevelPtr level = claim->level_;
-    if (claim->is_waiting()) {
+    if (claim->is_waiting())
         dequeue(claim);
-    } else {
-        level->used -= claim->width_;
-        --level->executing;
-        flow.used -= claim->width_;
-        --flow.executing;
-    }
+    else
+        count(*claim, -1);
     *claim = Claim();
     if (flow.executing == 0 && flow.waiting.empty())
         level->flows.erase(level->flows.find(flow.name));
@@ -91,15 +92,10 @@ void Seats::release(Claim* claim) {
 void Seats::grant_waiting(Level& level) const {
     if (level.backlog.empty()) return;
     const std::int64_t limit = limit_of(level);
-    while (level.executing == 0 || level.used < limit) {
-        const auto next = std::ranges::find_if(
-            level.backlog, [&](const Flow* flow) { return may_seat(level, limit, *flow); });
-        if (next == level.backlog.end()) return;
-        Claim* const claim = (*next)->waiting.front();
-        // Flows take turns.
-        level.backlog.splice(level.backlog.end(), level.backlog, next);
+    while (!level.backlog.empty() && may_seat(level, limit, *level.backlog.begin()->second)) {
+        Claim* const claim = level.backlog.begin()->second->waiting.front();
         dequeue(claim);
-        seat(claim);
+        count(*claim, 1);
         std::exchange(claim->on_grant_, nullptr)();
     }
 }

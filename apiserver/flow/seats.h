@@ -30,12 +30,15 @@ class Seats {
         std::size_t per_level = 0;
     };
     class Claim;
+    struct Flow;
+    // The flows that wait, by the seats that they hold, and then in turn.
+    using Backlog = std::multimap<std::int64_t, Flow*>;
     struct Flow {
         std::string name;
         std::int64_t used = 0;
         std::size_t executing = 0;
         std::list<Claim*> waiting;
-        std::list<Flow*>::iterator place;  // in the level's backlog, while requests wait
+        Backlog::iterator place;  // while requests wait
     };
     // Read-only for all but Seats, except for `limits`.
     struct Level {
@@ -44,7 +47,7 @@ class Seats {
         std::size_t executing = 0;
         std::size_t waiting = 0;
         std::map<std::string, Flow, std::less<>> flows;  // those that wait or execute
-        std::list<Flow*> backlog;                        // those that wait, next first
+        Backlog backlog;
     };
     using LevelPtr = std::shared_ptr<Level>;
 
@@ -78,7 +81,8 @@ class Seats {
 
   private:
     static bool may_seat(const Level& level, std::int64_t limit, const Flow& flow);
-    static void seat(Claim* claim);
+    // `sign` is 1 to take the claim's seats, and -1 to return them.
+    static void count(const Claim& claim, int sign);
     static void dequeue(Claim* claim);
     void grant_waiting(Level& level) const;
 
