@@ -325,7 +325,8 @@ void Transport::finish_output() {
     if (tls_) {
         std::string wire;
         tls_->shutdown(&wire);
-        (void)::send(socket_.native_handle(), wire.data(), wire.size(), MSG_NOSIGNAL);
+        // It shares a packet with the FIN.
+        (void)::send(socket_.native_handle(), wire.data(), wire.size(), MSG_NOSIGNAL | MSG_MORE);
     }
     ::shutdown(socket_.native_handle(), SHUT_WR);
     if (eof_) {
