@@ -13,6 +13,10 @@ namespace pb = etcdserverpb;
 
 namespace {
 constexpr std::size_t kRevokesPerTick = 100;
+// After a leader change, the leases of a whole checkpoint interval expire together. Deleting all
+// their keys at once would block the loop. Those with few keys, such as locks, do not wait.
+constexpr std::size_t kExpiredKeysPerTick = 1000;
+constexpr std::size_t kFewKeys = 10;
 constexpr std::size_t kCheckpointsPerTick = 1000;
 // A checkpoint may come between a clearing and the renewal, but the next one only an interval
 // later.
@@ -171,7 +175,17 @@ void Node::lease_leases(Done<pb::LeaseLeasesResponse> done, Caller caller) {
 }
 
 void Node::revoke_expired() {
-    for (const auto id : machine_.lessor().take_expired(machine_.now_ms(), kRevokesPerTick)) {
+    const auto count_keys = [this](std::int64_t id, std::size_t most) {
+        return machine_.store().lease_keys(id, most).size();
+    };
+    const auto expired = machine_.lessor().take_expired(machine_.now_ms(), kRevokesPerTick);
+    std::size_t keys = 0;
+    for (const auto id : expired) {
+        if (keys >= kExpiredKeysPerTick && count_keys(id, kFewKeys) == kFewKeys) {
+            machine_.lessor().put_back(id, machine_.now_ms());
+            continue;
+        }
+        if (id != expired.back()) keys += count_keys(id, kExpiredKeysPerTick);
         Command command;
         command.mutable_lease_revoke()->set_id(id);
         if (!base::planted(base::PlantedBug::kStalledLeaderRevokes))

@@ -39,6 +39,8 @@ constexpr std::size_t kLargeObjectBytes = 256 << 10;
 constexpr base::Millis kPauseForOthers{5};
 constexpr int kNameAttempts = 8;
 constexpr base::Millis kEventLeaseShare{300'000};
+// The Events of a lease expire in one revision, for which all other writes wait.
+constexpr std::size_t kEventsPerLease = 500;
 // generateName: what remains of the 63 characters of a name beside the random part.
 constexpr std::size_t kMaxGeneratedBase = 58;
 constexpr int kSuffixLetters = 5;
@@ -217,7 +219,9 @@ base::Task<CachedPtr> Registry::read_store(const api::ResourceInfo& resource, st
 base::Task<std::int64_t> Registry::event_lease() {
     if (event_ttl_ <= base::Millis(0)) co_return std::int64_t{0};
     const auto at = base::steady_now();
-    if (lease_id_ != 0 && at < lease_renew_at_) co_return lease_id_;
+    // Only one write replaces a full lease. The others use it until then.
+    const bool is_full = ++events_written_ % kEventsPerLease == 0;
+    if (lease_id_ != 0 && at < lease_renew_at_ && !is_full) co_return lease_id_;
     pb::LeaseGrantRequest request;
     const base::Millis share = std::min(kEventLeaseShare, event_ttl_ / 12);
     request.set_ttl(std::chrono::ceil<std::chrono::seconds>(event_ttl_ + share).count());

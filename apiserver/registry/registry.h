@@ -170,6 +170,7 @@ class Registry {
     // Events written within some minutes share a lease, so that a lease a minute expires, not one
     // an event.
     std::int64_t lease_id_ = 0;
+    std::size_t events_written_ = 0;
     base::SteadyTime lease_renew_at_{};
     base::Millis event_ttl_ = std::chrono::hours(1);
 };

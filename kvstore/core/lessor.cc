@@ -127,6 +127,10 @@ std::vector<std::int64_t> Lessor::take_expired(std::int64_t now_ms, std::size_t 
     return out;
 }
 
+void Lessor::put_back(std::int64_t id, std::int64_t now_ms) {
+    if (const auto it = leases_.find(id); it != leases_.end()) schedule(id, it->second, now_ms);
+}
+
 std::vector<Lessor::Checkpoint> Lessor::take_checkpoints(std::int64_t now_ms, std::size_t limit) {
     std::vector<Checkpoint> out;
     while (!checkpoints_.empty() && checkpoints_.begin()->first <= now_ms && out.size() < limit) {

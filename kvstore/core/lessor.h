@@ -59,6 +59,8 @@ class Lessor {
     // At most `limit` leases whose time has run out, longest ago first. Each is answered again only
     // after `kRetryMs`, in case its revocation was lost.
     std::vector<std::int64_t> take_expired(std::int64_t now_ms, std::size_t limit);
+    // One of those is due again at once, behind the others that are due.
+    void put_back(std::int64_t id, std::int64_t now_ms);
     // At most `limit` checkpoints that are due.
     std::vector<Checkpoint> take_checkpoints(std::int64_t now_ms, std::size_t limit);
     // When the next one runs out; nothing when none can.

@@ -188,7 +188,7 @@ class MvccStore {
     std::int64_t revision_ = 1;
     std::int64_t compacted_ = 0;
     std::int64_t scrubbed_ = 0;
-    std::string scrub_from_;  // where scrub() goes on; empty: at the beginning
+    std::string scrub_from_;  // where scrub() goes on; empty: at scrubbed_
     std::int64_t keys_ = 0;
     mutable Counters counters_;
 };
