@@ -78,7 +78,7 @@ base::Status check_claim_growth(const Admitting& write);
 base::Task<void> apply_runtime_class(Admitting write);
 base::Task<void> check_overhead(Admitting write);
 base::Status check_new_security_labels(const Admitting& write);
-base::Status check_security_labels(const Admitting& write);
+base::Task<void> check_security_labels(Admitting write);
 base::Status check_pod_security(const Admitting& write);
 base::Status warn_of_pod_security(const Admitting& write);
 base::Status check_admin_access(const Admitting& write);

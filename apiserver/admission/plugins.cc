@@ -269,7 +269,7 @@ std::vector<Plugin> make() {
         {.name = "PodSecurity",
          .of = of<core::Namespace>(),
          .on = kUpdate,
-         .admit = check_security_labels,
+         .admit_later = check_security_labels,
          .at_end = true},
         {.name = "PodSecurity",
          .of = of<core::Pod>(),

@@ -16,6 +16,7 @@
 #include "api/util.h"
 #include "apiserver/admission/plugin.h"
 #include "apiserver/audit/trail.h"
+#include "base/clock.h"
 #include "kinds/core/pod_security.h"
 #include "kinds/place.h"
 
@@ -154,23 +155,35 @@ Images images_of(const core::PodSpec& pod) {
 }
 
 // The pods that a namespace has already, told of by what is wrong with them.
-void warn_of_pods(const Admitting& write, const SecurityStandard& standard) {
+base::Awaitable<void> warn_of_pods(Admitting write, SecurityStandard standard) {
+    // It stops when both bounds are reached. Upstream stops at either.
+    constexpr std::size_t kEnoughPods = 3000;
+    const auto deadline = base::steady_now() + std::chrono::seconds(1);
     const auto& pods = api::resource_of<core::Pod>();
+    std::vector<CachedPtr> all;
+    write.caches().of(pods).for_each(pods.storage_key(write.write.name, ""),
+                                     [&](const CachedPtr& cached) {
+                                         all.push_back(cached);
+                                         return true;
+                                     });
+    const auto& exempt = write.config().pod_security.exempt_runtime_classes;
     std::map<std::string, std::set<std::string>> by_reason;
-    write.caches().of(pods).for_each(
-        pods.storage_key(write.write.name, ""), [&](const CachedPtr& cached) {
-            const auto pod = api::as<core::Pod>(cached->object());
-            if (write.config().pod_security.exempt_runtime_classes.contains(
-                    pod->spec().runtimeclassname()))
-                return true;
-            std::string reasons;
-            for (const auto& [reason, detail] :
-                 kinds::security_violations(standard, pod->metadata().annotations(), pod->spec()))
-                reasons += (reasons.empty() ? "" : ", ") + reason;
-            if (!reasons.empty()) by_reason[reasons].insert(pod->metadata().name());
-            return true;
-        });
-    if (by_reason.empty()) return;
+    std::size_t checked = 0;
+    while (checked < all.size() && (checked < kEnoughPods || base::steady_now() < deadline)) {
+        if (base::turn_is_over()) co_await base::yield();
+        const auto pod = api::as<core::Pod>(all[checked++]->object());
+        if (exempt.contains(pod->spec().runtimeclassname())) continue;
+        std::string reasons;
+        for (const auto& [reason, detail] :
+             kinds::security_violations(standard, pod->metadata().annotations(), pod->spec()))
+            reasons += (reasons.empty() ? "" : ", ") + reason;
+        if (!reasons.empty()) by_reason[reasons].insert(pod->metadata().name());
+    }
+    if (checked < all.size())
+        write.warn(fmt::format(
+            "new PodSecurity enforce level only checked against the first {} of {} existing pods",
+            checked, all.size()));
+    if (by_reason.empty()) co_return;
     write.warn(fmt::format(
         "existing pods in namespace \"{}\" violate the new PodSecurity enforce level \"{}\"",
         write.write.name, standard.to_string()));
@@ -215,18 +228,18 @@ base::Status check_new_security_labels(const Admitting& write) {
     return {};
 }
 
-base::Status check_security_labels(const Admitting& write) {
+base::Task<void> check_security_labels(Admitting write) {
     const Policy now = policy_of(write, write.object_as<core::Namespace>()->metadata().labels());
     const Policy old = policy_of(write, write.old_as<core::Namespace>()->metadata().labels());
     const bool same_errors = std::ranges::equal(
         now.errors, old.errors, {}, &api::FieldError::to_string, &api::FieldError::to_string);
     if (!now.errors.empty() && !same_errors)
-        return api::invalid(write.resource, write.write.name, now.errors);
+        co_return api::invalid(write.resource, write.write.name, now.errors);
     const bool is_laxer =
         now.enforced.minor == old.enforced.minor && now.enforced.level <= old.enforced.level;
     if (now.enforced.level != Level::kPrivileged && !is_laxer && !warn_if_exempt(write, now))
-        warn_of_pods(write, now.enforced);
-    return {};
+        co_await warn_of_pods(write, now.enforced);
+    co_return base::Status();
 }
 
 base::Status check_pod_security(const Admitting& write) {
