@@ -162,7 +162,8 @@ base::Task<ListPage> list_past(Registry& registry, const api::ResourceInfo* reso
                                Selection selection, std::int64_t limit, ContinueToken token) {
     // A compacted revision is expired, whatever the cache remembers.
     etcdserverpb::RangeRequest probe;
-    probe.set_key(selection.prefix());
+    // At the resource's own prefix, the datastore would step over its deleted objects.
+    probe.set_key("/registry/");
     probe.set_revision(std::max<std::int64_t>(token.revision, 0));
     probe.set_count_only(true);
     const auto kept = co_await registry.store().range(std::move(probe));

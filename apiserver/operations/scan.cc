@@ -27,13 +27,15 @@ void Scan::advance() {
 }
 
 void Scan::walk() {
-    const bool takes_all = selection_.everything();
+    // Without a selector, reading the clock costs more than taking an object.
+    const std::size_t stride = selection_.everything() ? 1024 : 1;
+    std::size_t visited = 0;
     const Cached* paused_after = nullptr;
     const auto visit = [&](const CachedPtr& object) {
         if (!undone_.contains(object->key()) && selection_.matches(*object))
             found_.push_back(object);
         if (found_.size() == most_) return false;
-        if (!takes_all && base::turn_is_over()) paused_after = object.get();
+        if (++visited % stride == 0 && base::turn_is_over()) paused_after = object.get();
         return paused_after == nullptr;
     };
     selection_.for_each_candidate(cache_, visit, next_key_);
@@ -52,6 +54,11 @@ base::Result<std::vector<CachedPtr>> Scan::take() {
     std::ranges::inplace_merge(found_, found_.begin() + unchanged_, {}, &Cached::key);
     found_.resize(std::min(found_.size(), most_));
     return std::move(found_);
+}
+
+std::size_t Scan::held_bytes() const {
+    constexpr std::size_t kUndoneBytes = 1024;  // a key and an old object, roughly
+    return found_.capacity() * sizeof(CachedPtr) + undone_.size() * kUndoneBytes;
 }
 
 void Scan::on_event(const CacheEventPtr& event) {

@@ -30,6 +30,8 @@ class Scan final : ObjectCache::Subscriber {
     void advance();
     // Once it is complete: the matches in key order. TooManyRequests if the cache was reloaded.
     base::Result<std::vector<CachedPtr>> take();
+    // An estimate of the memory that ending it would free.
+    std::size_t held_bytes() const;
 
   private:
     void on_event(const CacheEventPtr& event) override;

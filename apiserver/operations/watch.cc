@@ -180,7 +180,8 @@ void CacheWatch::check_lag() {
 }
 
 std::size_t CacheWatch::backlog_bytes() const {
-    return queued_bytes_ + queue_.size() * sizeof(Queued) + state_.capacity() * sizeof(CachedPtr);
+    return queued_bytes_ + queue_.size() * sizeof(Queued) + state_.capacity() * sizeof(CachedPtr) +
+           (scan_ ? scan_->held_bytes() : 0);
 }
 
 void CacheWatch::cut_off() {

@@ -242,6 +242,30 @@ TEST_F(CacheIndexes, AScanShowsItsFirstMomentWhateverChangesBetweenTurns) {
     EXPECT_GT(turns, 1000);
 }
 
+TEST_F(CacheIndexes, AWatchSeesEachChangeDuringItsInitialScanOnce) {
+    for (const Case& c : kCases) {
+        auto spent = std::make_unique<SpentTurn>();
+        const auto watch =
+            CacheWatch::open(watches_, cache_, revision_, {.selection = selection(c)}).value();
+        spent.reset();
+        for (int i = 0; i < 20; ++i)
+            change();
+        std::map<std::string, std::int64_t> watched;
+        while (watch->has_items()) {
+            if (const auto item = watch->take()) {
+                ASSERT_EQ(watched.erase(item->object->key()) == 0,
+                          item->type == WatchItem::Type::kAdded);
+                if (item->type != WatchItem::Type::kDeleted)
+                    watched[item->object->key()] = item->object->revision();
+            } else {
+                boost::asio::co_spawn(loop_.context(), watch->prepare(), [](const auto&) {});
+                loop_.context().poll();
+            }
+        }
+        EXPECT_EQ(watched, scan(c));
+    }
+}
+
 TEST_F(CacheIndexes, AReloadFailsAnUnfinishedScanInsteadOfShorteningIt) {
     while (cache_.objects().size() < 3)
         change();

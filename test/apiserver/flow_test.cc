@@ -153,6 +153,16 @@ TEST_F(SeatsTest, AFlowTakesHalfOfWhatIsFreeAndHasItsOwnQueue) {
     EXPECT_EQ(granted_, "ab");
 }
 
+TEST_F(SeatsTest, TheFlowWithTheFewestSeatsGoesFirst) {
+    const auto level = add_level({.nominal = 8, .per_flow = 1, .per_level = 2});
+    EXPECT_EQ(request(level, "a"), "G");
+    EXPECT_EQ(request(level, "wide", 1, 7), "G");
+    EXPECT_EQ(request(level, "a"), "Q");
+    EXPECT_EQ(request(level, "b"), "Q");
+    seats_.release(&claims_[1]);
+    EXPECT_EQ(granted_, "ba");
+}
+
 TEST_F(SeatsTest, ALevelBorrowsIdleSeatsUpToItsLimitAndTheLenderKeepsItsOwn) {
     const auto lender = add_level({.nominal = 10, .lendable = 6});
     const auto modest = add_level({.nominal = 2, .borrowable = 2});

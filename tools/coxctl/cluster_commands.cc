@@ -177,9 +177,11 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
     up_command->add_flag(
         "--insecure", options.insecure,
         "Serve plain HTTP on loopback, without authentication. Use it only for benchmarks.");
-    up_command->add_option("--base-port", options.base_port,
-                           "First port of a range with three ports per member, plus one. Default: "
-                           "free ports are chosen.");
+    up_command->add_option(
+        "--base-port", options.base_port,
+        "First port of a range with three ports per member, plus one. Default: "
+        "free ports are chosen. If it includes 10257 or 10259, m1 does not serve "
+        "health and metrics on that port.");
     up_command->add_option("--set", options.extra_flags,
                            "Add a \"flag: value\" line to every member's configuration.");
     up_command->callback([exit_code] { *exit_code = report(up(options)); });
