@@ -1,8 +1,13 @@
 #include "client/controller.h"
 
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+
 #include "api/status.h"
 #include "base/activity.h"
+#include "base/clock.h"
 #include "base/log.h"
+#include "base/virtual_time.h"
 #include "client/workqueue_metrics.h"
 
 namespace api {
@@ -27,7 +32,13 @@ base::Awaitable<void> Controller::stop() {
 }
 
 base::Awaitable<void> Controller::work() {
-    while (true) {
+    for (auto turn_began = base::steady_now();;) {
+        // A sync that writes nothing never suspends. A long queue of those, as at startup, must not
+        // keep the loop from renewing the leader's Lease.
+        if (!base::in_virtual_time() && base::steady_now() - turn_began > base::kTurnLength) {
+            co_await boost::asio::post(loop_.context(), boost::asio::use_awaitable);
+            turn_began = base::steady_now();
+        }
         auto key = co_await queue_.get();
         if (!key) co_return;
         const base::Activity activity(name_, ": syncing ", *key);

@@ -1,5 +1,8 @@
 #include "client/workqueue.h"
 
+#include <thread>
+
+#include "client/controller.h"
 #include "test/client/on_loop.h"
 
 namespace {
@@ -41,6 +44,25 @@ TEST_F(WorkQueueTest, AKeyAddedWhileWorkedOnComesAgainAfterDone) {
         EXPECT_EQ(again, "a");
         queue->done("a");
         EXPECT_EQ(queue->size(), 0U);
+    });
+}
+
+TEST_F(WorkQueueTest, AControllerWithALongQueueLetsTimersFire) {
+    struct Busy final : api::Controller {
+        explicit Busy(base::Loop& on) : Controller("busy", on, 2) {}
+        base::Task<void> reconcile(std::string) override {
+            std::this_thread::sleep_for(base::Millis(1));
+            co_return base::Status();
+        }
+    };
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        Busy busy(loop);
+        for (int i = 0; i < 1000; ++i)
+            busy.queue().add(std::to_string(i));
+        busy.start();
+        (void)co_await base::sleep_for(base::Millis(5));
+        EXPECT_GT(busy.queue().size(), 500U);
+        co_await busy.stop();
     });
 }
 
