@@ -13,7 +13,6 @@
 #include <boost/json/object.hpp>
 
 #include "api/codec/json.h"
-#include "api/csi_migration.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "api/volume_binding.h"
@@ -34,14 +33,6 @@ using Clock = std::chrono::steady_clock;
 constexpr int kWorkers = 4;
 // How long an attacher may take before the waiting pods get an event.
 constexpr std::chrono::minutes kAttachWait{2};
-
-bool may_have_attachable(const Pod& pod) {
-    return std::ranges::any_of(pod.spec().volumes(), [&](const api::core::Volume& volume) {
-        const auto& source = volume.volumesource();
-        return !api::claim_name_of(pod, volume).empty() || source.has_iscsi() || source.has_fc() ||
-               !api::migrated_plugin_of(source).empty();
-    });
-}
 
 std::set<std::string> reported_by(const Node& node) {
     std::set<std::string> out;

@@ -1,5 +1,8 @@
 #include "controllers/storage/attachment_view.h"
 
+#include <algorithm>
+
+#include "api/csi_migration.h"
 #include "api/volume_binding.h"
 #include "controllers/storage/volumes.h"
 
@@ -13,6 +16,8 @@ using api::core::Pod;
 constexpr const char* kByUniqueName = "uniqueName";
 // Of VolumeAttachments: the PV's name, or the unique name of an inline volume.
 constexpr const char* kBySource = "source";
+// Of the pods that may_have_attachable(), so that no others are decoded.
+constexpr const char* kByAttachingNode = "attachingNode";
 
 std::string unique_name_of(const Volume& volume) {
     const auto attachable = attachable_of(volume);
@@ -20,6 +25,14 @@ std::string unique_name_of(const Volume& volume) {
 }
 
 }  // namespace
+
+bool may_have_attachable(const Pod& pod) {
+    return std::ranges::any_of(pod.spec().volumes(), [&](const api::core::Volume& volume) {
+        const auto& source = volume.volumesource();
+        return !api::claim_name_of(pod, volume).empty() || source.has_iscsi() || source.has_fc() ||
+               !api::migrated_plugin_of(source).empty();
+    });
+}
 
 AttachmentView::AttachmentView(api::Informers& informers)
     : pods_(informers.of<Pod>()),
@@ -29,7 +42,11 @@ AttachmentView::AttachmentView(api::Informers& informers)
       drivers_(informers.of<api::storage::CSIDriver>()),
       attachments_(informers.of<Attachment>()) {
     index_by_claim(pods_);
-    index_by_node(pods_);
+    pods_.add_index(kByAttachingNode, [](const api::Message& object) {
+        const auto& pod = api::as<Pod>(object);
+        return may_have_attachable(pod) ? std::vector{pod.spec().nodename()}
+                                        : std::vector<std::string>();
+    });
     volumes_.add_index(kByUniqueName, [](const api::Message& volume) {
         return std::vector<std::string>{unique_name_of(api::as<Volume>(volume))};
     });
@@ -78,7 +95,7 @@ std::optional<Attachable> AttachmentView::resolve_claim(const Pod& pod,
 
 VolumeDemand AttachmentView::demand_on(const std::string& node) const {
     VolumeDemand out;
-    for (const auto& pod : api::Informer::all_as<Pod>(pods_.by_index(kByNode, node))) {
+    for (const auto& pod : api::Informer::all_as<Pod>(pods_.by_index(kByAttachingNode, node))) {
         if (!needs_volumes(*pod)) continue;
         for (const auto& volume : pod->spec().volumes()) {
             auto attachable = api::claim_name_of(*pod, volume).empty()

@@ -27,6 +27,9 @@ struct VolumeDemand {
 // By unique name. The value is null for iSCSI and Fibre Channel.
 using AttachedVolumes = std::map<std::string, api::Ptr<Attachment>>;
 
+// False only if none of its volumes can need attaching.
+bool may_have_attachable(const api::core::Pod& pod);
+
 class AttachmentView {
   public:
     explicit AttachmentView(api::Informers& informers);
