@@ -20,6 +20,7 @@ NOTES = {
     "ready_s": "ready in {} s",
     "watching_s": "all watching after {} s",
     "reads_per_s": "{} reads/s",
+    "gain_over_one_connection": "{} times the reads of one connection",
     "nodes_not_ready": "{} nodes NotReady",
     "pods_evicted": "{} pods evicted",
 }
@@ -132,8 +133,12 @@ class Evidence:
         return float(100 * serial / sum(own.values()))
 
     def read_gain(self) -> float:
-        two, one = (self.phase(run, "reads", None)["reads_per_s"] for run in ("two workers", "one worker"))
-        return float(two / one)
+        """The run with one worker shows how much of the gain is due to the number of connections alone."""
+        phases = [self.phase(run, "reads", None) for run in ("two workers", "one worker")]
+        two, one = (phase.get("gain_over_one_connection") for phase in phases)
+        if two is None or one is None:  # in the results file of an earlier version
+            raise NotRun
+        return float(two / max(one, 1))
 
 
 def elsewhere(_: Evidence) -> float:

@@ -3,6 +3,7 @@
 import argparse
 import concurrent.futures
 import pathlib
+import statistics
 import threading
 import time
 import urllib.parse
@@ -13,6 +14,7 @@ from cluster_planes import Api, Coxswain, Failure, Meter, Upstream, Usage, run, 
 
 SAMPLE_PERIOD_S = 1
 READERS = 8
+READ_ROUNDS = 7
 # It matches no pod, so the server does the work and the client next to none.
 SCAN = "/api/v1/pods?labelSelector=" + urllib.parse.quote("tier notin (web)")
 
@@ -172,15 +174,22 @@ class Run:
             return {"killed": killed, "observed_s": self.options.failover, **load.result()}
 
     def phase_reads(self) -> Json:
-        def reads_per_second(each: int) -> float:
+        """One connection uses one worker. It alternates with many in short rounds, as a host's speed drifts."""
+
+        def reads_per_second(each: int, readers: int) -> float:
             pair, port = self.access.admin_pair, urllib.parse.urlsplit(self.access.url).port
-            flags = [f"--port={port}", f"--cert={pair}.crt", f"--key={pair}.key", f"--path={SCAN}", "--in-flight=4"]
+            flags = [f"--port={port}", f"--cert={pair}.crt", f"--key={pair}.key", f"--path={SCAN}"]
+            flags += [f"--in-flight={4 * READERS // readers}", f"--requests={each * READERS // readers}"]
             began = time.monotonic()
-            with concurrent.futures.ThreadPoolExecutor(READERS) as pool:
-                list(pool.map(lambda _: run(self.options.api_load, *flags, f"--requests={each}"), range(READERS)))
+            with concurrent.futures.ThreadPoolExecutor(readers) as pool:
+                list(pool.map(lambda _: run(self.options.api_load, *flags), range(readers)))
             return READERS * each / (time.monotonic() - began)
 
-        each = 4
-        while (seconds := READERS * each / (rate := reads_per_second(each))) < self.options.reads / 2:
-            each = round(each * min(10, self.options.reads / seconds))
-        return {"reads_per_s": rate}
+        each, round_s = 4, self.options.reads / READ_ROUNDS
+        while (seconds := READERS * each / reads_per_second(each, READERS)) < round_s / 2:
+            each = round(each * min(10, round_s / seconds))
+        rounds = [(reads_per_second(each, READERS), reads_per_second(each, 1)) for _ in range(READ_ROUNDS)]
+        return {
+            "reads_per_s": statistics.median(many for many, _ in rounds),
+            "gain_over_one_connection": statistics.median(many / one for many, one in rounds),
+        }
