@@ -177,6 +177,20 @@ class Quotas final : public api::Controller {
             (*used)[name] += amount;
     }
 
+    base::Task<void> count_pages(api::Ptr<ResourceQuota> quota, const api::ResourceInfo* resource,
+                                 kinds::QuotaAmounts* used) {
+        api::ListOptions options;
+        options.limit = 500;
+        do {
+            CO_TRY(auto page,
+                   co_await client_->list(*resource, quota->metadata().namespace_(), options));
+            for (const auto& object : page.items)
+                count(*quota, *resource, *object, used);
+            options.continue_token = std::move(page.continue_token);
+        } while (!options.continue_token.empty());
+        co_return base::Status();
+    }
+
     // Returns whether the quota counts any of the resources. One that cannot be listed is added to
     // `unknown`, so that the others are still updated, and its error is returned.
     base::Task<bool> count_live(api::Ptr<ResourceQuota> quota,
@@ -186,12 +200,8 @@ class Quotas final : public api::Controller {
         base::Result<bool> out = false;
         for (const auto* resource : resources) {
             if (!resource->namespaced || !counts(*quota, *resource)) continue;
-            api::ListOptions all;
-            const auto found =
-                co_await client_->list(*resource, quota->metadata().namespace_(), all);
+            const auto found = co_await count_pages(quota, resource, used);
             if (found) {
-                for (const auto& object : found->items)
-                    count(*quota, *resource, *object, used);
                 if (out) out = true;
                 continue;
             }
