@@ -26,7 +26,13 @@ class Elected {
 
     void start() { elector_.start(); }
     // Ends the term and gives the lease back. Await it before destruction.
-    base::Awaitable<void> stop() { return elector_.stop(); }
+    base::Awaitable<void> stop() {
+        // Freeing the caches of a large cluster takes seconds, so the Lease is released first.
+        keeps_term_ = true;
+        co_await elector_.stop();
+        keeps_term_ = false;
+        term_.reset();
+    }
     bool leading() const { return elector_.leading(); }
     LeaseTerm term() const { return elector_.term(); }
     std::string holder() const { return elector_.holder(); }
@@ -50,11 +56,12 @@ class Elected {
     static base::Awaitable<void> end(Elected* self) {
         if (self->term_ == nullptr) co_return;
         co_await self->term_->stop();
-        self->term_.reset();
+        if (!self->keeps_term_) self->term_.reset();
     }
 
     std::function<std::unique_ptr<Term>()> make_;
     std::unique_ptr<Term> term_;
+    bool keeps_term_ = false;
     LeaderElector elector_;
 };
 
