@@ -16,7 +16,6 @@
 #include "api/util.h"
 #include "apiserver/admission/plugin.h"
 #include "apiserver/audit/trail.h"
-#include "base/clock.h"
 #include "kinds/core/pod_security.h"
 #include "kinds/place.h"
 
@@ -156,9 +155,6 @@ Images images_of(const core::PodSpec& pod) {
 
 // The pods that a namespace has already, told of by what is wrong with them.
 base::Awaitable<void> warn_of_pods(Admitting write, SecurityStandard standard) {
-    // It stops when both bounds are reached. Upstream stops at either.
-    constexpr std::size_t kEnoughPods = 3000;
-    const auto deadline = base::steady_now() + std::chrono::seconds(1);
     const auto& pods = api::resource_of<core::Pod>();
     std::vector<CachedPtr> all;
     write.caches().of(pods).for_each(pods.storage_key(write.write.name, ""),
@@ -168,10 +164,9 @@ base::Awaitable<void> warn_of_pods(Admitting write, SecurityStandard standard) {
                                      });
     const auto& exempt = write.config().pod_security.exempt_runtime_classes;
     std::map<std::string, std::set<std::string>> by_reason;
-    std::size_t checked = 0;
-    while (checked < all.size() && (checked < kEnoughPods || base::steady_now() < deadline)) {
+    for (const CachedPtr& cached : all) {
         if (base::turn_is_over()) co_await base::yield();
-        const auto pod = api::as<core::Pod>(all[checked++]->object());
+        const auto pod = api::as<core::Pod>(cached->object());
         if (exempt.contains(pod->spec().runtimeclassname())) continue;
         std::string reasons;
         for (const auto& [reason, detail] :
@@ -179,10 +174,6 @@ base::Awaitable<void> warn_of_pods(Admitting write, SecurityStandard standard) {
             reasons += (reasons.empty() ? "" : ", ") + reason;
         if (!reasons.empty()) by_reason[reasons].insert(pod->metadata().name());
     }
-    if (checked < all.size())
-        write.warn(fmt::format(
-            "new PodSecurity enforce level only checked against the first {} of {} existing pods",
-            checked, all.size()));
     if (by_reason.empty()) co_return;
     write.warn(fmt::format(
         "existing pods in namespace \"{}\" violate the new PodSecurity enforce level \"{}\"",
