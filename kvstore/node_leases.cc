@@ -174,18 +174,26 @@ void Node::lease_leases(Done<pb::LeaseLeasesResponse> done, Caller caller) {
     done(std::move(response));
 }
 
+// The expired leases to revoke in this tick.
+static std::vector<std::int64_t> take_leases_to_revoke(Machine& machine) {
+    std::vector<std::int64_t> out;
+    for (const auto id : machine.lessor().take_expired(machine.now_ms(), kRevokesPerTick)) {
+        if (machine.store().lease_keys(id, kFewKeys).size() < kFewKeys)
+            out.push_back(id);
+        else
+            machine.lessor().defer(id);
+    }
+    for (std::size_t keys = 0; keys < kExpiredKeysPerTick;) {
+        const auto id = machine.lessor().take_deferred(machine.now_ms());
+        if (!id) break;
+        keys += machine.store().lease_keys(*id, kExpiredKeysPerTick).size();
+        out.push_back(*id);
+    }
+    return out;
+}
+
 void Node::revoke_expired() {
-    const auto count_keys = [this](std::int64_t id, std::size_t most) {
-        return machine_.store().lease_keys(id, most).size();
-    };
-    const auto expired = machine_.lessor().take_expired(machine_.now_ms(), kRevokesPerTick);
-    std::size_t keys = 0;
-    for (const auto id : expired) {
-        if (keys >= kExpiredKeysPerTick && count_keys(id, kFewKeys) == kFewKeys) {
-            machine_.lessor().put_back(id, machine_.now_ms());
-            continue;
-        }
-        if (id != expired.back()) keys += count_keys(id, kExpiredKeysPerTick);
+    for (const auto id : take_leases_to_revoke(machine_)) {
         Command command;
         command.mutable_lease_revoke()->set_id(id);
         if (!base::planted(base::PlantedBug::kStalledLeaderRevokes))

@@ -167,8 +167,7 @@ class Registry {
     std::unique_ptr<Authorizer> authorizer_;
     std::unique_ptr<Converter> converter_;
     std::unique_ptr<Admission> admission_;
-    // Events written within some minutes share a lease, so that a lease a minute expires, not one
-    // an event.
+    // Consecutive Events share a lease, because each lease costs a grant and a revocation.
     std::int64_t lease_id_ = 0;
     std::size_t events_written_ = 0;
     base::SteadyTime lease_renew_at_{};

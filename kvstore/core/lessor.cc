@@ -8,6 +8,7 @@ namespace kvstore {
 namespace {
 // At most this many leases may end in any one second after a change of leader.
 constexpr std::int64_t kSpreadPerSecond = 1000;
+constexpr std::int64_t kNever = INT64_MAX;
 }  // namespace
 
 void Lessor::schedule(std::int64_t id, Lease& lease, std::int64_t wake_ms) {
@@ -127,8 +128,22 @@ std::vector<std::int64_t> Lessor::take_expired(std::int64_t now_ms, std::size_t 
     return out;
 }
 
-void Lessor::put_back(std::int64_t id, std::int64_t now_ms) {
-    if (const auto it = leases_.find(id); it != leases_.end()) schedule(id, it->second, now_ms);
+void Lessor::defer(std::int64_t id) {
+    const auto it = leases_.find(id);
+    if (it == leases_.end()) return;
+    schedule(id, it->second, kNever);
+    deferred_.push_back(id);
+}
+
+std::optional<std::int64_t> Lessor::take_deferred(std::int64_t now_ms) {
+    while (primary_ && !deferred_.empty()) {
+        const auto it = leases_.find(deferred_.front());
+        deferred_.pop_front();
+        if (it == leases_.end() || it->second.wake_ms != kNever) continue;
+        schedule(it->first, it->second, now_ms + kRetryMs);
+        return it->first;
+    }
+    return std::nullopt;
 }
 
 std::vector<Lessor::Checkpoint> Lessor::take_checkpoints(std::int64_t now_ms, std::size_t limit) {

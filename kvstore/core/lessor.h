@@ -11,6 +11,7 @@
 // is replicated: see needs_clearing().
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -59,8 +60,10 @@ class Lessor {
     // At most `limit` leases whose time has run out, longest ago first. Each is answered again only
     // after `kRetryMs`, in case its revocation was lost.
     std::vector<std::int64_t> take_expired(std::int64_t now_ms, std::size_t limit);
-    // One of those is due again at once, behind the others that are due.
-    void put_back(std::int64_t id, std::int64_t now_ms);
+    // One of those stays expired, but waits for take_deferred() instead of being retried.
+    void defer(std::int64_t id);
+    // The one that was deferred first. It is retried like those of take_expired().
+    std::optional<std::int64_t> take_deferred(std::int64_t now_ms);
     // At most `limit` checkpoints that are due.
     std::vector<Checkpoint> take_checkpoints(std::int64_t now_ms, std::size_t limit);
     // When the next one runs out; nothing when none can.
@@ -87,6 +90,7 @@ class Lessor {
     std::map<std::int64_t, Lease> leases_;
     // (when, id), filled on the primary only.
     std::set<std::pair<std::int64_t, std::int64_t>> order_;
+    std::deque<std::int64_t> deferred_;  // may name leases that were revoked or extended since
     std::set<std::pair<std::int64_t, std::int64_t>> checkpoints_;
 };
 

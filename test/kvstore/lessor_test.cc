@@ -22,6 +22,24 @@ TEST(Lessor, OnlyAPrimaryExpiresAndAPromotionStartsTimeAnew) {
     EXPECT_FALSE(lessor.next_deadline());
 }
 
+TEST(Lessor, DeferredLeasesKeepTheirOrderUntilTheyAreRegrantedOrExtended) {
+    Lessor lessor;
+    lessor.promote(0);
+    for (std::int64_t id = 1; id <= 4; ++id)
+        lessor.grant(id, 10 - id, 0);
+    for (const auto id : lessor.take_expired(10'000, 100))
+        lessor.defer(id);
+    EXPECT_TRUE(lessor.take_expired(20'000, 100).empty());
+    EXPECT_FALSE(lessor.renew(4, 20'000));
+    lessor.revoke(3);
+    lessor.grant(3, 60, 20'000);
+    EXPECT_EQ(lessor.take_deferred(20'000), 4);
+    EXPECT_EQ(lessor.take_deferred(20'000), 2);
+    EXPECT_EQ(lessor.take_expired(30'000, 100).size(), 2U);
+    lessor.promote(30'000);
+    EXPECT_FALSE(lessor.take_deferred(30'000));
+}
+
 TEST(Lessor, ManyLeasesAreSpreadAfterAPromotion) {
     Lessor lessor;
     for (int i = 0; i < 5000; ++i)
