@@ -35,8 +35,10 @@ void Seats::count(const Claim& claim, int sign) {
     flow.used += sign * claim.width_;
     flow.executing += sign;
     if (flow.waiting.empty()) return;
-    level.backlog.erase(flow.place);
-    flow.place = level.backlog.emplace(flow.used, &flow);
+    auto entry = level.backlog.extract(flow.place);
+    // Only a grant uses up its turn.
+    entry.key() = {flow.used, sign > 0 ? ++level.last_turn : entry.key().second};
+    flow.place = level.backlog.insert(std::move(entry)).position;
 }
 
 void Seats::dequeue(Claim* claim) {
@@ -66,7 +68,8 @@ Seats::Outcome Seats::request(Claim* claim, LevelPtr level_ptr, const std::strin
         count(*claim, 1);
         return Outcome::kGranted;
     }
-    if (flow.waiting.empty()) flow.place = level.backlog.emplace(flow.used, &flow);
+    if (flow.waiting.empty())
+        flow.place = level.backlog.emplace(std::pair(flow.used, ++level.last_turn), &flow).first;
     claim->place_ = flow.waiting.insert(flow.waiting.end(), claim);
     claim->on_grant_ = std::move(on_grant);
     ++level.waiting;

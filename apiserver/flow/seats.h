@@ -32,7 +32,7 @@ class Seats {
     class Claim;
     struct Flow;
     // The flows that wait, by the seats that they hold, and then in turn.
-    using Backlog = std::multimap<std::int64_t, Flow*>;
+    using Backlog = std::map<std::pair<std::int64_t, std::uint64_t>, Flow*>;
     struct Flow {
         std::string name;
         std::int64_t used = 0;
@@ -48,6 +48,7 @@ class Seats {
         std::size_t waiting = 0;
         std::map<std::string, Flow, std::less<>> flows;  // those that wait or execute
         Backlog backlog;
+        std::uint64_t last_turn = 0;
     };
     using LevelPtr = std::shared_ptr<Level>;
 
