@@ -382,7 +382,8 @@ base::Task<void> ApiServer::identify(std::shared_ptr<RequestContext> context) {
         context->trail = audit::Trail::begin(*log, exchange, context->info, context->user);
     if (!user) co_return user.error();
     if (context->trail) CO_TRY_VOID(co_await context->trail->admit(context->exchange));
-    if (has_impersonation(exchange)) co_return co_await apply_impersonation(context);
+    if (has_impersonation(exchange.request().headers))
+        co_return co_await apply_impersonation(context);
     co_return base::Status();
 }
 

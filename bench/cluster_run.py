@@ -174,7 +174,7 @@ class Run:
             return {"killed": killed, "observed_s": self.options.failover, **load.result()}
 
     def phase_reads(self) -> Json:
-        """One connection uses one worker. It alternates with many in short rounds, as a host's speed drifts."""
+        """Compares many connections with one, which uses one worker. Short alternating rounds cancel out drift."""
 
         def reads_per_second(each: int, readers: int) -> float:
             pair, port = self.access.admin_pair, urllib.parse.urlsplit(self.access.url).port

@@ -57,11 +57,6 @@ class H2Exchange final : public ExchangeBase, public H2Stream {
     // The client may send the whole of a long body.
     void open_window();
     void release_request() { request_.reset(); }
-    bool has_header_with_prefix(std::string_view prefix) const {
-        bool found = false;
-        each_field([&](const Field& f) { found = found || f.name.view().starts_with(prefix); });
-        return found;
-    }
 
     std::shared_ptr<H2Exchange> self;  // the stream's own reference, until it closes
 
@@ -496,13 +491,6 @@ bool H2Protocol::tick(base::SteadyTime now) {
 }
 
 }  // namespace
-
-bool has_header_with_prefix(Exchange& exchange, std::string_view prefix) {
-    if (const auto* own = dynamic_cast<H2Exchange*>(&exchange))
-        return own->has_header_with_prefix(prefix);
-    return std::ranges::any_of(exchange.request().headers,
-                               [&](const auto& field) { return field.first.starts_with(prefix); });
-}
 
 void release_request(Exchange& exchange) {
     if (auto* own = dynamic_cast<H2Exchange*>(&exchange)) own->release_request();

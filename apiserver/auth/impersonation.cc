@@ -7,7 +7,6 @@
 #include "api/status.h"
 #include "apiserver/auth/claim_rules.h"
 #include "apiserver/auth/request_header.h"
-#include "net/flush.h"
 
 namespace apiserver {
 
@@ -141,8 +140,9 @@ void complete(User* user) {
 
 }  // namespace
 
-bool has_impersonation(net::Exchange& exchange) {
-    return net::has_header_with_prefix(exchange, kPrefix);
+bool has_impersonation(const net::Headers& headers) {
+    return std::ranges::any_of(headers,
+                               [](const auto& field) { return field.first.starts_with(kPrefix); });
 }
 
 base::Result<Impersonated> impersonate(AccessChecks& checks, const User& user,

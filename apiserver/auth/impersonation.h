@@ -2,7 +2,7 @@
 // Impersonation: a request that is made as somebody else (kubectl --as). API loop.
 
 #include "apiserver/auth/authorizer.h"
-#include "net/server.h"
+#include "net/http.h"
 
 namespace apiserver {
 
@@ -11,7 +11,7 @@ struct Impersonated {
     std::string constraint = {};  // the verb that allowed it, unless that was `impersonate`
 };
 
-bool has_impersonation(net::Exchange& exchange);
+bool has_impersonation(const net::Headers& headers);
 
 // The user that `request` acts as: `user`, or the one that its Impersonate-* headers name. That
 // needs either the verb `impersonate` on each part of the identity, or `impersonate:MODE` on them

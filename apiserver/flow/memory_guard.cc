@@ -31,10 +31,8 @@ bool is_essential(const RequestInfo& request, std::size_t body_bytes) {
 
 void MemoryGuard::check(base::SteadyTime now) {
     if (now < next_sample_) return;
+    next_sample_ = now + 10ms;
     pressure_ = budget_.sample();
-    // More than a process can allocate between two samples.
-    constexpr std::size_t kAmpleBytes = std::size_t{2} << 30;
-    next_sample_ = now + (budget_.used() + kAmpleBytes < budget_.limit() / 2 ? 100ms : 10ms);
     if (pressure_ == Pressure::kNone || now < next_shedding_) return;
     const auto pause = shed() || pressure_ == Pressure::kCritical ? 50ms : 200ms;
     budget_.release();
