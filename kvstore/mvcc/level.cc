@@ -18,6 +18,10 @@ namespace {
 // Four times what is LevelDB's own choice: fewer to look after where there are gigabytes.
 constexpr std::size_t kTableBytes = 8 << 20;
 
+// Blocks are compressed one by one. At LevelDB's default of 4 KiB, each pod would be alone in its
+// block. Larger blocks make each uncached read slower.
+constexpr std::size_t kBlockBytes = 12 << 10;
+
 constexpr std::size_t kOpenFiles = 256;
 
 // Of a level that are merged with one table of the level above, at the most; nearly always fewer.
@@ -60,6 +64,7 @@ leveldb::Options Database::Level::table_options() {
     o.env = &env_;
     o.filter_policy = filter_.get();
     o.max_file_size = table_bytes();
+    o.block_size = kBlockBytes;
     return o;
 }
 

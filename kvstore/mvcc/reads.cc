@@ -248,25 +248,26 @@ bool MvccStore::all_hold(const pb::TxnRequest& request) const {
 }
 
 base::Result<pb::TxnResponse> MvccStore::read_txn(const pb::TxnRequest& request) const {
-    TRY_VOID(check_branch(request));
+    TRY(const Plan path, plan(request));
     ++counters_.txns;
     pb::TxnResponse response;
-    read_branch(request, &response);
+    read_branch(request, path, &response);
     response.mutable_header()->set_revision(revision_);
     return response;
 }
 
-void MvccStore::read_branch(const pb::TxnRequest& request, pb::TxnResponse* response) const {
-    const bool succeeded = all_hold(request);
+void MvccStore::read_branch(const pb::TxnRequest& request, const Plan& plan,
+                            pb::TxnResponse* response) const {
+    std::size_t nested = 0;
     response->mutable_header();
-    response->set_succeeded(succeeded);
-    for (const auto& op : succeeded ? request.success() : request.failure()) {
+    response->set_succeeded(plan.succeeded);
+    for (const auto& op : plan.succeeded ? request.success() : request.failure()) {
         auto* out = response->add_responses();
         if (op.has_request_txn()) {
-            read_branch(op.request_txn(), out->mutable_response_txn());
+            read_branch(op.request_txn(), plan.nested[nested++], out->mutable_response_txn());
         } else {
             auto answer = range(op.request_range());
-            CHECK(answer.has_value(), "check_branch passed a range that fails");
+            CHECK(answer.has_value(), "plan() passed a range that fails");
             *out->mutable_response_range() = std::move(*answer);
         }
     }
@@ -275,22 +276,26 @@ void MvccStore::read_branch(const pb::TxnRequest& request, pb::TxnResponse* resp
 // What the branch that will run needs: keys for ignore_value and ignore_lease, leases that exist,
 // readable revisions. As in etcd, what is wrong with a put comes before what is wrong with a range,
 // and here, unlike in a put that stands alone, a missing key before a missing lease.
-base::Status MvccStore::check_branch(const pb::TxnRequest& request) const {
+base::Result<MvccStore::Plan> MvccStore::plan(const pb::TxnRequest& request) const {
     base::Status puts;
     base::Status ranges;
-    check_branch(request, &puts, &ranges);
-    return puts ? ranges : puts;
+    Plan out = plan(request, &puts, &ranges);
+    TRY_VOID(puts);
+    TRY_VOID(ranges);
+    return out;
 }
 
-void MvccStore::check_branch(const pb::TxnRequest& request, base::Status* puts,
-                             base::Status* ranges) const {
-    for (const auto& op : all_hold(request) ? request.success() : request.failure()) {
+MvccStore::Plan MvccStore::plan(const pb::TxnRequest& request, base::Status* puts,
+                                base::Status* ranges) const {
+    Plan out{.succeeded = all_hold(request)};
+    for (const auto& op : out.succeeded ? request.success() : request.failure()) {
         if (op.has_request_range() && *ranges)
             *ranges = check_revision(op.request_range().revision());
         if (op.has_request_put() && *puts) *puts = check_replaced(op.request_put());
         if (op.has_request_put() && *puts) *puts = check_lease(op.request_put());
-        if (op.has_request_txn()) check_branch(op.request_txn(), puts, ranges);
+        if (op.has_request_txn()) out.nested.push_back(plan(op.request_txn(), puts, ranges));
     }
+    return out;
 }
 
 std::vector<RevisionEvents> MvccStore::history(const HistoryRequest& request,

@@ -16,10 +16,11 @@ std::string prefixed(char space, std::string_view rest) {
 }  // namespace
 
 void append_escaped(std::string* out, std::string_view key) {
-    for (char c : key) {
-        out->push_back(c);
-        if (c == '\0') out->push_back('\xFF');
+    for (auto zero = key.find('\0'); zero != std::string_view::npos; zero = key.find('\0')) {
+        out->append(key.substr(0, zero + 1)).push_back('\xFF');
+        key.remove_prefix(zero + 1);
     }
+    out->append(key);
     out->push_back('\0');
     out->push_back('\x01');
 }

@@ -142,19 +142,6 @@ class MvccStore::Writer {
         return out;
     }
 
-    // The compares of the whole path are evaluated before anything is written, as etcd does.
-    struct Plan {
-        bool succeeded = false;
-        std::vector<Plan> nested;  // one for each nested txn of the branch, in order
-    };
-    Plan plan(const pb::TxnRequest& request) const {
-        Plan out;
-        out.succeeded = store_.all_hold(request);
-        for (const auto& op : out.succeeded ? request.success() : request.failure())
-            if (op.has_request_txn()) out.nested.push_back(plan(op.request_txn()));
-        return out;
-    }
-
     // The header is left empty: etcd fills only that of the outermost.
     void run(const pb::TxnRequest& request, const Plan& plan, pb::TxnResponse* response) {
         response->mutable_header();
@@ -171,7 +158,7 @@ class MvccStore::Writer {
                 run(op.request_txn(), plan.nested[nested++], out->mutable_response_txn());
             if (op.has_request_range()) {
                 auto answer = store_.range(op.request_range());
-                CHECK(answer.has_value(), "check_branch passed a range that fails");
+                CHECK(answer.has_value(), "plan() passed a range that fails");
                 *out->mutable_response_range() = std::move(*answer);
             }
         }
@@ -294,12 +281,11 @@ base::Result<pb::DeleteRangeResponse> MvccStore::delete_range(
 }
 
 base::Result<pb::TxnResponse> MvccStore::txn(const pb::TxnRequest& request) {
-    TRY_VOID(check_branch(request));
+    TRY(const Plan path, plan(request));
     ++counters_.txns;
     Writer writer(*this);
-    const auto plan = writer.plan(request);
     pb::TxnResponse response;
-    writer.run(request, plan, &response);
+    writer.run(request, path, &response);
     writer.finish();
     response.mutable_header()->set_revision(revision_);
     return response;

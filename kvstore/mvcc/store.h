@@ -176,12 +176,18 @@ class MvccStore {
         const std::function<bool(std::string_view key, std::string_view head)>& visit) const;
     bool compare_holds(const etcdserverpb::Compare& compare) const;
     bool all_hold(const etcdserverpb::TxnRequest& request) const;
-    base::Status check_branch(const etcdserverpb::TxnRequest& request) const;
-    void check_branch(const etcdserverpb::TxnRequest& request, base::Status* puts,
-                      base::Status* ranges) const;
+    // The compares of the whole path are evaluated before anything is written, as etcd does.
+    struct Plan {
+        bool succeeded = false;
+        std::vector<Plan> nested;  // one for each nested txn of the branch, in order
+    };
+    // Fails if an operation on that path would.
+    base::Result<Plan> plan(const etcdserverpb::TxnRequest& request) const;
+    Plan plan(const etcdserverpb::TxnRequest& request, base::Status* puts,
+              base::Status* ranges) const;
     base::Status check_lease(const etcdserverpb::PutRequest& request) const;
     base::Status check_replaced(const etcdserverpb::PutRequest& request) const;
-    void read_branch(const etcdserverpb::TxnRequest& request,
+    void read_branch(const etcdserverpb::TxnRequest& request, const Plan& plan,
                      etcdserverpb::TxnResponse* response) const;
 
     Database* db_ = nullptr;

@@ -65,7 +65,7 @@ class TablesEnv::Output final : public leveldb::WritableFile {
         return env_.patiently([&] { return file_->Close(); });
     }
     leveldb::Status Flush() override {
-        // LevelDB flushes after each 4 KB block, but reads a table only after Sync() and Close().
+        // LevelDB flushes after each block, but reads a table only after Sync() and Close().
         if (is_table_) return {};
         return env_.patiently([&] { return file_->Flush(); });
     }
