@@ -114,7 +114,7 @@ void ServerConnection::drain() {
     if (protocol_)
         protocol_->drain();
     else
-        transport_->close_when_flushed();
+        transport_->close_idle();
 }
 
 void ServerConnection::touch() {

@@ -511,7 +511,9 @@ void H1Protocol::on_end(const base::Error& why) {
 }
 
 void H1Protocol::drain() {
-    if (!current_) close();
+    if (current_) return;
+    if (!in_request_ && !head_since_ && stash_.empty()) c_.transport().close_idle();
+    close();
 }
 
 bool H1Protocol::tick(base::SteadyTime now) {

@@ -19,7 +19,8 @@ namespace {
 constexpr std::size_t kReadSize = 64 << 10;
 constexpr std::size_t kSlice = 64 << 10;
 constexpr int kBurstsInTurn = 4;
-constexpr std::chrono::seconds kLinger{2};
+constexpr base::Millis kLinger{2000};
+constexpr base::Millis kIdleLinger{100};
 
 // What all connections of a thread read into and write from; never used across a loop turn.
 struct Scratch {
@@ -317,11 +318,17 @@ void Transport::close_when_flushed() {
     want_flush();
 }
 
+void Transport::close_idle() {
+    if (!closing_) closes_idle_ = true;
+    close_when_flushed();
+}
+
 // All is sent: say so, and read on for a while, since closing a socket with unread input would
 // make the kernel throw away what the peer has not taken yet.
 void Transport::finish_output() {
     if (lingering_) return;
     lingering_ = true;
+    const auto linger = closes_idle_ && bytes_on_their_way() == 0 ? kIdleLinger : kLinger;
     if (tls_) {
         std::string wire;
         tls_->shutdown(&wire);
@@ -333,7 +340,7 @@ void Transport::finish_output() {
         end(base::cancelled("connection closed"));
         return;
     }
-    linger_ = std::make_unique<asio::steady_timer>(socket_.get_executor(), kLinger);
+    linger_ = std::make_unique<asio::steady_timer>(socket_.get_executor(), linger);
     linger_->async_wait([self = shared_from_this()](const boost::system::error_code& ec) {
         if (!ec) self->end(base::cancelled("connection closed"));
     });

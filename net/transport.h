@@ -62,6 +62,9 @@ class Transport : public std::enable_shared_from_this<Transport> {
     // Sends what fill() still gives, then ends in order: on_end(Cancelled) once the peer has closed
     // too, or two seconds later.
     void close_when_flushed();
+    // The same between requests. If the peer has acknowledged all output, the wait is much shorter:
+    // many clients do not read a pooled connection, and so do not close it.
+    void close_idle();
     // At once, without on_end.
     void abort();
     // At once, with on_end.
@@ -120,6 +123,7 @@ class Transport : public std::enable_shared_from_this<Transport> {
     bool paused_ = false;
     bool eof_ = false;
     bool closing_ = false;
+    bool closes_idle_ = false;
     bool lingering_ = false;
 };
 

@@ -566,6 +566,15 @@ TEST(Server, DrainsRunningRequestsAndThenCloses) {
     }
 }
 
+TEST(Server, AnIdleClientCanReadItsLastResponseAfterTheStop) {
+    TestServer s;
+    RawSocket pooled(s.port());
+    pooled.send("GET /slow?ms=1 HTTP/1.1\r\nhost: x\r\n\r\n");
+    ASSERT_TRUE(eventually([&] { return s.seen.closed == 1; }));
+    s.stop(base::Millis(3600 * 1000));
+    EXPECT_THAT(pooled.read_all(), EndsWith("slow\n"));
+}
+
 TEST(Server, EndsWhatDoesNotEndByItself) {
     TestServer s;
     RawSocket c(s.port());
