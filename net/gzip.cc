@@ -14,6 +14,8 @@ namespace {
 constexpr std::size_t kPiece = 64 << 10;
 constexpr int kGzipOnly = MAX_WBITS + 16;
 constexpr int kRawDeflate = -MAX_WBITS;
+// The head and the tail of a list do not repay setting up a compressor.
+constexpr std::size_t kMinCompressedBytes = 256;
 
 // Stops after `most` bytes. Returns zlib's last result.
 int inflate_into(std::string_view bytes, std::size_t most, std::string* out) {
@@ -33,6 +35,14 @@ int inflate_into(std::string_view bytes, std::size_t most, std::string* out) {
     inflateEnd(&stream);
     out->resize(size);
     return result;
+}
+
+// RFC 1951, section 3.2.4. `plain` is shorter than 64 KiB.
+std::string stored_block(std::string_view plain) {
+    std::string out(1, '\0');
+    base::append_le(&out, static_cast<std::uint16_t>(plain.size()));
+    base::append_le(&out, static_cast<std::uint16_t>(~plain.size()));
+    return out.append(plain);
 }
 
 }  // namespace
@@ -59,6 +69,7 @@ std::string Gzip::compress(std::string_view plain) {
     constexpr int kUsualMemory = 8;
     constexpr std::size_t kFlushBytes = 16;  // which deflateBound() does not count
     if (plain.empty()) return {};
+    if (plain.size() < kMinCompressedBytes) return stored_block(plain);
     z_stream stream{};
     const int begun = deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, kRawDeflate, kUsualMemory,
                                    Z_DEFAULT_STRATEGY);
