@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/status.h"
+#include "base/abandon.h"
 #include "base/activity.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -48,7 +49,9 @@ Informer::Informer(base::Loop& loop, std::shared_ptr<Client> client, const Resou
       cache_(std::make_unique<ObjectCache>(options_.max_decoded)),
       pack_timer_(loop) {}
 
-Informer::~Informer() = default;
+Informer::~Informer() {
+    base::abandon(std::move(cache_));
+}
 
 void Informer::add_index(std::string_view name, IndexFunction function) {
     cache_->add_index(name, std::move(function));

@@ -258,7 +258,6 @@ struct ApiLoop {
         loop.run_and_wait([this] {
             patience.cancel();
             roles.reset();
-            if (server) server->caches().abandon();
             server.reset();
             joins.reset();
             store.reset();

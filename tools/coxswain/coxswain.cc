@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <fstream>
 
+#include "base/abandon.h"
 #include "base/huge_pages.h"
 #include "base/log.h"
 #include "hosts/lifecycle/role_supervisor.h"
@@ -51,6 +52,7 @@ void block_signals(sigset_t* set) {
 void wait_for_signal(const sigset_t& set) {
     int signal = 0;
     sigwait(&set, &signal);
+    base::g_is_exiting = true;
     LOG_INFO("main", "stopping on signal {}", signal);
 }
 
@@ -191,6 +193,7 @@ int run_supervised(Config config, const sigset_t& signals, bool is_scheduler) {
     if (!control) return fail(control.error());
     int signal = 0;
     sigwait(&signals, &signal);
+    base::g_is_exiting = true;
     return 0;
 }
 
