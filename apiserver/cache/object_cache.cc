@@ -7,6 +7,7 @@
 #include "api/status.h"
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/flow/phase.h"
+#include "base/abandon.h"
 #include "base/clock.h"
 #include "kvstore/mvcc/record.h"
 #include "schema/conversion/conversion.h"
@@ -28,9 +29,10 @@ void ObjectCache::for_each(std::string_view prefix, const Visit& f, std::string_
 void ObjectCache::for_each_on_node(std::string_view node, std::string_view prefix, const Visit& f,
                                    std::string_view from) const {
     const auto& pods = content_.by_node;
-    for (auto it = pods.lower_bound({node, std::max(prefix, from)});
-         it != pods.end() && it->first.first == node && it->first.second.starts_with(prefix); ++it)
-        if (!f(it->second)) return;
+    const std::size_t hash = topic_hash(node);
+    for (auto it = pods.lower_bound({hash, std::max(prefix, from)});
+         it != pods.end() && it->first.first == hash && it->first.second.starts_with(prefix); ++it)
+        if (it->second->node() == node && !f(it->second)) return;
 }
 
 std::size_t ObjectCache::count(std::string_view prefix, std::string_view from) const {
@@ -60,8 +62,13 @@ void ObjectCache::recalled(std::int64_t since) {
     past_.move_to(&content_.recent, resource_, since, objects());
 }
 
+ObjectCache::Content ObjectCache::assign(Content content) {
+    scan_results_.invalidate();
+    return std::exchange(content_, std::move(content));
+}
+
 void ObjectCache::clear() {
-    content_ = {};
+    assign({});
     past_ = {};
     const auto told = subscribers_;
     for (const auto& [place, subscriber] : told)
@@ -98,17 +105,20 @@ void ObjectCache::find_subscribers(std::size_t hash, std::vector<Place>* out) co
 }
 
 void ObjectCache::replace(const CachedPtr& previous, const CachedPtr& object) {
+    scan_results_.invalidate();
     auto next = content_.objects.end();
     if (previous) {
         content_.bytes -= previous->size();
         // Not assigned in place, because its key points into it.
         next = content_.objects.erase(content_.objects.find(previous->key()));
-        if (!previous->node().empty()) content_.by_node.erase({previous->node(), previous->key()});
+        if (!previous->node().empty())
+            content_.by_node.erase({topic_hash(previous->node()), previous->key()});
     }
     if (!object) return;
     content_.bytes += object->size();
     content_.objects.emplace_hint(next, object->key(), object);
-    if (!object->node().empty()) content_.by_node[{object->node(), object->key()}] = object;
+    if (!object->node().empty())
+        content_.by_node[{topic_hash(object->node()), object->key()}] = object;
 }
 
 void ObjectCache::load(const CachedPtr& object) {
@@ -177,7 +187,10 @@ CacheSet::CacheSet(base::Loop& loop, kvstore::Client& store, CacheSet* sequencer
     }
 }
 
-CacheSet::~CacheSet() = default;
+CacheSet::~CacheSet() {
+    for (auto& [prefix, cache] : caches_)
+        base::abandon(cache->assign({}));
+}
 
 void CacheSet::start(std::vector<CacheSet*> followers) {
     CHECK(sequencer_ == nullptr);
@@ -190,19 +203,6 @@ base::Awaitable<void> CacheSet::stop() {
     co_await tasks_.stop();
     for (auto& [which, resolve] : std::exchange(waiters_, {}))
         resolve(false);
-}
-
-void CacheSet::abandon() {
-    struct Abandoned {
-        ObjectCache::Content content;
-        const Abandoned* next = nullptr;
-    };
-    // They stay reachable, for leak checkers.
-    static std::atomic<const Abandoned*> all;
-    for (auto& [prefix, cache] : caches_) {
-        auto* one = new Abandoned{cache->take_content()};
-        one->next = all.exchange(one);
-    }
 }
 
 ObjectCache& CacheSet::of(const api::ResourceInfo& resource) {

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "apiserver/cache/recent_events.h"
+#include "apiserver/cache/scan_results.h"
 #include "base/coro.h"
 #include "kvstore/client.h"
 
@@ -46,8 +47,9 @@ class ObjectCache {
     // Everything but the subscribers. A copy shares the objects.
     struct Content {
         CachedObjects objects;
-        // The bound pods, by node and key.
-        absl::btree_map<std::pair<std::string_view, std::string_view>, CachedPtr> by_node;
+        // The bound pods, by the hash of their node's name and by key. Comparing the names would
+        // cost a cache miss at each step of a lookup.
+        absl::btree_map<std::pair<std::size_t, std::string_view>, CachedPtr> by_node;
         std::set<std::string, std::less<>> undecodable;
         RecentEvents recent;
         std::size_t bytes = 0;  // of `objects`, as stored
@@ -75,6 +77,7 @@ class ObjectCache {
     // TooManyRequests while the objects are still being loaded. In a ready CacheSet, that can only
     // be the case for Events.
     base::Status check_loaded() const;
+    ScanResults& scan_results() { return scan_results_; }
 
     // The events after `revision`, oldest first; false when some of them are no longer kept.
     // `topic` narrows them as in subscribe().
@@ -106,13 +109,13 @@ class ObjectCache {
     void recall(std::shared_ptr<const kvstore::Event> event) { past_.add(std::move(event)); }
     void recalled(std::int64_t since);
     void clear();
-    Content take_content() { return std::exchange(content_, {}); }
     // Returns the change that subscribers were told of; null if there is none.
     CacheEventPtr apply(const kvstore::Event& event);
     // A follower's side: what another cache of the same resource has, and what its apply()
     // returned.
     const Content& content() const { return content_; }
-    void assign(Content content) { content_ = std::move(content); }
+    // Returns the previous content.
+    Content assign(Content content);
     void apply(const CacheEventPtr& event);
 
   private:
@@ -122,6 +125,7 @@ class ObjectCache {
 
     const api::ResourceInfo& resource_;
     Content content_;
+    ScanResults scan_results_;
     Packer packer_;
     PastEvents past_;  // empty but between loaded() and recalled()
     const std::int64_t* progress_;
@@ -145,9 +149,6 @@ class CacheSet {
     // `followers` get every change in order, on their own loops, until stop() has returned.
     void start(std::vector<CacheSet*> followers = {});
     base::Awaitable<void> stop();
-    // After stop(), in a process that is about to exit: empties the caches without freeing their
-    // objects, which takes a second for each million.
-    void abandon();
 
     // CHECKs that the resource is stored.
     ObjectCache& of(const api::ResourceInfo& resource);

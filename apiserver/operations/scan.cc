@@ -1,5 +1,7 @@
 #include "apiserver/operations/scan.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "api/status.h"
@@ -12,7 +14,15 @@ Scan::Scan(ObjectCache& cache, const Selection& selection, std::string from, std
       selection_(selection),
       next_key_(std::move(from)),
       most_(most),
-      undone_(std::move(undone)) {
+      undone_(std::move(undone)),
+      generation_(cache.scan_results().generation()) {
+    if (undone_.empty() && cache.objects().size() >= kMinSharedObjects && selection.topic().empty())
+        if (const auto signature = selection.signature(); !signature.empty())
+            query_ = fmt::format("{} {} {}{}", most, next_key_.size(), next_key_, signature);
+    if (const auto* known = cache.scan_results().find(query_)) {
+        found_ = *known;
+        end_walk();
+    }
     advance();
     if (is_walking_) cache_.subscribe(this, selection_.topic());
 }
@@ -53,6 +63,7 @@ base::Result<std::vector<CachedPtr>> Scan::take() {
     if (was_reset_) return api::too_many_requests("storage is (re)initializing", 1);
     std::ranges::inplace_merge(found_, found_.begin() + unchanged_, {}, &Cached::key);
     found_.resize(std::min(found_.size(), most_));
+    if (!query_.empty()) cache_.scan_results().add(query_, found_, generation_);
     return std::move(found_);
 }
 

@@ -17,6 +17,9 @@ using Undone = std::map<std::string, CachedPtr, std::less<>>;
 
 class Scan final : ObjectCache::Subscriber {
   public:
+    // From this size of the cache on, equal cluster-wide scans with selectors share their result.
+    static constexpr std::size_t kMinSharedObjects = 100;
+
     // Looks for the first `most` matches from the key `from` on, in the present state with `undone`
     // taken back, and takes its first turn. `cache` and `selection` outlive it.
     Scan(ObjectCache& cache, const Selection& selection, std::string from = {},
@@ -46,6 +49,8 @@ class Scan final : ObjectCache::Subscriber {
     Undone undone_;  // skipped by the walk, and matched after it
     std::vector<CachedPtr> found_;
     std::ptrdiff_t unchanged_ = 0;  // how many of those the walk found
+    std::string query_;             // in ScanResults; empty if this scan is not shared
+    const std::uint64_t generation_;
     bool is_walking_ = true;
     bool was_reset_ = false;
 };

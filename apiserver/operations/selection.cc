@@ -98,9 +98,13 @@ std::string Selection::topic() const {
 
 std::string Selection::signature() const {
     if (!name_.empty() || node_ || (labels_.empty() && fields_.empty())) return "";
-    std::string out = fmt::format("{:?}", labels_.to_string());
-    for (const auto& term : fields_.terms())
-        out += fmt::format("{:?}{}{:?}", term.field, term.equal, term.value);
+    // Not with {:?}, which escapes the byte 0xA0 and the character U+00A0 alike.
+    std::string out;
+    api::wire::append_field(&out, 1, labels_.to_string());
+    for (const auto& term : fields_.terms()) {
+        api::wire::append_field(&out, 2, term.field);
+        api::wire::append_field(&out, term.equal ? 3 : 4, term.value);
+    }
     return out;
 }
 

@@ -242,6 +242,59 @@ TEST_F(CacheIndexes, AScanShowsItsFirstMomentWhateverChangesBetweenTurns) {
     EXPECT_GT(turns, 1000);
 }
 
+TEST_F(CacheIndexes, EqualScansShareTheirResultUntilTheCacheChanges) {
+    for (std::size_t i = 0; i < Scan::kMinSharedObjects; ++i) {
+        api::core::Pod pod;
+        pod.mutable_metadata()->set_namespace_("z");
+        pod.mutable_metadata()->set_name(std::to_string(i));
+        cache_.load(Cached::make(pod_resource(), pod_resource().storage_key("z", std::to_string(i)),
+                                 1, api::encode_envelope({"v1", "Pod"}, pod)));
+    }
+    const auto finish = [](Scan&& running) {
+        while (!running.is_complete())
+            running.advance();
+        std::map<std::string, std::int64_t> out;
+        for (const auto objects = running.take().value(); const auto& object : objects)
+            out[object->key()] = object->revision();
+        return out;
+    };
+    const SpentTurn spent;
+    const Case shared{"", "color!=red", "status.phase!=Failed"};
+    const Selection selected = selection(shared);
+    for (int round = 0; round < 20; ++round) {
+        change();
+        const auto before = scan(shared);
+        Scan overtaken(cache_, selected);
+        change();
+        ASSERT_EQ(finish(std::move(overtaken)), before);
+        for (const Case& c : kCases)
+            ASSERT_EQ(finish(Scan(cache_, selection(c))), scan(c)) << c.labels << " " << c.fields;
+        ASSERT_TRUE(Scan(cache_, selected).is_complete());
+        ASSERT_EQ(finish(Scan(cache_, selected)), scan(shared));
+    }
+    const std::string last = pod_resource().storage_key("z", "99");
+    EXPECT_EQ(finish(Scan(cache_, selected, "", 2)).size(), 2U);
+    EXPECT_EQ(finish(Scan(cache_, selected, last)).size(), 1U);
+    EXPECT_FALSE(finish(Scan(cache_, selected, "", SIZE_MAX, {{last, nullptr}})).contains(last));
+    cache_.assign(cache_.content());
+    EXPECT_FALSE(Scan(cache_, selected).is_complete());
+}
+
+TEST_F(CacheIndexes, SignaturesTellAnInvalidByteFromACharacter) {
+    EXPECT_NE(selection({"", "", "status.phase=\xA0x"}).signature(),
+              selection({"", "", "status.phase=\xC2\xA0x"}).signature());
+}
+
+TEST(ScanResults, StayWithinTheirBudget) {
+    ScanResults results;
+    const std::vector<CachedPtr> half(ScanResults::kMaxBytes / sizeof(CachedPtr) / 2);
+    results.add("first", half, results.generation());
+    results.add("second", half, results.generation());
+    results.add(std::string(ScanResults::kMaxBytes, 'q'), {}, results.generation());
+    EXPECT_EQ(results.find("first"), nullptr);
+    EXPECT_NE(results.find("second"), nullptr);
+}
+
 TEST_F(CacheIndexes, AWatchSeesEachChangeDuringItsInitialScanOnce) {
     for (const Case& c : kCases) {
         auto spent = std::make_unique<SpentTurn>();
