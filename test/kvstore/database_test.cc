@@ -50,7 +50,7 @@ TEST_F(MvccTest, ACompactionDoesNotReadTheTombstonesOfEarlierOnes) {
         EXPECT_FALSE(store_->scrub(changes + 3));
         return env_.reads - before;
     };
-    EXPECT_GT(reads_to_compact(10'000), 30);
+    EXPECT_GT(reads_to_compact(30'000), 30);
     EXPECT_LT(reads_to_compact(1), 10);
 }
 

@@ -570,7 +570,10 @@ TEST(Server, AnIdleClientCanReadItsLastResponseAfterTheStop) {
     TestServer s;
     RawSocket pooled(s.port());
     pooled.send("GET /slow?ms=1 HTTP/1.1\r\nhost: x\r\n\r\n");
-    ASSERT_TRUE(eventually([&] { return s.seen.closed == 1; }));
+    ASSERT_TRUE(eventually([&] {
+        const ServerStats stats = s.stats();
+        return stats.requests == 1 && stats.active_exchanges == 0;
+    }));
     s.stop(base::Millis(3600 * 1000));
     EXPECT_THAT(pooled.read_all(), EndsWith("slow\n"));
 }
