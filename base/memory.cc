@@ -1,11 +1,13 @@
 #include "base/memory.h"
 
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <malloc.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -14,6 +16,7 @@
 
 // jemalloc's, if the program is linked with it.
 extern "C" [[gnu::weak]] int mallctl(const char*, void*, std::size_t*, void*, std::size_t);
+extern "C" [[gnu::weak]] void* mallocx(std::size_t, int);
 
 namespace base {
 namespace {
@@ -29,6 +32,25 @@ std::size_t lowest_limit(const std::filesystem::path& mount, std::filesystem::pa
             lowest = std::min(lowest, limit);
         if (path.empty()) return lowest;
     }
+}
+
+// jemalloc may be loaded while another allocator, such as a preloaded one, provides free().
+bool jemalloc_provides_free() {
+    const auto library_of = [](const char* symbol) {
+        Dl_info info{};
+        return ::dladdr(::dlsym(RTLD_DEFAULT, symbol), &info) != 0 ? info.dli_fbase : nullptr;
+    };
+    return mallocx != nullptr && library_of("free") != nullptr &&
+           library_of("free") == library_of("mallocx");
+}
+
+// The flags of mallocx() for a new arena, without the thread's cache; 0 if there is none.
+int flags_of_new_arena() {
+    unsigned arena = 0;
+    std::size_t size = sizeof arena;
+    if (!jemalloc_provides_free() || mallctl("arenas.create", &arena, &size, nullptr, 0) != 0)
+        return 0;
+    return static_cast<int>(arena + 1) << 20 | 1 << 8;  // MALLOCX_ARENA, MALLOCX_TCACHE_NONE
 }
 
 }  // namespace
@@ -60,6 +82,11 @@ std::size_t available_memory_bytes(const std::string& root) {
             out = std::min(out, lowest_limit(mount / "memory", path, "memory.limit_in_bytes"));
     }
     return out;
+}
+
+void* allocate_sparse(std::size_t bytes) {
+    static const int kFlags = flags_of_new_arena();
+    return kFlags != 0 && bytes > 0 ? mallocx(bytes, kFlags) : std::malloc(bytes);
 }
 
 void release_free_memory() {

@@ -14,6 +14,11 @@ std::size_t anonymous_memory_bytes();
 // less. Both cgroup versions are read. `root` is a prefix for /proc and /sys.
 std::size_t available_memory_bytes(const std::string& root = {});
 
+// As malloc(), for a buffer of which usually only the first page is touched. Such buffers get
+// address ranges of their own, since their gaps would keep the rest of the heap from being moved
+// into huge pages (base/huge_pages.h). Release it with free() or realloc().
+void* allocate_sparse(std::size_t bytes);
+
 // Has the allocator return its unused pages to the kernel. May take tens of milliseconds.
 void release_free_memory();
 

@@ -3,7 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <cstring>
+
+#include "base/memory.h"
 
 namespace net {
 
@@ -24,6 +27,13 @@ nghttp2_nv static_field(std::string_view name, std::string_view value) {
     nghttp2_nv nv = h2_field(name, value);
     nv.flags = NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE;
     return nv;
+}
+
+// Each session has a buffer for a whole frame, which holds only headers: bodies bypass it.
+void* reallocate(void* block, std::size_t bytes, void*) {
+    constexpr std::size_t kFrameBytes = 16 << 10;
+    return block == nullptr && bytes > kFrameBytes ? base::allocate_sparse(bytes)
+                                                   : std::realloc(block, bytes);
 }
 
 }  // namespace
@@ -219,10 +229,15 @@ H2Session::H2Session(const Settings& settings) {
         nghttp2_option_set_max_continuations(option, 8 + settings.max_header_bytes / (8 << 10));
 #endif
     }
+    nghttp2_mem memory{
+        .malloc = [](std::size_t bytes, void*) { return std::malloc(bytes); },
+        .free = [](void* block, void*) { std::free(block); },
+        .calloc = [](std::size_t n, std::size_t bytes, void*) { return std::calloc(n, bytes); },
+        .realloc = reallocate};
     if (settings.server)
-        nghttp2_session_server_new2(&session_, Callbacks::table(), this, option);
+        nghttp2_session_server_new3(&session_, Callbacks::table(), this, option, &memory);
     else
-        nghttp2_session_client_new2(&session_, Callbacks::table(), this, option);
+        nghttp2_session_client_new3(&session_, Callbacks::table(), this, option, &memory);
     nghttp2_option_del(option);
     CHECK(session_ != nullptr);
     std::vector<nghttp2_settings_entry> entries = {
