@@ -12,4 +12,7 @@ namespace api {
 // the search.
 void find_duplicates(std::string_view json, JsonProblems* problems);
 
+// parse_json() and find_duplicates() together, in one pass if there are no duplicates.
+base::Result<boost::json::value> parse_json_strictly(std::string_view json, JsonProblems* problems);
+
 }  // namespace api

@@ -5,6 +5,7 @@
 #include <boost/json.hpp>
 #include <charconv>
 
+#include "api/codec/duplicates.h"
 #include "api/codec/json.h"
 #include "api/codec/reader.h"
 
@@ -40,6 +41,7 @@ class Builder {
             return base::invalid_argument(why_.empty() ? reader_.error() : why_);
         return out;
     }
+    bool saw_duplicate() const { return saw_duplicate_; }
 
   private:
     bool value(json::value* out) {
@@ -85,7 +87,9 @@ class Builder {
         for (bool first = true; reader_.next_key(&text_, &first);) {
             // Left to itself, it would grow at 1, 2, 3, 4 and 6 members.
             if (is_small_ && out->size() == 1) out->reserve(6);
-            if (!value(&(*out)[text_])) return false;
+            const auto [member, is_new] = out->emplace(text_, nullptr);
+            saw_duplicate_ = saw_duplicate_ || !is_new;
+            if (!value(&member->value())) return false;
         }
         return !reader_.failed();
     }
@@ -94,12 +98,20 @@ class Builder {
     const bool is_small_;
     std::string text_;  // the latest key or string
     std::string why_;
+    bool saw_duplicate_ = false;
 };
 
 }  // namespace
 
 base::Result<json::value> parse_json(std::string_view text, int max_depth) {
     return Builder(text, max_depth).all();
+}
+
+base::Result<json::value> parse_json_strictly(std::string_view json, JsonProblems* problems) {
+    Builder builder(json, kMaxJsonDepth);
+    auto out = builder.all();
+    if (out && problems != nullptr && builder.saw_duplicate()) find_duplicates(json, problems);
+    return out;
 }
 
 }  // namespace api

@@ -7,11 +7,14 @@
 namespace api {
 namespace {
 
+bool has_patch_strategy(const codec::FieldInfo& f) {
+    return !f.field->options().GetExtension(coxswain::api::field).patch_strategy().empty();
+}
+
 // Whether a patch that names some fields of this struct leaves its other fields alone.
 bool merges_by_field(const codec::FieldInfo& f) {
     return f.message != nullptr && !f.map && !f.repeated &&
-           f.child().form == codec::Form::kObject &&
-           f.field->options().GetExtension(coxswain::api::field).patch_strategy().empty();
+           f.child().form == codec::Form::kObject && !has_patch_strategy(f);
 }
 
 }  // namespace
@@ -40,9 +43,22 @@ std::optional<PatchScope> PatchScope::of(const boost::json::value& patch,
             out.partial_.push_back(std::move(*inner));
         } else if (std::ranges::count(out.whole_, f.field) == 0) {
             out.whole_.push_back(f.field);
+            if (f.repeated && !is_list_directive && !has_patch_strategy(f))
+                out.replaced_.push_back(f.field);
+        } else {
+            // A directive on the same list refers to its present elements.
+            std::erase(out.replaced_, f.field);
         }
     }
     return out;
+}
+
+void PatchScope::clear_replaced(codec::Message* object) const {
+    const auto& reflection = *object->GetReflection();
+    for (const auto* field : replaced_)
+        reflection.ClearField(object, field);
+    for (const PatchScope& inner : partial_)
+        inner.clear_replaced(reflection.MutableMessage(object, inner.field_->field));
 }
 
 void PatchScope::swap(codec::Message* object, codec::Message* part) const {

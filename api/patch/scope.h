@@ -16,12 +16,15 @@ class PatchScope {
     static std::optional<PatchScope> of(const boost::json::value& patch,
                                         const codec::Message& object);
 
+    // Clears the lists of the object whose content has no effect on the result of the patch.
+    void clear_replaced(codec::Message* object) const;
     // Exchanges the fields in scope between two messages of the object's type.
     void swap(codec::Message* object, codec::Message* part) const;
 
   private:
     const codec::FieldInfo* field_ = nullptr;  // in the enclosing message
     std::vector<const codec::FieldDescriptor*> whole_;
+    std::vector<const codec::FieldDescriptor*> replaced_;  // a subset of whole_
     std::vector<PatchScope> partial_;
 };
 

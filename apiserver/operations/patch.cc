@@ -24,11 +24,13 @@ base::Result<boost::json::value> patched_value(const api::Message& object,
     return api::strategic_merge_patch(std::move(before), patch, object.GetDescriptor());
 }
 
-// Only `scope` goes through JSON. False, and nothing is changed, where the patch is wrong.
+// Only `scope` goes through JSON. If the patch is wrong, the result is false, and `object` has lost
+// only the lists that the patch replaces.
 bool patch_within(api::Message* object, const api::PatchScope& scope, api::PatchType patch_type,
                   const boost::json::value& patch, api::JsonProblems* problems) {
     const std::unique_ptr<api::Message> before(object->New());
     const std::unique_ptr<api::Message> after(object->New());
+    scope.clear_replaced(object);
     scope.swap(object, before.get());
     const auto patched = patched_value(*before, {}, patch_type, patch);
     const bool right = patched && api::from_value(*patched, after.get(), nullptr, problems);
@@ -69,10 +71,9 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(const api::Message& curr
                                                         api::PatchType patch_type,
                                                         std::string_view body,
                                                         api::JsonProblems* problems) {
-    auto parsed = api::parse_json(body);
+    auto parsed = api::parse_json_strictly(body, problems);
     if (!parsed) return api::bad_request("error decoding patch: " + parsed.error().message);
     const auto& patch = *parsed;
-    if (problems != nullptr) api::find_duplicates(body, problems);
     if (problems != nullptr && patch_type == api::PatchType::kJson)
         for (auto& problem : *problems)
             problem.insert(0, "json patch ");

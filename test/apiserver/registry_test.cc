@@ -211,7 +211,7 @@ TEST(Patch, OfSomeFieldsIsWhatItWouldBeOfAll) {
     api::core::Pod pod;
     ASSERT_TRUE(api::from_json(
         R"({"metadata":{"name":"p","labels":{"a":"1"}},"status":{"phase":"Running"},)"
-        R"("spec":{"containers":[{"name":"c","image":"i"},{"name":"d","image":"i"}]}})",
+        R"("spec":{"tolerations":[{"key":"a"},{"key":"b"}],"containers":[{"name":"c","image":"i"},{"name":"d","image":"i"}]}})",
         &pod));
     const auto patched = [&](api::PatchType type, const std::string& members) {
         api::JsonProblems problems;
@@ -236,6 +236,14 @@ TEST(Patch, OfSomeFieldsIsWhatItWouldBeOfAll) {
                 R"("spec":{"containers":[{"name":"d","image":"j","odd":1}]},"status":{"podIP":"10.0.0.1"})",
                 R"("spec":{"containers":[{"image":"j"}]})",
                 R"("spec":{"nodeName":3})",
+                R"("spec":{"tolerations":[{"key":"c","value":null}]})",
+                R"("spec":{"tolerations":{"key":"c"}})",
+                R"("spec":{"tolerations":[],"nodeName":3})",
+                R"("spec":{"tolerations":[],"$setElementOrder/tolerations":[{"key":"b"}]})",
+                R"("spec":{"$setElementOrder/tolerations":[{"key":"b"}],"tolerations":[]})",
+                R"("spec":{"$setElementOrder/tolerations":[{"key":"b"},{"key":"a"}]})",
+                R"("spec":{"$deleteFromPrimitiveList/tolerations":[{"key":"a"}]})",
+                R"("spec":{"nodeName":"a","nodeName":"b"})",
             })
             EXPECT_EQ(patched(type, members), patched(type, members + R"(,"kind":"Pod")"))
                 << members;
