@@ -236,7 +236,8 @@ ApplyResult Machine::apply(const ApplyContext& context, std::string_view payload
     const auto began = OperationClock::now();
     int operation = 0;
     const auto act = [&]() -> base::Result<Response> {
-        Command command;
+        google::protobuf::Arena arena;
+        Command& command = *google::protobuf::Arena::CreateMessage<Command>(&arena);
         if (!command.ParseFromArray(payload.data(), static_cast<int>(payload.size())))
             return base::invalid_argument("cannot decode the command in a Raft log entry");
         operation = command.op_case();

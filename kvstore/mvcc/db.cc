@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
+#include <ranges>
 #include <thread>
 #include <utility>
 
@@ -16,6 +17,7 @@
 #include "kvstore/mvcc/batch.h"
 #include "kvstore/mvcc/cursors.h"
 #include "kvstore/mvcc/level.h"
+#include "kvstore/mvcc/schema.h"
 
 namespace kvstore {
 namespace {
@@ -172,12 +174,21 @@ void Database::commit() {
     if (in_slices_) return write_out();
     if (!has_uncommitted()) return;
     const auto began = std::chrono::steady_clock::now();
-    for (const auto& [key, value] : batch_->entries()) {
-        if (value)
-            out_->Put(slice(key), slice(*value));
-        else
-            out_->Delete(slice(key));
-    }
+    const auto add_if = [this](auto is_wanted) {
+        for (const auto& [key, value] : std::views::reverse(batch_->entries())) {
+            if (!is_wanted(key)) continue;
+            if (value)
+                out_->Put(slice(key), slice(*value));
+            else
+                out_->Delete(slice(key));
+        }
+    };
+    // By record type and newest first, neighboring keys take the same path through the memtable.
+    add_if([](std::string_view key) { return key.starts_with(schema::kCurrent); });
+    add_if([](std::string_view key) { return key.starts_with(schema::kRevision); });
+    add_if([](std::string_view key) {
+        return !key.starts_with(schema::kCurrent) && !key.starts_with(schema::kRevision);
+    });
     if (batch_->entries().size() <= kKeptEntries)
         batch_->clear();
     else

@@ -62,6 +62,7 @@ Database::Level::~Level() {
 leveldb::Options Database::Level::table_options() {
     leveldb::Options o;
     o.env = &env_;
+    o.comparator = &order_;
     o.filter_policy = filter_.get();
     o.max_file_size = table_bytes();
     o.block_size = kBlockBytes;

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "kvstore/mvcc/db.h"
+#include "kvstore/mvcc/key_order.h"
 #include "kvstore/mvcc/tables_env.h"
 
 namespace kvstore {
@@ -83,6 +84,7 @@ class Database::Level {
     TablesEnv env_;
     std::uint64_t asked_at_ = 0;  // of writes, by may_rest()
     std::atomic<bool> held_for_room_ = false;
+    KeyOrder order_;
     std::unique_ptr<const leveldb::FilterPolicy> filter_;
     std::unique_ptr<leveldb::Cache> cache_;
     std::unique_ptr<leveldb::DB> db_;

@@ -63,7 +63,9 @@ std::string large_key(std::string_view key, std::int64_t revision) {
 }
 
 std::string revision_key(std::int64_t revision, std::int64_t sub) {
-    std::string out(1, kRevision);
+    std::string out;
+    out.reserve(1 + sizeof revision + sizeof sub);
+    out.push_back(kRevision);
     base::append_be(&out, revision);
     base::append_be(&out, sub);
     return out;
