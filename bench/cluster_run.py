@@ -7,6 +7,7 @@ import statistics
 import threading
 import time
 import urllib.parse
+import uuid
 from collections.abc import Callable
 
 from cluster_load import Json, Nodes, Workload, p99_ms
@@ -15,8 +16,12 @@ from cluster_planes import Api, Coxswain, Failure, Meter, Upstream, Usage, run, 
 SAMPLE_PERIOD_S = 1
 READERS = 8
 READ_ROUNDS = 7
-# It matches no pod, so the server does the work and the client next to none.
-SCAN = "/api/v1/pods?labelSelector=" + urllib.parse.quote("tier notin (web)")
+
+
+def scan_path() -> str:
+    """Matches no pod, so the server does the work and the client next to none. api_load replaces # with the number
+    of the request, because equal scans would share their result."""
+    return "/api/v1/pods?labelSelector=" + urllib.parse.quote(f"tier notin (web,{uuid.uuid4().hex}-#)", safe="#")
 
 
 class Run:
@@ -178,11 +183,11 @@ class Run:
 
         def reads_per_second(each: int, readers: int) -> float:
             pair, port = self.access.admin_pair, urllib.parse.urlsplit(self.access.url).port
-            flags = [f"--port={port}", f"--cert={pair}.crt", f"--key={pair}.key", f"--path={SCAN}"]
+            flags = [f"--port={port}", f"--cert={pair}.crt", f"--key={pair}.key"]
             flags += [f"--in-flight={4 * READERS // readers}", f"--requests={each * READERS // readers}"]
             began = time.monotonic()
             with concurrent.futures.ThreadPoolExecutor(readers) as pool:
-                list(pool.map(lambda _: run(self.options.api_load, *flags), range(readers)))
+                list(pool.map(lambda _: run(self.options.api_load, *flags, f"--path={scan_path()}"), range(readers)))
             return READERS * each / (time.monotonic() - began)
 
         each, round_s = 4, self.options.reads / READ_ROUNDS
