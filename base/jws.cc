@@ -12,6 +12,7 @@
 #include <openssl/x509.h>
 
 #include <map>
+#include <mutex>
 
 #include "base/bytes.h"
 #include "base/sha256.h"
@@ -21,6 +22,7 @@ namespace base {
 namespace {
 
 using Key = std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)>;
+using Digest = std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)>;
 using Number = std::unique_ptr<BIGNUM, void (*)(BIGNUM*)>;
 enum class Family { kHmac, kRsa, kRsaPss, kEcdsa, kEd25519 };
 
@@ -135,7 +137,26 @@ struct JwsKey::Impl {
     Key private_key{nullptr, EVP_PKEY_free};
     std::string secret;
     std::string id;
+    // Setting up a signature takes half as long as signing, so each one copies this.
+    mutable Digest signer{nullptr, EVP_MD_CTX_free};
+    mutable std::once_flag signer_made;
 
+    // Null if OpenSSL fails.
+    Digest new_signer() const {
+        std::call_once(signer_made, [this] {
+            signer.reset(EVP_MD_CTX_new());
+            EVP_PKEY_CTX* key = nullptr;
+            if (EVP_DigestSignInit(signer.get(), &key, method.digest, nullptr, private_key.get()) !=
+                    1 ||
+                !padding(key))
+                signer.reset();
+        });
+        Digest out(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+        if (!signer || EVP_MD_CTX_copy_ex(out.get(), signer.get()) != 1) return {nullptr, nullptr};
+        // Without this flag, EVP_DigestSign() copies the context again.
+        EVP_MD_CTX_set_flags(out.get(), EVP_MD_CTX_FLAG_FINALISE);
+        return out;
+    }
     std::size_t half() const {
         return (static_cast<std::size_t>(EVP_PKEY_get_bits(public_key.get())) + 7) / 8;
     }
@@ -283,18 +304,13 @@ Result<std::string> JwsKey::sign(std::string_view text) const {
     if (!can_sign())
         return Error(Code::kFailedPrecondition, "there is no private key to sign tokens with");
     if (impl_->method.family == Family::kHmac) return impl_->hmac(text);
-    const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> ctx(EVP_MD_CTX_new(), EVP_MD_CTX_free);
-    EVP_PKEY_CTX* key = nullptr;
-    const auto* bytes = reinterpret_cast<const unsigned char*>(text.data());
+    const Digest signer = impl_->new_signer();
     Error failed = internal_error("cannot sign the token");
-    std::size_t size = 0;
-    if (EVP_DigestSignInit(ctx.get(), &key, impl_->method.digest, nullptr,
-                           impl_->private_key.get()) != 1 ||
-        !impl_->padding(key) || EVP_DigestSign(ctx.get(), nullptr, &size, bytes, text.size()) != 1)
-        return failed;
+    auto size = static_cast<std::size_t>(EVP_PKEY_get_size(impl_->private_key.get()));
     std::string out(size, '\0');
-    if (EVP_DigestSign(ctx.get(), reinterpret_cast<unsigned char*>(out.data()), &size, bytes,
-                       text.size()) != 1)
+    if (!signer ||
+        EVP_DigestSign(signer.get(), reinterpret_cast<unsigned char*>(out.data()), &size,
+                       reinterpret_cast<const unsigned char*>(text.data()), text.size()) != 1)
         return failed;
     out.resize(size);
     if (impl_->method.family != Family::kEcdsa) return out;
@@ -312,7 +328,7 @@ bool JwsKey::verifies(std::string_view text, const std::string& given) const {
     const auto der =
         impl_->method.family == Family::kEcdsa ? der_from_raw(given, impl_->half()) : given;
     if (!der) return false;
-    const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> ctx(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+    const Digest ctx(EVP_MD_CTX_new(), EVP_MD_CTX_free);
     EVP_PKEY_CTX* key = nullptr;
     return EVP_DigestVerifyInit(ctx.get(), &key, impl_->method.digest, nullptr,
                                 impl_->public_key.get()) == 1 &&

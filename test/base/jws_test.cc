@@ -4,6 +4,8 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 
+#include <thread>
+
 #include "base/bytes.h"
 
 namespace base {
@@ -107,6 +109,20 @@ TEST(Jws, OnlyTheKeyThatSignedVerifies) {
     }
     for (const char* text : {"", ".", "a.b", "a.$.c"})
         EXPECT_FALSE(split_jws(text)) << text;
+}
+
+TEST(Jws, SeveralThreadsSignWithOneKey) {
+    const Pem ed25519 = pem_of(EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519"));
+    for (const auto& [method, pem] :
+         {std::pair("RS256", &rsa()), {"PS256", &rsa()}, {"ES256", &ec()}, {"EdDSA", &ed25519}}) {
+        const JwsKey key = JwsKey::open(method, pem->private_key, "").value();
+        const auto sign = [&key] {
+            for (const char* text : {"first", "second"})
+                EXPECT_TRUE(key.verifies(text, key.sign(text).value())) << key.method();
+        };
+        const std::jthread other(sign);
+        sign();
+    }
 }
 
 TEST(Jws, PublicKeysAreShownAsJson) {
