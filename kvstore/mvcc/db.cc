@@ -17,6 +17,7 @@
 #include "kvstore/mvcc/batch.h"
 #include "kvstore/mvcc/cursors.h"
 #include "kvstore/mvcc/level.h"
+#include "kvstore/mvcc/recent_reads.h"
 #include "kvstore/mvcc/schema.h"
 
 namespace kvstore {
@@ -38,7 +39,9 @@ bool is_no_such_key(const leveldb::Status& status) {
 }  // namespace
 
 Database::Database(std::shared_ptr<Level> level)
-    : level_(std::move(level)), out_(std::make_unique<leveldb::WriteBatch>()) {
+    : level_(std::move(level)),
+      recent_(std::make_unique<RecentReads>()),
+      out_(std::make_unique<leveldb::WriteBatch>()) {
     on_failure = level_->options.on_failure;
     if (on_failure) return;
     on_failure = [](const base::Error& error) {
@@ -83,7 +86,8 @@ void Database::fail(const base::Error& error) const {
 
 std::optional<std::string> Database::get(std::string_view key) const {
     if (const auto* written = batch_ ? batch_->find(key) : nullptr) return written->get();
-    return get(key, pinned_.get());
+    if (pinned_ || !RecentReads::keeps(key)) return get(key, pinned_.get());
+    return recent_->get(key, level_->writes, [&] { return get(key, nullptr); });
 }
 
 std::optional<std::string> Database::get_uncommitted(std::string_view key) const {
@@ -177,6 +181,7 @@ void Database::commit() {
     const auto add_if = [this](auto is_wanted) {
         for (const auto& [key, value] : std::views::reverse(batch_->entries())) {
             if (!is_wanted(key)) continue;
+            recent_->update(key, value);
             if (value)
                 out_->Put(slice(key), slice(*value));
             else
@@ -194,16 +199,18 @@ void Database::commit() {
     else
         batch_.reset();
     write_out();
+    recent_->wrote();
     commit_seconds().observe(
         std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count());
 }
 
 void Database::write_out() {
     level_->before_waiting();
-    ++level_->writes;
     unpaced_bytes_ += out_->ApproximateSize();
     const auto status = level_->db().Write(leveldb::WriteOptions(), out_.get());
     if (!status.ok()) fail(to_error(status, "write"));
+    // Not earlier, or another front could remember what this write has replaced.
+    ++level_->writes;
     if (out_->ApproximateSize() <= kKeptBytes)
         out_->Clear();
     else

@@ -26,6 +26,7 @@ class WriteBatch;
 namespace kvstore {
 
 class Files;
+class RecentReads;
 
 // Ordered walk over keys. Valid until the database is written to through the batch.
 class Cursor {
@@ -162,6 +163,7 @@ class Database {
     std::shared_ptr<Level> level_;  // shared by all fronts
     Snapshot pinned_;               // what reads see; null: everything
     std::unique_ptr<Batch> batch_;  // null until something is written
+    std::unique_ptr<RecentReads> recent_;  // not used while pinned_
     bool in_slices_ = false;
     std::chrono::steady_clock::time_point probes_from_;  // for is_known_vacant()
     Pacer pacer_;
