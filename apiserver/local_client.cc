@@ -260,11 +260,13 @@ class LocalClient final : public api::Client {
         ListQuery query;
         query.resource = r;
         query.namespace_name = std::move(ns);
+        const auto filter = options.filter;
         query.options = std::move(options);
         CO_TRY(auto page, co_await list_objects(server_.registry(), std::move(query)));
         api::List out;
+        out.filtered = filter != nullptr;
         for (const auto& item : page.items)
-            out.items.push_back(item->object());
+            out.items.push_back(decode_filtered(*item, filter.get()));
         out.resource_version = std::to_string(page.revision);
         out.continue_token = std::move(page.continue_token);
         co_return out;

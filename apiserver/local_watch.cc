@@ -10,26 +10,13 @@ namespace {
 using Events = std::deque<api::WatchEvent>;
 using Filter = std::shared_ptr<const api::FieldFilter>;
 
-// Decodes only what the filter keeps. Null if the stored bytes cannot be filtered.
-api::ObjectPtr decode_filtered(const Cached& object, const api::FieldFilter& filter) {
-    if (!object.is_protobuf()) return nullptr;
-    std::string buffer;
-    const auto bytes = filter.filter_object(object.wire(&buffer));
-    if (!bytes) return nullptr;
-    std::unique_ptr<api::Message> out(object.resource().prototype().New());
-    api::decode_own_bytes(*bytes, out.get());
-    api::mutable_meta(out.get())->set_resourceversion(std::to_string(object.revision()));
-    return out;
-}
-
 api::WatchEvent to_event(const WatchItem& item, const Filter& filter) {
     api::WatchEvent event;
     event.type = static_cast<api::EventType>(item.type);
     event.initial_events_end = item.initial_events_end;
     if (item.object) {
-        if (filter) event.object = decode_filtered(*item.object, *filter);
-        event.filtered = event.object != nullptr;
-        if (!event.filtered) event.object = item.object->object();
+        event.object = decode_filtered(*item.object, filter.get());
+        event.filtered = filter != nullptr;
     } else {
         auto mark = std::make_shared<api::meta::PartialObjectMetadata>();
         mark->mutable_metadata()->set_resourceversion(std::to_string(item.revision));
@@ -149,6 +136,17 @@ class LocalWatch final : public api::WatchStream {
 };
 
 }  // namespace
+
+api::ObjectPtr decode_filtered(const Cached& object, const api::FieldFilter* filter) {
+    if (filter == nullptr) return object.object();
+    std::string buffer;
+    const auto bytes = filter->filter_object(object.wire(&buffer));
+    if (!object.is_protobuf() || !bytes) return filter->filter_decoded(*object.object());
+    std::unique_ptr<api::Message> out(object.resource().prototype().New());
+    api::decode_own_bytes(*bytes, out.get());
+    api::mutable_meta(out.get())->set_resourceversion(std::to_string(object.revision()));
+    return out;
+}
 
 std::shared_ptr<api::WatchStream> make_local_watch(base::Loop& api_loop,
                                                    std::shared_ptr<CacheWatch> watch,

@@ -12,6 +12,10 @@ namespace apiserver {
 // loop for each. Further ones wait in the CacheWatch, which cuts off who is too slow.
 inline constexpr std::size_t kEventsAhead = 256;
 
+// The object without the fields that `filter` removes, which are usually not even decoded. `filter`
+// may be null.
+api::ObjectPtr decode_filtered(const Cached& object, const api::FieldFilter* filter);
+
 // Called on `api_loop`, which has to outlive the stream. `filter` may be null.
 std::shared_ptr<api::WatchStream> make_local_watch(base::Loop& api_loop,
                                                    std::shared_ptr<CacheWatch> watch,

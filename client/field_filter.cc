@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "api/codec/wire.h"
 #include "base/bytes.h"
 
 namespace api {
@@ -46,7 +47,8 @@ bool take_wire_value(std::uint64_t tag, std::string_view* in, std::string_view* 
 }  // namespace
 
 FieldFilter::FieldFilter(const google::protobuf::Descriptor* type,
-                         const std::vector<std::string>& paths) {
+                         const std::vector<std::string>& paths, std::vector<int> only_if) {
+    object_.only_if = std::move(only_if);
     rule_for(type, "metadata.managedFields")->remove = true;
     for (const auto& path : paths)
         rule_for(type, path)->remove = true;
@@ -77,6 +79,10 @@ FieldFilter::Rule* FieldFilter::rule_for(const google::protobuf::Descriptor* typ
 }
 
 bool FieldFilter::copy_fields(const Rule& rule, std::string_view in, std::string* out) {
+    if (!rule.only_if.empty() && wire::find(in, rule.only_if).value_or("").empty()) {
+        out->append(in);
+        return true;
+    }
     const char* uncopied = in.data();  // where the present run of unchanged fields starts
     while (!in.empty()) {
         const char* start = in.data();

@@ -16,7 +16,10 @@ namespace api {
 class FieldFilter {
   public:
     // `paths` consist of protobuf field names, such as "spec.containers.env", and must exist.
-    FieldFilter(const google::protobuf::Descriptor* type, const std::vector<std::string>& paths);
+    // `only_if` may name a string field by its numbers: objects in which it is empty stay as they
+    // are.
+    FieldFilter(const google::protobuf::Descriptor* type, const std::vector<std::string>& paths,
+                std::vector<int> only_if = {});
 
     // Both take the bytes of a message, without an envelope. InvalidArgument if they are malformed.
     base::Result<std::string> filter_object(std::string_view object) const;
@@ -31,6 +34,7 @@ class FieldFilter {
         bool remove = false;
         std::vector<Rule> fields;  // of a message that stays
         std::string suffix;        // serialized fields that are added to it
+        std::vector<int> only_if;
     };
     Rule* rule_for(const google::protobuf::Descriptor* type, std::string_view path);
     static bool copy_fields(const Rule& rule, std::string_view in, std::string* out);

@@ -75,7 +75,7 @@ class Term {
           options_(options),
           metrics_(*metrics),
           metrics_timer_(loop),
-          informers_(loop, client),
+          informers_(loop, client, std::bind_front(informer_options, trim_options(options))),
           tasks_(loop),
           timer_(loop),
           extenders_(loop, options.configuration.extenders),

@@ -48,6 +48,27 @@ bool is_inline_disk(const api::core::VolumeSource& source) {
 
 }  // namespace
 
+api::InformerOptions informer_options(TrimOptions options, const api::ResourceInfo& resource) {
+    using api::core::Pod;
+    if (options.keep_pods || &resource != &api::resource_of<Pod>()) return {};
+    std::vector<std::string> unread;
+    const auto add = [&](std::initializer_list<std::string> parents,
+                         std::initializer_list<const char*> fields) {
+        for (const std::string& parent : parents)
+            for (const char* field : fields)
+                unread.push_back(parent + "." + field);
+    };
+    add({"spec.volumes.volumeSource"}, {"configMap", "secret", "projected", "downwardAPI"});
+    add({"spec.containers", "spec.initContainers"},
+        {"command", "args", "envFrom", "env", "livenessProbe", "readinessProbe", "startupProbe",
+         "lifecycle", "terminationMessagePath", "volumeMounts", "image"});
+    add({"status.containerStatuses", "status.initContainerStatuses"},
+        {"state", "lastState", "image", "imageID", "containerID", "volumeMounts"});
+    const std::vector<int> node_name{Pod::kSpecFieldNumber,
+                                     api::core::PodSpec::kNodeNameFieldNumber};
+    return {.filter = std::make_shared<api::FieldFilter>(Pod::descriptor(), unread, node_name)};
+}
+
 api::ObjectPtr Trimmer::trim_pod(const PodPtr& pod) {
     auto info = std::make_shared<PodInfo>(pod, &shapes_);
     if (!info->node.empty() && !options_.keep_pods) {

@@ -10,6 +10,7 @@
 
 #include <string>
 
+#include "client/informer.h"
 #include "scheduler/images.h"
 #include "scheduler/node_info.h"
 
@@ -20,6 +21,9 @@ struct TrimOptions {
     bool keep_pods = false;
     bool keep_nodes = false;
 };
+
+// Removes the largest parts of an assigned pod that a Trimmer does not read, before it is decoded.
+api::InformerOptions informer_options(TrimOptions options, const api::ResourceInfo& resource);
 
 class Trimmer {
   public:

@@ -49,6 +49,21 @@ TEST(FieldFilterTest, AnObjectThatLacksOnlyManagedFieldsIsComplete) {
     EXPECT_TRUE(api::check_complete(*filtered));
 }
 
+TEST(FieldFilterTest, AConditionAppliesToEachItemOfAList) {
+    using api::core::Pod;
+    const api::FieldFilter filter(
+        Pod::descriptor(), {"spec.containers.args"},
+        {Pod::kSpecFieldNumber, api::core::PodSpec::kHostnameFieldNumber});
+    api::core::PodList list;
+    *list.add_items() = pod_with_args(true);
+    *list.add_items() = pod_with_args(true);
+    list.mutable_items(1)->mutable_spec()->set_hostname("a");
+    ASSERT_TRUE(list.ParseFromString(filter.filter_list(list.SerializeAsString()).value()));
+    EXPECT_TRUE(api::same(list.items(0), pod_with_args(true)));
+    EXPECT_TRUE(list.items(1).spec().containers(0).args().empty());
+    EXPECT_FALSE(api::check_complete(list.items(1)));
+}
+
 TEST(FieldFilterTest, RejectsMalformedBytes) {
     const api::FieldFilter filter(api::core::Pod::descriptor(), {"spec.containers.args"});
     const std::string whole = pod_with_args(true).SerializeAsString();
