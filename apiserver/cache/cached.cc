@@ -1,5 +1,6 @@
 #include "apiserver/cache/cached.h"
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <mutex>
@@ -72,6 +73,18 @@ std::string digest_of(const api::ResourceInfo& resource, std::string_view messag
     }
     out.shrink_to_fit();
     return out;
+}
+
+// A decoded object is never changed, so its parts can be allocated and freed together.
+std::shared_ptr<api::Message> decode_in_arena(const api::ResourceInfo& resource,
+                                              std::string_view message) {
+    google::protobuf::ArenaOptions options;
+    options.max_block_size = 4096;
+    options.start_block_size = std::clamp<std::size_t>(3 * message.size(), 1024, 4096);
+    const std::shared_ptr arena = std::make_unique<google::protobuf::Arena>(options);
+    api::Message* const out = resource.prototype().New(arena.get());
+    if (!out->ParseFromArray(message.data(), static_cast<int>(message.size()))) return nullptr;
+    return {arena, out};
 }
 
 }  // namespace
@@ -252,7 +265,9 @@ std::shared_ptr<const Cached> Cached::at(std::int64_t revision) const {
 
 api::ObjectPtr Cached::decode() const {
     std::string buffer;
-    std::shared_ptr<api::Message> message = decode_stored(resource_, bytes_.unpack(&buffer));
+    const std::shared_ptr<api::Message> message =
+        is_protobuf() ? decode_in_arena(resource_, wire(&buffer))
+                      : decode_stored(resource_, bytes_.unpack(&buffer));
     if (message != nullptr)
         api::mutable_meta(message.get())->set_resourceversion(std::to_string(revision_));
     return message;

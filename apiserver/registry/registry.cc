@@ -379,8 +379,9 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
 
 base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource,
                                                const api::ResourceInfo& asked, CachedPtr current,
-                                               std::string subresource, Transform transform,
-                                               WriteContext context) {
+                                               const std::string& subresource,
+                                               const Transform& transform,
+                                               const WriteContext& context) {
     // A custom object is changed as the version that is asked for shows it.
     CO_TRY(const CachedPtr shown, co_await converter_->show(current, resource));
     const api::ObjectPtr old = shown->object();

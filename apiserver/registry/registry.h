@@ -123,9 +123,10 @@ class Registry {
         std::string value;               // what is stored of it
         bool same = false;               // as what is there
     };
+    // The references must outlive the task.
     base::Task<Changed> change(const api::ResourceInfo& resource, const api::ResourceInfo& asked,
-                               CachedPtr current, std::string subresource, Transform transform,
-                               WriteContext context);
+                               CachedPtr current, const std::string& subresource,
+                               const Transform& transform, const WriteContext& context);
     // Sets `value` and `same`. Of an applied object it takes the times of managedFields back, where
     // nothing else has changed.
     base::Task<void> set_value(const api::ResourceInfo& resource, CachedPtr current, bool applied,
