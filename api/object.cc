@@ -13,17 +13,12 @@ const google::protobuf::FieldDescriptor* meta_field(const google::protobuf::Desc
                : nullptr;
 }
 
-struct MetaAccess {
-    const google::protobuf::Reflection* reflection;
-    const google::protobuf::FieldDescriptor* field;
-};
-
-const MetaAccess& meta_access(const Message& object) {
-    static codec::PerType<MetaAccess> known;
-    return known.get(object.GetDescriptor(), [&](const auto* d) {
+const codec::FieldAccess& meta_access(const Message& object) {
+    static codec::PerType<codec::FieldAccess, std::type_info> known;
+    return known.get(&typeid(object), [&](const std::type_info*) {
+        const auto* d = object.GetDescriptor();
         CHECK(has_meta(d), "{} has no metadata", d->full_name());
-        return std::make_unique<const MetaAccess>(
-            MetaAccess{object.GetReflection(), meta_field(d)});
+        return std::make_unique<const codec::FieldAccess>(*meta_field(d));
     });
 }
 
@@ -61,13 +56,14 @@ bool has_meta(const google::protobuf::Descriptor* d) {
 }
 
 const meta::ObjectMeta& meta_of(const Message& object) {
-    const auto [reflection, field] = meta_access(object);
-    return static_cast<const meta::ObjectMeta&>(reflection->GetMessage(object, field));
+    return static_cast<const meta::ObjectMeta&>(meta_access(object).nested(object));
 }
 
 meta::ObjectMeta* mutable_meta(Message* object) {
-    const auto [reflection, field] = meta_access(*object);
-    return static_cast<meta::ObjectMeta*>(reflection->MutableMessage(object, field));
+    const auto& f = meta_access(*object);
+    return static_cast<meta::ObjectMeta*>(f.is_set(*object)
+                                              ? const_cast<Message*>(&f.nested(*object))
+                                              : f.reflection->MutableMessage(object, f.field));
 }
 
 std::unique_ptr<Message> clone(const Message& object) {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <typeinfo>
 
 #include "api/proto/meta_v1.pb.h"
 #include "api/scheme.h"
@@ -23,14 +24,13 @@ using Ptr = std::shared_ptr<const T>;
 
 // The object as its type; CHECKs that it is one.
 template <class T>
-Ptr<T> as(const ObjectPtr& object) {
-    CHECK(object == nullptr || object->GetDescriptor() == T::descriptor());
-    return std::static_pointer_cast<const T>(object);
+const T& as(const Message& object) {
+    CHECK(typeid(object) == typeid(T));
+    return static_cast<const T&>(object);
 }
 template <class T>
-const T& as(const Message& object) {
-    CHECK(object.GetDescriptor() == T::descriptor());
-    return static_cast<const T&>(object);
+Ptr<T> as(const ObjectPtr& object) {
+    return {object, object == nullptr ? nullptr : &as<T>(*object)};
 }
 
 // Field 1, `metadata`, of any object; CHECKs that the message has one.

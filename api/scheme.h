@@ -87,7 +87,8 @@ const ResourceInfo& resource_of(const google::protobuf::Descriptor* descriptor);
 
 template <class T>
 const ResourceInfo& resource_of() {
-    return resource_of(T::descriptor());
+    static const ResourceInfo& resource = resource_of(T::descriptor());
+    return resource;
 }
 
 // A new empty message by its full Protobuf name or by a kind ("policy/v1", "Eviction"); null when

@@ -41,7 +41,7 @@ void take_field(api::Message* object, const api::Message& from, const char* name
 
 // But for metadata and status: some kinds have no spec around what they say.
 bool same_content(const api::Message& a, const api::Message& b) {
-    const auto& fields = api::codec::type_info(a.GetDescriptor());
+    const auto& fields = api::codec::type_info(a);
     return std::all_of(fields.begin(), fields.end(), [&](const auto& f) {
         return f.name == "metadata" || f.name == "status" || api::codec::is_equal(a, b, f);
     });

@@ -3,6 +3,7 @@
 #include <charconv>
 #include <vector>
 
+#include "api/codec/canonical.h"
 #include "api/codec/types.h"
 #include "api/proto/quantity.pb.h"
 #include "api/quantity.h"
@@ -99,25 +100,13 @@ const Plan& plan_of(const codec::Descriptor* d) {
 }
 
 bool is_unset(const Message& m, const FieldInfo& f) {
-    const auto& r = *m.GetReflection();
-    if (f.repeated) return r.FieldSize(m, f.field) == 0;
-    if (!r.HasField(m, f.field)) return true;
-    if (f.pointer || f.message != nullptr) return false;
-    std::string scratch;
-    switch (f.cpp_type) {
-        case FieldDescriptor::CPPTYPE_STRING:
-            return r.GetStringReference(m, f.field, &scratch).empty();
-        case FieldDescriptor::CPPTYPE_INT32:
-            return r.GetInt32(m, f.field) == 0;
-        case FieldDescriptor::CPPTYPE_INT64:
-            return r.GetInt64(m, f.field) == 0;
-        default:
-            return false;
-    }
+    if (!f.is_set(m)) return true;
+    return !f.repeated && !f.pointer && f.message == nullptr &&
+           f.cpp_type != FieldDescriptor::CPPTYPE_BOOL && codec::is_zero_field(m, f);
 }
 
 void set_constant(Message* m, const Plan::Constant& c) {
-    const auto& r = *m->GetReflection();
+    const auto& r = *c.field->reflection;
     const FieldDescriptor* f = c.field->field;
     switch (c.field->cpp_type) {
         case FieldDescriptor::CPPTYPE_MESSAGE:
@@ -144,44 +133,33 @@ void set_constant(Message* m, const Plan::Constant& c) {
 }
 
 // Amounts are kept to a thousandth; only those with a smaller suffix can be finer.
-void round_up(Message* m, const FieldInfo& f) {
-    const auto end = codec::map_end(*m, f.field);
-    for (auto it = codec::map_begin(*m, f.field); it != end; ++it) {
-        const auto& value =
-            static_cast<const api::resource::Quantity&>(it.GetValueRef().GetMessageValue());
-        const std::string& text = value.string();
-        if (!text.ends_with('n') && !text.ends_with('u') && text.find("e-") == std::string::npos)
-            continue;
-        static_cast<api::resource::Quantity*>(it.MutableValueRef()->MutableMessageValue())
-            ->set_string(api::Quantity::from(value).rounded_up_to_milli().to_string());
-    }
+void round_up(Message* quantity) {
+    auto& value = static_cast<api::resource::Quantity&>(*quantity);
+    const std::string& text = value.string();
+    if (text.ends_with('n') || text.ends_with('u') || text.find("e-") != std::string::npos)
+        value.set_string(api::Quantity::from(value).rounded_up_to_milli().to_string());
 }
 
 void apply(Message* m, const Plan& plan) {
-    const auto& r = *m->GetReflection();
     for (const auto complete : plan.completions)
         complete(m);
     for (const auto& c : plan.constants)
         if (is_unset(*m, *c.field)) set_constant(m, c);
     for (const auto* f : plan.resource_lists)
-        if (codec::map_size(*m, f->field) > 0) round_up(m, *f);
-    for (const auto& [f, inner] : plan.inner) {
-        if (f->repeated) {
-            for (int i = 0, n = r.FieldSize(*m, f->field); i < n; ++i)
-                apply(r.MutableRepeatedMessage(m, f->field, i), *inner);
-        } else if (r.HasField(*m, f->field)) {
-            apply(r.MutableMessage(m, f->field), *inner);
-        } else if (!f->pointer && !f->inlined && inner->fills_empty) {
-            // A struct that is not a pointer is always there.
-            apply(r.MutableMessage(m, f->field), *inner);
-        }
+        f->for_each_message(m, round_up);
+    for (const Plan::Inner& inner : plan.inner) {
+        const FieldInfo& f = *inner.field;
+        // A struct that is not a pointer is always there.
+        if (!f.repeated && !f.pointer && !f.inlined && inner.plan->fills_empty && !f.is_set(*m))
+            f.reflection->MutableMessage(m, f.field);
+        f.for_each_message(m, [&](Message* part) { apply(part, *inner.plan); });
     }
 }
 
 }  // namespace
 
 void set_defaults(api::Message* object) {
-    apply(object, plan_of(object->GetDescriptor()));
+    apply(object, plan_of(codec::type_info(*object).descriptor));
 }
 
 }  // namespace kinds

@@ -82,26 +82,16 @@ const Plan& plan_of(const codec::Descriptor* type) {
 // Takes out those that are set, and of which `goes` says so.
 template <class Goes>
 void drop(api::Message* m, const Plan& plan, const Goes& goes) {
-    const auto& r = *m->GetReflection();
     for (const auto& [f, row] : plan.own)
-        if ((f->field->is_repeated() ? r.FieldSize(*m, f->field) > 0 : r.HasField(*m, f->field)) &&
-            goes(row))
-            r.ClearField(m, f->field);
-    for (const auto& [f, inner] : plan.inner) {
-        if (f->map) {
-            const auto end = codec::map_end(*m, f->field);
-            for (auto it = codec::map_begin(*m, f->field); it != end; ++it)
-                drop(it.MutableValueRef()->MutableMessageValue(), *inner, goes);
-        } else if (f->repeated) {
-            for (int i = 0; i < r.FieldSize(*m, f->field); ++i)
-                drop(r.MutableRepeatedMessage(m, f->field, i), *inner, goes);
-        } else if (r.HasField(*m, f->field)) {
-            api::Message* part = r.MutableMessage(m, f->field);
-            const bool had_something = f->name == "lifecycle" && part->ByteSizeLong() > 0;
-            drop(part, *inner, goes);
-            // A lifecycle that was there for its signal alone goes with it.
-            if (had_something && part->ByteSizeLong() == 0) r.ClearField(m, f->field);
-        }
+        if (f->is_set(*m) && goes(row)) f->reflection->ClearField(m, f->field);
+    for (const auto& inner : plan.inner) {
+        const codec::FieldInfo& f = *inner.first;
+        if (!f.is_set(*m)) continue;
+        const bool had_something =
+            f.pointer && f.name == "lifecycle" && f.nested(*m).ByteSizeLong() > 0;
+        f.for_each_message(m, [&](api::Message* part) { drop(part, *inner.second, goes); });
+        // A lifecycle that was there for its signal alone goes with it.
+        if (had_something && f.nested(*m).ByteSizeLong() == 0) f.reflection->ClearField(m, f.field);
     }
 }
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <map>
 #include <set>
 
 #include "api/codec/json.h"
@@ -74,15 +73,10 @@ std::string element(const api::Message& m, const FieldInfo& f, int i) {
 }
 
 std::string map_json(const api::Message& m, const FieldInfo& f) {
-    std::map<std::string, std::string> sorted;
-    const auto end = api::codec::map_end(m, f.field);
-    for (auto it = api::codec::map_begin(m, f.field); it != end; ++it)
-        sorted[it.GetKey().GetStringValue()] =
-            f.message == nullptr ? api::json_quote(it.GetValueRef().GetStringValue())
-                                 : go_json(it.GetValueRef().GetMessageValue());
     std::string out;
-    for (const auto& [key, value] : sorted)
-        out += (out.empty() ? "" : ",") + api::json_quote(key) + ":" + value;
+    for (const auto& [key, text, message] : f.entries(m))
+        out += (out.empty() ? "" : ",") + api::json_quote(key) + ":" +
+               (text != nullptr ? api::json_quote(*text) : go_json(*message));
     return "{" + out + "}";
 }
 
@@ -94,7 +88,7 @@ std::string list_json(const api::Message& m, const FieldInfo& f) {
 }
 
 std::string value(const api::Message& m, const FieldInfo& f) {
-    if (f.map) return api::codec::map_size(m, f.field) == 0 ? "null" : map_json(m, f);
+    if (f.map) return f.is_set(m) ? map_json(m, f) : "null";
     if (f.repeated) return m.GetReflection()->FieldSize(m, f.field) == 0 ? "null" : list_json(m, f);
     if (f.pointer && !m.GetReflection()->HasField(m, f.field)) return "null";
     return scalar(m, f);

@@ -31,7 +31,7 @@ void keep_server_meta(api::meta::ObjectMeta* m, const api::meta::ObjectMeta& bef
 }
 
 bool has_same_marks(const api::meta::ObjectMeta& a, const api::meta::ObjectMeta& b) {
-    return std::ranges::all_of(api::codec::type_info(a.GetDescriptor()), [&](const auto& field) {
+    return std::ranges::all_of(api::codec::type_info(a), [&](const auto& field) {
         return (!field.map && !field.repeated) || field.name == "managedFields" ||
                api::codec::is_equal(a, b, field);
     });

@@ -2,16 +2,40 @@
 
 #include "api/codec/canonical.h"
 
+#include <algorithm>
+
 #include "api/codec/json.h"
 #include "api/quantity.h"
+#include "base/check.h"
 
 namespace api {
 namespace codec {
 
+bool is_empty(const Message& m, const TypeInfo& info) {
+    return std::ranges::none_of(info, [&](const FieldInfo& f) { return f.is_set(m); }) &&
+           info.reflection->GetUnknownFields(m).empty();
+}
+
 bool is_zero_value(const Message& m, const TypeInfo& info) {
-    if (info.form != Form::kQuantity) return m.ByteSizeLong() == 0;
-    std::string scratch;
-    return m.GetReflection()->GetStringReference(m, info.fields[0].field, &scratch) == "0";
+    return info.form == Form::kQuantity ? info.fields[0].text(m) == "0" : is_empty(m, info);
+}
+
+bool is_zero_field(const Message& m, const FieldInfo& f) {
+    switch (f.cpp_type) {
+        case FieldDescriptor::CPPTYPE_STRING:
+            return f.text(m).empty();
+        case FieldDescriptor::CPPTYPE_BOOL:
+            return !f.number<bool>(m);
+        case FieldDescriptor::CPPTYPE_INT32:
+            return f.number<std::int32_t>(m) == 0;
+        case FieldDescriptor::CPPTYPE_INT64:
+            return f.number<std::int64_t>(m) == 0;
+        case FieldDescriptor::CPPTYPE_DOUBLE:
+            return f.number<double>(m) == 0;
+        default:
+            CHECK(f.message != nullptr, "{}: a type that no table has", f.field->full_name());
+            return is_zero_value(f.nested(m), f.child());
+    }
 }
 
 namespace {
@@ -19,66 +43,38 @@ namespace {
 // What Go writes though it is zero.
 base::Status canonical(Message* m, const TypeInfo& info);
 
-bool is_unset(const Message& m, const Reflection& r, const FieldInfo& f) {
-    switch (f.cpp_type) {
-        case FieldDescriptor::CPPTYPE_STRING: {
-            std::string scratch;
-            return r.GetStringReference(m, f.field, &scratch).empty();
-        }
-        case FieldDescriptor::CPPTYPE_BOOL:
-            return !r.GetBool(m, f.field);
-        case FieldDescriptor::CPPTYPE_INT32:
-            return r.GetInt32(m, f.field) == 0;
-        case FieldDescriptor::CPPTYPE_INT64:
-            return r.GetInt64(m, f.field) == 0;
-        case FieldDescriptor::CPPTYPE_DOUBLE:
-            return r.GetDouble(m, f.field) == 0;
-        default:
-            return is_zero_value(r.GetMessage(m, f.field), f.child());
-    }
-}
-
-base::Status canonical_field(Message* m, const Reflection& r, const FieldInfo& f) {
-    if (f.map) {
-        if (f.message == nullptr) return {};
-        const auto end = map_end(*m, f.field);
-        for (auto it = map_begin(*m, f.field); it != end; ++it)
-            TRY_VOID(canonical(it.MutableValueRef()->MutableMessageValue(), f.child()));
-        return {};
-    }
-    if (f.repeated) {
-        for (int i = 0; f.message != nullptr && i < r.FieldSize(*m, f.field); ++i)
-            TRY_VOID(canonical(r.MutableRepeatedMessage(m, f.field, i), f.child()));
-        return {};
-    }
-    if (!r.HasField(*m, f.field)) return {};
-    if (f.message != nullptr) TRY_VOID(canonical(r.MutableMessage(m, f.field), f.child()));
-    if (!f.pointer && is_unset(*m, r, f)) r.ClearField(m, f.field);
-    return {};
+base::Status canonical_field(Message* m, const FieldInfo& f) {
+    base::Status status;
+    if (f.message != nullptr)
+        f.for_each_message(m, [&](Message* inner) {
+            if (status) status = canonical(inner, f.child());
+        });
+    if (status && !f.map && !f.repeated && !f.pointer && is_zero_field(*m, f))
+        f.reflection->ClearField(m, f.field);
+    return status;
 }
 
 base::Status canonical(Message* m, const TypeInfo& info) {
-    const auto& r = *m->GetReflection();
+    const auto& r = *info.reflection;
     if (!r.GetUnknownFields(*m).empty()) r.MutableUnknownFields(m)->Clear();
     switch (info.form) {
         case Form::kQuantity: {
-            std::string scratch;
-            const std::string& text = r.GetStringReference(*m, info.fields[0].field, &scratch);
+            const std::string& text = info.fields[0].text(*m);
             TRY(std::string better, canonical_quantity(text.empty() ? "0" : text));
             if (better != text) r.SetString(m, info.fields[0].field, std::move(better));
             return {};
         }
         case Form::kTime:
-            r.ClearField(m, info.fields[1].field);
+            if (info.fields[1].is_set(*m)) r.ClearField(m, info.fields[1].field);
             return {};
         case Form::kMicroTime:
-            if (r.GetInt32(*m, info.fields[1].field) == 0) r.ClearField(m, info.fields[1].field);
+            if (is_zero_field(*m, info.fields[1])) r.ClearField(m, info.fields[1].field);
             return {};
         default:
             break;
     }
     for (const FieldInfo& f : info)
-        TRY_VOID(canonical_field(m, r, f));
+        if (f.is_set(*m)) TRY_VOID(canonical_field(m, f));
     return {};
 }
 
@@ -86,7 +82,7 @@ base::Status canonical(Message* m, const TypeInfo& info) {
 }  // namespace codec
 
 base::Status canonicalize(google::protobuf::Message* message) {
-    return codec::canonical(message, codec::type_info(message->GetDescriptor()));
+    return codec::canonical(message, codec::type_info(*message));
 }
 
 }  // namespace api

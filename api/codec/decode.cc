@@ -107,7 +107,7 @@ class Decoder {
         : in_(text, max_depth), type_(type), problems_(problems) {}
 
     base::Status run(Message* m) {
-        const TypeInfo& info = type_info(m->GetDescriptor());
+        const TypeInfo& info = type_info(*m);
         if (message(m, info, true)) in_.at_end();
         if (!error_.empty()) return base::invalid_argument(std::move(error_));
         if (in_.failed()) return base::invalid_argument(in_.error());
@@ -229,8 +229,8 @@ bool Decoder::slot_value(Message* m, const Slot& slot, std::string_view name, bo
     if (in_.peek() == Kind::kNull) {
         // Unset what an earlier key of the same name may have set.
         for (const auto* f : slot.through) {
-            if (!m->GetReflection()->HasField(*m, f)) return in_.take_null();
-            m = m->GetReflection()->MutableMessage(m, f);
+            if (!f->is_set(*m)) return in_.take_null();
+            m = f->reflection->MutableMessage(m, f->field);
         }
         m->GetReflection()->ClearField(m, slot.field->field);
         return in_.take_null();
@@ -241,10 +241,10 @@ bool Decoder::slot_value(Message* m, const Slot& slot, std::string_view name, bo
 // The field in the inlined messages around it; those that it leaves empty are unset again.
 bool Decoder::inner_field(Message* m, const Slot& slot, std::size_t depth) {
     if (depth == slot.through.size()) return field(m, *slot.field);
-    const auto& r = *m->GetReflection();
-    Message* inner = r.MutableMessage(m, slot.through[depth]);
+    const FieldInfo& f = *slot.through[depth];
+    Message* inner = f.reflection->MutableMessage(m, f.field);
     if (!inner_field(inner, slot, depth + 1)) return false;
-    if (inner->ByteSizeLong() == 0) r.ClearField(m, slot.through[depth]);
+    if (is_empty(*inner, f.child())) f.reflection->ClearField(m, f.field);
     return true;
 }
 
@@ -258,7 +258,7 @@ bool Decoder::meta_value(std::string_view name, bool top) {
 }
 
 bool Decoder::field(Message* m, const FieldInfo& f) {
-    const auto& r = *m->GetReflection();
+    const auto& r = *f.reflection;
     if (f.map) return map(m, f);
     if (f.repeated) return list(m, r, f);
     if (f.message == nullptr) return single(m, r, f);
@@ -350,7 +350,7 @@ bool Decoder::single(Message* m, const Reflection& r, const FieldInfo& f) {
 }
 
 bool Decoder::list(Message* m, const Reflection& r, const FieldInfo& f) {
-    r.ClearField(m, f.field);
+    if (f.is_set(*m)) r.ClearField(m, f.field);
     const Kind kind = in_.peek();
     if (kind == Kind::kNull) return in_.take_null();
     if (kind != Kind::kArray) return mismatch(kind, go_type(f));
@@ -486,20 +486,20 @@ bool Decoder::quantity(Message* m, const TypeInfo& info) {
     }
     auto canonical = canonical_quantity(scratch_);
     if (!canonical) return fail(canonical.error().message);
-    m->GetReflection()->SetString(m, nth(info, 0), std::move(*canonical));
+    info.reflection->SetString(m, nth(info, 0), std::move(*canonical));
     return true;
 }
 
 bool Decoder::time(Message* m, const TypeInfo& info) {
     const Kind kind = in_.peek();
-    const auto& r = *m->GetReflection();
+    const auto& r = *info.reflection;
     if (kind != Kind::kString) return mismatch(kind, "string");
     if (!in_.take_string(&scratch_)) return false;
     const bool micros = info.form == Form::kMicroTime;
     auto parsed = parse_rfc3339(scratch_, micros);
     if (!parsed) return fail(parsed.error().message);
     r.SetInt64(m, nth(info, 0), parsed->seconds);
-    r.ClearField(m, nth(info, 1));
+    if (info.fields[1].is_set(*m)) r.ClearField(m, nth(info, 1));
     if (micros && parsed->nanos >= 1000) r.SetInt32(m, nth(info, 1), parsed->nanos / 1000 * 1000);
     return true;
 }

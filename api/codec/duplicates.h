@@ -13,6 +13,6 @@ namespace api {
 void find_duplicates(std::string_view json, JsonProblems* problems);
 
 // parse_json() and find_duplicates() together, in one pass if there are no duplicates.
-base::Result<boost::json::value> parse_json_strictly(std::string_view json, JsonProblems* problems);
+base::Result<boost::json::value> parse_json_checked(std::string_view json, JsonProblems* problems);
 
 }  // namespace api

@@ -4,6 +4,7 @@
 #include <boost/json/parse.hpp>
 #include <charconv>
 
+#include "api/codec/canonical.h"
 #include "api/codec/json.h"
 #include "api/codec/reader.h"
 #include "api/codec/scalars.h"
@@ -20,15 +21,14 @@ class Encoder {
     explicit Encoder(std::string* out) : out_(*out) {}
 
     void message(const Message& m, const TypeInfo& info, const TypeMeta* type);
-    void field(const Message& m, const Reflection& r, const FieldInfo& f);
+    void field(const Message& m, const FieldInfo& f);
 
   private:
     void fields(const Message& m, const TypeInfo& info);
-    void single(const Message& m, const Reflection& r, const FieldInfo& f);
-    void nested(const Message& m, const Reflection& r, const FieldInfo& f);
-    void list(const Message& m, const Reflection& r, const FieldInfo& f, int size);
+    void single(const Message& m, const FieldInfo& f);
+    void nested(const Message& m, const FieldInfo& f);
+    void list(const Message& m, const FieldInfo& f);
     void map(const Message& m, const FieldInfo& f);
-    void map_entry_value(const google::protobuf::MapValueConstRef& v, const FieldInfo& f);
 
     void key(const FieldInfo& f) {
         if (out_.back() != '{') out_.push_back(',');
@@ -36,7 +36,6 @@ class Encoder {
     }
     void raw_json(const std::string& text);
     void rest(const std::string& object);
-    void strings(const Message& m, const FieldDescriptor* f);
     template <class T>
     void number(T v) {
         char buffer[24];
@@ -54,30 +53,17 @@ class Encoder {
     void boolean(bool v) { out_.append(v ? "true" : "false"); }
 
     std::string& out_;
-    std::string scratch_;
 };
 
-const FieldDescriptor* only_field(const TypeInfo& info, int index = 0) {
-    return info.descriptor->field(index);
-}
-
 Instant instant_of(const Message& m, const TypeInfo& info) {
-    const auto& r = *m.GetReflection();
-    return {r.GetInt64(m, only_field(info, 0)), r.GetInt32(m, only_field(info, 1))};
+    return {info.fields[0].number<std::int64_t>(m), info.fields[1].number<std::int32_t>(m)};
 }
 
 // Whether a value that is not a pointer is left out.
 bool is_zero(const Message& m, const TypeInfo& info) {
-    const auto& r = *m.GetReflection();
-    switch (info.form) {
-        case Form::kTime:
-        case Form::kMicroTime:
-            return !r.HasField(m, only_field(info, 0)) && !r.HasField(m, only_field(info, 1));
-        case Form::kStringArray:
-            return r.FieldSize(m, only_field(info)) == 0;
-        default:
-            return m.ByteSizeLong() == 0;
-    }
+    const bool is_time = info.form == Form::kTime || info.form == Form::kMicroTime;
+    if (!is_time && info.form != Form::kStringArray) return is_empty(m, info);
+    return std::ranges::none_of(info, [&](const FieldInfo& f) { return f.is_set(m); });
 }
 
 void Encoder::raw_json(const std::string& raw) {
@@ -101,21 +87,7 @@ void Encoder::rest(const std::string& object) {
     out_.append(object, 1, object.size() - 2);
 }
 
-void Encoder::strings(const Message& m, const FieldDescriptor* f) {
-    const auto& r = *m.GetReflection();
-    out_.push_back('[');
-    for (int i = 0, n = r.FieldSize(m, f); i < n; ++i) {
-        if (i > 0) out_.push_back(',');
-        append_json_string(&out_, r.GetRepeatedStringReference(m, f, i, &scratch_));
-    }
-    out_.push_back(']');
-}
-
 void Encoder::message(const Message& m, const TypeInfo& info, const TypeMeta* type) {
-    const auto& r = *m.GetReflection();
-    const auto string_of = [&](int index) -> const std::string& {
-        return r.GetStringReference(m, only_field(info, index), &scratch_);
-    };
     switch (info.form) {
         case Form::kObject:
             out_.push_back('{');
@@ -126,11 +98,11 @@ void Encoder::message(const Message& m, const TypeInfo& info, const TypeMeta* ty
                 append_json_string(&out_, type->api_version);
             }
             fields(m, info);
-            if (info.rest != nullptr) rest(r.GetStringReference(m, info.rest, &scratch_));
+            if (info.rest != nullptr) rest(info.fields[info.rest->index()].text(m));
             out_.push_back('}');
             return;
         case Form::kQuantity: {
-            const std::string& s = string_of(0);
+            const std::string& s = info.fields[0].text(m);
             append_json_string(&out_, s.empty() ? std::string_view("0") : std::string_view(s));
             return;
         }
@@ -145,32 +117,32 @@ void Encoder::message(const Message& m, const TypeInfo& info, const TypeMeta* ty
             out_.push_back('"');
             return;
         case Form::kDuration:
-            append_json_string(&out_, go_duration(r.GetInt64(m, only_field(info))));
+            append_json_string(&out_, go_duration(info.fields[0].number<std::int64_t>(m)));
             return;
         case Form::kIntOrString:
-            if (r.GetInt64(m, only_field(info)) == 0)
-                number(r.GetInt32(m, only_field(info, 1)));
+            if (info.fields[0].number<std::int64_t>(m) == 0)
+                number(info.fields[1].number<std::int32_t>(m));
             else
-                append_json_string(&out_, string_of(2));
+                append_json_string(&out_, info.fields[2].text(m));
             return;
         case Form::kRawJson:
-            raw_json(string_of(0));
+            raw_json(info.fields[0].text(m));
             return;
         case Form::kStringArray:
-            strings(m, only_field(info));
+            list(m, info.fields[0]);
             return;
         case Form::kSchemaOrBool:
-            if (r.HasField(m, only_field(info, 1)))
-                message(r.GetMessage(m, only_field(info, 1)), info.fields[1].child(), nullptr);
+            if (info.fields[1].is_set(m))
+                message(info.fields[1].nested(m), info.fields[1].child(), nullptr);
             else
-                boolean(r.GetBool(m, only_field(info)));
+                boolean(info.fields[0].number<bool>(m));
             return;
         case Form::kSchemaOrArray:
         case Form::kSchemaOrStringArray:
-            if (r.FieldSize(m, only_field(info, 1)) > 0)
-                list(m, r, info.fields[1], r.FieldSize(m, only_field(info, 1)));
-            else if (r.HasField(m, only_field(info)))
-                message(r.GetMessage(m, only_field(info)), info.fields[0].child(), nullptr);
+            if (info.fields[1].is_set(m))
+                list(m, info.fields[1]);
+            else if (info.fields[0].is_set(m))
+                message(info.fields[0].nested(m), info.fields[0].child(), nullptr);
             else
                 out_.append("null");
             return;
@@ -178,83 +150,74 @@ void Encoder::message(const Message& m, const TypeInfo& info, const TypeMeta* ty
 }
 
 void Encoder::fields(const Message& m, const TypeInfo& info) {
-    const auto& r = *m.GetReflection();
     for (const FieldInfo& f : info) {
         if (f.inlined) {
-            if (f.message != nullptr) fields(r.GetMessage(m, f.field), f.child());
+            if (f.message != nullptr) fields(f.nested(m), f.child());
         } else if (!f.key.empty()) {
-            field(m, r, f);
+            field(m, f);
         }
     }
 }
 
-void Encoder::field(const Message& m, const Reflection& r, const FieldInfo& f) {
+void Encoder::field(const Message& m, const FieldInfo& f) {
+    if (!f.always && !f.is_set(m)) return;
     if (f.map) {
-        if (f.always || map_size(m, f.field) > 0) {
-            key(f);
-            map(m, f);
-        }
+        key(f);
+        map(m, f);
     } else if (f.repeated) {
-        const int size = r.FieldSize(m, f.field);
-        if (f.always || size > 0) {
-            key(f);
-            list(m, r, f, size);
-        }
-    } else if (f.pointer && !r.HasField(m, f.field)) {
-        if (f.always) {
-            key(f);
-            out_.append("null");
-        }
+        key(f);
+        list(m, f);
+    } else if (f.pointer && !f.is_set(m)) {
+        key(f);
+        out_.append("null");
     } else if (f.message != nullptr) {
-        nested(m, r, f);
+        nested(m, f);
     } else {
-        single(m, r, f);
+        single(m, f);
     }
 }
 
-void Encoder::nested(const Message& m, const Reflection& r, const FieldInfo& f) {
-    const bool unset = !f.pointer && !r.HasField(m, f.field);
-    if (unset && !f.always) return;
-    const Message& sub = r.GetMessage(m, f.field);
+void Encoder::nested(const Message& m, const FieldInfo& f) {
+    const Message& sub = f.nested(m);
     const TypeInfo& info = f.child();
     if (!f.pointer && !f.always && is_zero(sub, info)) return;
     key(f);
     message(sub, info, nullptr);
 }
 
-void Encoder::single(const Message& m, const Reflection& r, const FieldInfo& f) {
+void Encoder::single(const Message& m, const FieldInfo& f) {
     const bool keep = f.always || f.pointer;
     switch (f.cpp_type) {
         case FieldDescriptor::CPPTYPE_STRING: {
-            const std::string& v = r.GetStringReference(m, f.field, &scratch_);
+            const std::string& v = f.text(m);
             if (!keep && v.empty()) return;
             key(f);
             text(v, f.type);
             return;
         }
         case FieldDescriptor::CPPTYPE_BOOL: {
-            const bool v = r.GetBool(m, f.field);
+            const bool v = f.number<bool>(m);
             if (!keep && !v) return;
             key(f);
             boolean(v);
             return;
         }
         case FieldDescriptor::CPPTYPE_INT32: {
-            const auto v = r.GetInt32(m, f.field);
+            const auto v = f.number<std::int32_t>(m);
             if (!keep && v == 0) return;
             key(f);
             number(v);
             return;
         }
         case FieldDescriptor::CPPTYPE_INT64: {
-            const auto v = r.GetInt64(m, f.field);
+            const auto v = f.number<std::int64_t>(m);
             if (!keep && v == 0) return;
             key(f);
             number(v);
             return;
         }
         case FieldDescriptor::CPPTYPE_DOUBLE: {
-            const double v = r.GetDouble(m, f.field);
+            const double v = f.number<double>(m);
             if (!keep && v == 0) return;
             key(f);
             append_double(&out_, v);
@@ -265,19 +228,20 @@ void Encoder::single(const Message& m, const Reflection& r, const FieldInfo& f) 
     }
 }
 
-void Encoder::list(const Message& m, const Reflection& r, const FieldInfo& f, int size) {
+void Encoder::list(const Message& m, const FieldInfo& f) {
     TypeMeta nested_type;
     if (f.nested_kind != nullptr) nested_type = {"v1", f.nested_kind};
+    const auto& r = *f.reflection;
     out_.push_back('[');
-    for (int i = 0; i < size; ++i) {
+    for (int i = 0, size = f.size(m); i < size; ++i) {
         if (i > 0) out_.push_back(',');
         switch (f.cpp_type) {
             case FieldDescriptor::CPPTYPE_MESSAGE:
-                message(r.GetRepeatedMessage(m, f.field, i), f.child(),
+                message(f.messages(m)[i], f.child(),
                         f.nested_kind != nullptr ? &nested_type : nullptr);
                 break;
             case FieldDescriptor::CPPTYPE_STRING:
-                text(r.GetRepeatedStringReference(m, f.field, i, &scratch_), f.type);
+                text(f.texts(m)[i], f.type);
                 break;
             case FieldDescriptor::CPPTYPE_BOOL:
                 boolean(r.GetRepeatedBool(m, f.field, i));
@@ -298,37 +262,16 @@ void Encoder::list(const Message& m, const Reflection& r, const FieldInfo& f, in
     out_.push_back(']');
 }
 
-void Encoder::map_entry_value(const google::protobuf::MapValueConstRef& v, const FieldInfo& f) {
-    switch (f.cpp_type) {
-        case FieldDescriptor::CPPTYPE_MESSAGE:
-            message(v.GetMessageValue(), f.child(), nullptr);
-            return;
-        case FieldDescriptor::CPPTYPE_STRING:
-            text(v.GetStringValue(), f.type);
-            return;
-        default:
-            CHECK(false, "{}: a type that no table has", f.field->full_name());
-    }
-}
-
 void Encoder::map(const Message& m, const FieldInfo& f) {
-    struct Entry {
-        std::string key;
-        google::protobuf::MapValueConstRef value;
-    };
-    std::vector<Entry> entries;
-    entries.reserve(static_cast<std::size_t>(map_size(m, f.field)));
-    const auto end = map_end(m, f.field);
-    for (auto it = map_begin(m, f.field); it != end; ++it)
-        entries.push_back({it.GetKey().GetStringValue(), it.GetValueRef()});
-    std::sort(entries.begin(), entries.end(),
-              [](const Entry& a, const Entry& b) { return a.key < b.key; });
     out_.push_back('{');
-    for (const Entry& e : entries) {
+    for (const MapEntry& entry : f.entries(m)) {
         if (out_.back() != '{') out_.push_back(',');
-        append_json_string(&out_, e.key);
+        append_json_string(&out_, entry.key);
         out_.push_back(':');
-        map_entry_value(e.value, f);
+        if (entry.text != nullptr)
+            text(*entry.text, f.type);
+        else
+            message(*entry.message, f.child(), nullptr);
     }
     out_.push_back('}');
 }
@@ -336,15 +279,14 @@ void Encoder::map(const Message& m, const FieldInfo& f) {
 }  // namespace
 
 void append_json_field(std::string* out, const Message& message, const FieldInfo& field) {
-    Encoder(out).field(message, *message.GetReflection(), field);
+    Encoder(out).field(message, field);
 }
 
 }  // namespace codec
 
 void append_json(std::string* out, const google::protobuf::Message& message, const TypeMeta& type) {
     const bool typed = !type.kind.empty() || !type.api_version.empty();
-    codec::Encoder(out).message(message, codec::type_info(message.GetDescriptor()),
-                                typed ? &type : nullptr);
+    codec::Encoder(out).message(message, codec::type_info(message), typed ? &type : nullptr);
 }
 
 std::string to_json(const google::protobuf::Message& message, const TypeMeta& type) {

@@ -1,6 +1,8 @@
 #include "api/codec/equal.h"
 
-#include "api/util.h"
+#include <algorithm>
+#include <cmath>
+
 #include "base/check.h"
 
 namespace api::codec {
@@ -8,49 +10,34 @@ namespace api::codec {
 namespace {
 
 bool equal_messages(const Message& a, const Message& b, const TypeInfo& info) {
-    // Asking for each of many fields takes longer than writing the few that are set.
-    constexpr std::size_t kManyFields = 12;
-    if (info.field_count >= kManyFields && same(a, b)) return true;
-    for (const FieldInfo& f : info)
-        if (!is_equal(a, b, f)) return false;
-    return true;
+    return std::ranges::all_of(info, [&](const FieldInfo& f) { return is_equal(a, b, f); });
 }
 
-bool equal_single(const Message& a, const Message& b, const Reflection& r, const FieldInfo& f) {
-    const bool has = r.HasField(a, f.field);
-    if (has != r.HasField(b, f.field)) return false;
-    if (!has) return true;
-    std::string x;
-    std::string y;
+bool equal_single(const Message& a, const Message& b, const FieldInfo& f) {
     switch (f.cpp_type) {
         case FieldDescriptor::CPPTYPE_MESSAGE:
-            return equal_messages(r.GetMessage(a, f.field), r.GetMessage(b, f.field), f.child());
+            return equal_messages(f.nested(a), f.nested(b), f.child());
         case FieldDescriptor::CPPTYPE_STRING:
-            return r.GetStringReference(a, f.field, &x) == r.GetStringReference(b, f.field, &y);
+            return f.text(a) == f.text(b);
         case FieldDescriptor::CPPTYPE_BOOL:
-            return r.GetBool(a, f.field) == r.GetBool(b, f.field);
+            return f.number<bool>(a) == f.number<bool>(b);
         case FieldDescriptor::CPPTYPE_INT32:
-            return r.GetInt32(a, f.field) == r.GetInt32(b, f.field);
+            return f.number<std::int32_t>(a) == f.number<std::int32_t>(b);
         case FieldDescriptor::CPPTYPE_INT64:
-            return r.GetInt64(a, f.field) == r.GetInt64(b, f.field);
-        case FieldDescriptor::CPPTYPE_DOUBLE:
-            return r.GetDouble(a, f.field) == r.GetDouble(b, f.field);
+            return f.number<std::int64_t>(a) == f.number<std::int64_t>(b);
+        case FieldDescriptor::CPPTYPE_DOUBLE: {
+            const auto x = f.number<double>(a);
+            const auto y = f.number<double>(b);
+            return x == y || (std::isnan(x) && std::isnan(y));  // an object equals its copy
+        }
         default:
             CHECK(false, "{}: a type that no table has", f.field->full_name());
     }
 }
 
-bool equal_element(const Message& a, const Message& b, const Reflection& r, const FieldInfo& f,
-                   int i) {
-    std::string x;
-    std::string y;
+bool equal_number(const Message& a, const Message& b, const FieldInfo& f, int i) {
+    const auto& r = *f.reflection;
     switch (f.cpp_type) {
-        case FieldDescriptor::CPPTYPE_MESSAGE:
-            return equal_messages(r.GetRepeatedMessage(a, f.field, i),
-                                  r.GetRepeatedMessage(b, f.field, i), f.child());
-        case FieldDescriptor::CPPTYPE_STRING:
-            return r.GetRepeatedStringReference(a, f.field, i, &x) ==
-                   r.GetRepeatedStringReference(b, f.field, i, &y);
         case FieldDescriptor::CPPTYPE_BOOL:
             return r.GetRepeatedBool(a, f.field, i) == r.GetRepeatedBool(b, f.field, i);
         case FieldDescriptor::CPPTYPE_INT32:
@@ -64,17 +51,15 @@ bool equal_element(const Message& a, const Message& b, const Reflection& r, cons
     }
 }
 
-bool equal_maps(const Message& a, const Message& b, const FieldInfo& f) {
-    if (map_size(a, f.field) != map_size(b, f.field)) return false;
-    const auto end = map_end(a, f.field);
-    for (auto it = map_begin(a, f.field); it != end; ++it) {
-        google::protobuf::MapValueConstRef other;
-        if (!map_find(b, f.field, it.GetKey(), &other)) return false;
-        const auto& value = it.GetValueRef();
-        const bool same = f.message == nullptr ? value.GetStringValue() == other.GetStringValue()
-                                               : equal_messages(value.GetMessageValue(),
-                                                                other.GetMessageValue(), f.child());
-        if (!same) return false;
+bool equal_lists(const Message& a, const Message& b, const FieldInfo& f) {
+    const int size = f.size(a);
+    if (size != f.size(b)) return false;
+    for (int i = 0; i < size; ++i) {
+        const bool equal =
+            f.message != nullptr ? equal_messages(f.messages(a)[i], f.messages(b)[i], f.child())
+            : f.cpp_type == FieldDescriptor::CPPTYPE_STRING ? f.texts(a)[i] == f.texts(b)[i]
+                                                            : equal_number(a, b, f, i);
+        if (!equal) return false;
     }
     return true;
 }
@@ -82,18 +67,14 @@ bool equal_maps(const Message& a, const Message& b, const FieldInfo& f) {
 }  // namespace
 
 bool is_equal(const Message& a, const Message& b) {
-    return &a == &b || equal_messages(a, b, type_info(a.GetDescriptor()));
+    CHECK(typeid(a) == typeid(b));
+    return &a == &b || equal_messages(a, b, type_info(a));
 }
 
 bool is_equal(const Message& a, const Message& b, const FieldInfo& f) {
-    const auto& r = *a.GetReflection();
-    if (f.map) return equal_maps(a, b, f);
-    if (!f.repeated) return equal_single(a, b, r, f);
-    const int size = r.FieldSize(a, f.field);
-    if (size != r.FieldSize(b, f.field)) return false;
-    for (int i = 0; i < size; ++i)
-        if (!equal_element(a, b, r, f, i)) return false;
-    return true;
+    if (f.map) return f.has_equal_entries(a, b, is_equal);
+    if (f.repeated) return equal_lists(a, b, f);
+    return f.is_set(a) == f.is_set(b) && (!f.is_set(a) || equal_single(a, b, f));
 }
 
 }  // namespace api::codec

@@ -3,35 +3,8 @@
 #include "api/proto/options.pb.h"
 #include "base/check.h"
 
-// Protobuf 3.21 gives a map's entries only to its friends; this name is one of them, left for code
-// outside the library (the public way copies each map into a list that stays with the message).
-namespace google::protobuf::expr {
-class CelMapReflectionFriend {
-  public:
-    static MapIterator begin(const Reflection* r, Message* m, const FieldDescriptor* f) {
-        return r->MapBegin(m, f);
-    }
-    static MapIterator end(const Reflection* r, Message* m, const FieldDescriptor* f) {
-        return r->MapEnd(m, f);
-    }
-    static int size(const Reflection* r, const Message& m, const FieldDescriptor* f) {
-        return r->MapSize(m, f);
-    }
-    static bool lookup(const Reflection* r, const Message& m, const FieldDescriptor* f,
-                       const MapKey& k, MapValueConstRef* v) {
-        return r->LookupMapValue(m, f, k, v);
-    }
-    static bool insert(const Reflection* r, Message* m, const FieldDescriptor* f, const MapKey& k,
-                       MapValueRef* v) {
-        return r->InsertOrLookupMapValue(m, f, k, v);
-    }
-};
-}  // namespace google::protobuf::expr
-
 namespace api::codec {
 namespace {
-
-using MapFriend = google::protobuf::expr::CelMapReflectionFriend;
 
 Form form_of(const Descriptor& d, const std::string& json_form) {
     if (json_form.empty()) return Form::kObject;
@@ -59,7 +32,7 @@ Form form_of(const Descriptor& d, const std::string& json_form) {
 
 void fill_field(FieldInfo* out, const FieldDescriptor* f) {
     const auto& traits = f->options().GetExtension(coxswain::api::field);
-    out->field = f;
+    static_cast<FieldAccess&>(*out) = FieldAccess(*f);
     out->map = f->is_map();
     out->repeated = f->is_repeated() && !out->map;
     const FieldDescriptor* value = out->map ? f->message_type()->map_value() : f;
@@ -69,6 +42,8 @@ void fill_field(FieldInfo* out, const FieldDescriptor* f) {
     out->inlined = traits.inlined();
     out->always = traits.always();
     out->pointer = traits.pointer();
+    out->patch_strategy = traits.patch_strategy();
+    out->patch_merge_key = traits.patch_merge_key();
     if (!out->inlined) out->name = traits.has_json() ? traits.json() : f->name();
     if (out->name == "-") out->name.clear();
     if (!out->name.empty()) out->key = "\"" + out->name + "\":";
@@ -87,6 +62,7 @@ std::unique_ptr<const TypeInfo> build(const Descriptor* d) {
     auto info = std::make_unique<TypeInfo>();
     const auto& traits = d->options().GetExtension(coxswain::api::message);
     info->descriptor = d;
+    info->reflection = prototype_of(*d).GetReflection();
     info->form = form_of(*d, traits.json_form());
     info->type_meta = traits.type_meta();
     if (traits.has_rest()) info->rest = d->FindFieldByName(traits.rest());
@@ -102,7 +78,7 @@ std::unique_ptr<const TypeInfo> build(const Descriptor* d) {
         if (f.inlined && f.message != nullptr) {
             for (const auto& [name, inner] : f.child().slots) {
                 Slot slot = inner;
-                slot.through.insert(slot.through.begin(), f.field);
+                slot.through.insert(slot.through.begin(), &f);
                 add_slot(info.get(), name, std::move(slot));
             }
         } else if (!f.name.empty()) {
@@ -120,6 +96,13 @@ PerType<TypeInfo> g_types;
 
 const TypeInfo& type_info(const Descriptor* d) {
     return g_types.get(d, build);
+}
+
+const TypeInfo& type_info(const Message& message) {
+    static PerType<const TypeInfo*, std::type_info> by_class;
+    return *by_class.get(&typeid(message), [&](const std::type_info*) {
+        return std::make_unique<const TypeInfo* const>(&type_info(message.GetDescriptor()));
+    });
 }
 
 const TypeInfo& FieldInfo::child() const {
@@ -161,29 +144,6 @@ std::string go_type(const FieldInfo& f) {
     }
     if (f.map) return inner == "resource.Quantity" ? "v1.ResourceList" : "map[string]" + inner;
     return f.repeated ? "[]" + inner : inner;
-}
-
-google::protobuf::MapIterator map_begin(const Message& m, const FieldDescriptor* f) {
-    // The iterator does not change the map; only its type knows no constness.
-    return MapFriend::begin(m.GetReflection(), const_cast<Message*>(&m), f);
-}
-google::protobuf::MapIterator map_end(const Message& m, const FieldDescriptor* f) {
-    return MapFriend::end(m.GetReflection(), const_cast<Message*>(&m), f);
-}
-int map_size(const Message& m, const FieldDescriptor* f) {
-    return MapFriend::size(m.GetReflection(), m, f);
-}
-bool map_find(const Message& m, const FieldDescriptor* f, const google::protobuf::MapKey& key,
-              google::protobuf::MapValueConstRef* value) {
-    return MapFriend::lookup(m.GetReflection(), m, f, key, value);
-}
-google::protobuf::MapValueRef map_value(Message* m, const FieldDescriptor* f,
-                                        const std::string& key, bool* added) {
-    google::protobuf::MapKey k;
-    k.SetStringValue(key);
-    google::protobuf::MapValueRef v;
-    *added = MapFriend::insert(m->GetReflection(), m, f, k, &v);
-    return v;
 }
 
 }  // namespace api::codec

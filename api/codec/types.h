@@ -3,24 +3,18 @@
 // needed, from the descriptor and its options; then constant for the life of the process. Any
 // thread.
 
-#include <google/protobuf/descriptor.h>
-#include <google/protobuf/map_field.h>
-#include <google/protobuf/message.h>
-
 #include <array>
 #include <atomic>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <typeinfo>
 #include <unordered_map>
 #include <vector>
 
-namespace api::codec {
+#include "api/codec/field_access.h"
 
-using google::protobuf::Descriptor;
-using google::protobuf::FieldDescriptor;
-using google::protobuf::Message;
-using google::protobuf::Reflection;
+namespace api::codec {
 
 // What a message is in JSON.
 enum class Form {
@@ -39,18 +33,20 @@ enum class Form {
 
 struct TypeInfo;
 
-struct FieldInfo {
-    const FieldDescriptor* field = nullptr;
-    std::string name;  // in JSON; empty when inlined or not in JSON
-    std::string key;   // "name": as it is written
-    FieldDescriptor::CppType cpp_type = FieldDescriptor::CPPTYPE_STRING;  // a map's: its value's
-    FieldDescriptor::Type type = FieldDescriptor::TYPE_STRING;            // the same
-    const Descriptor* message = nullptr;                                  // the same
+struct FieldInfo : FieldAccess {
     bool map = false;
     bool repeated = false;
     bool inlined = false;
     bool always = false;
     bool pointer = false;
+    FieldDescriptor::CppType cpp_type = FieldDescriptor::CPPTYPE_STRING;  // a map's: its value's
+    FieldDescriptor::Type type = FieldDescriptor::TYPE_STRING;            // the same
+    const Descriptor* message = nullptr;                                  // the same
+    std::string name;  // in JSON; empty when inlined or not in JSON
+    std::string key;   // "name": as it is written
+    // Of a strategic merge patch. Most fields have neither.
+    std::string_view patch_strategy;
+    std::string_view patch_merge_key;
     // kind and apiVersion stand in these nested objects, too (StatefulSet's claim templates).
     const char* nested_kind = nullptr;
 
@@ -63,15 +59,16 @@ struct FieldInfo {
 
 // A JSON key of an object and where its value goes.
 struct Slot {
-    std::vector<const FieldDescriptor*> through;  // inlined messages, outermost first
-    const FieldInfo* field = nullptr;             // null: kind or apiVersion
-    std::size_t index = 0;                        // in the object
+    std::vector<const FieldInfo*> through;  // inlined messages, outermost first
+    const FieldInfo* field = nullptr;       // null: kind or apiVersion
+    std::size_t index = 0;                  // in the object
 };
 
 inline constexpr std::size_t kMaxSlots = 128;
 
 struct TypeInfo {
     const Descriptor* descriptor = nullptr;
+    const Reflection* reflection = nullptr;
     Form form = Form::kObject;
     bool type_meta = false;
     std::unique_ptr<FieldInfo[]> fields;
@@ -85,16 +82,18 @@ struct TypeInfo {
 };
 
 const TypeInfo& type_info(const Descriptor* descriptor);
+// Several times faster than asking the message for its descriptor.
+const TypeInfo& type_info(const Message& message);
 
 // One T for each message type, made when it is first asked for, kept for the life of the process.
 // Any thread, no lock: two threads may make the same one, and one of them is thrown away. For
-// static storage only.
-template <class T>
+// static storage only. A type is known by its descriptor, or by another Key that is as permanent.
+template <class T, class Key = Descriptor>
 class PerType {
   public:
     // `make(descriptor)` answers a std::unique_ptr<const T>; it may ask for other types.
     template <class Make>
-    const T& get(const Descriptor* d, Make make) {
+    const T& get(const Key* d, Make make) {
         std::size_t at = std::hash<const void*>{}(d) / 16 % kPlaces;
         std::unique_ptr<const Entry> made;
         for (;; at = (at + 1) % kPlaces) {
@@ -111,7 +110,7 @@ class PerType {
 
   private:
     struct Entry {
-        const Descriptor* descriptor;
+        const Key* descriptor;
         std::unique_ptr<const T> value;
     };
     // Several times as many as there are types: there is always a free one.
@@ -130,16 +129,5 @@ std::string go_type(const FieldInfo& field);
 // Appends `"name":value` of one field to an object that is still open; nothing when the field is
 // not in the object's JSON.
 void append_json_field(std::string* out, const Message& message, const FieldInfo& field);
-
-// A map's entries without building its list form, which would hold everything twice.
-google::protobuf::MapIterator map_begin(const Message& m, const FieldDescriptor* f);
-google::protobuf::MapIterator map_end(const Message& m, const FieldDescriptor* f);
-int map_size(const Message& m, const FieldDescriptor* f);
-// False when there is no such entry.
-bool map_find(const Message& m, const FieldDescriptor* f, const google::protobuf::MapKey& key,
-              google::protobuf::MapValueConstRef* value);
-// Adds the entry, or finds the one there is.
-google::protobuf::MapValueRef map_value(Message* m, const FieldDescriptor* f,
-                                        const std::string& key, bool* added);
 
 }  // namespace api::codec

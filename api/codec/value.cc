@@ -107,7 +107,7 @@ base::Result<json::value> parse_json(std::string_view text, int max_depth) {
     return Builder(text, max_depth).all();
 }
 
-base::Result<json::value> parse_json_strictly(std::string_view json, JsonProblems* problems) {
+base::Result<json::value> parse_json_checked(std::string_view json, JsonProblems* problems) {
     Builder builder(json, kMaxJsonDepth);
     auto out = builder.all();
     if (out && problems != nullptr && builder.saw_duplicate()) find_duplicates(json, problems);

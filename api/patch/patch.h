@@ -24,7 +24,7 @@ boost::json::value merge_patch(const boost::json::value& document, const boost::
 // Kubernetes' strategic merge: lists merge by their keys, with the $patch, $retainKeys,
 // $setElementOrder/… and $deleteFromPrimitiveList/… directives. `type` is the type of `document`.
 base::Result<boost::json::value> strategic_merge_patch(boost::json::value document,
-                                                       const boost::json::value& patch,
+                                                       boost::json::value patch,
                                                        const google::protobuf::Descriptor* type);
 
 }  // namespace api

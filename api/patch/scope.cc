@@ -2,19 +2,15 @@
 
 #include <algorithm>
 
-#include "api/proto/options.pb.h"
+#include "api/codec/canonical.h"
 
 namespace api {
 namespace {
 
-bool has_patch_strategy(const codec::FieldInfo& f) {
-    return !f.field->options().GetExtension(coxswain::api::field).patch_strategy().empty();
-}
-
 // Whether a patch that names some fields of this struct leaves its other fields alone.
 bool merges_by_field(const codec::FieldInfo& f) {
     return f.message != nullptr && !f.map && !f.repeated &&
-           f.child().form == codec::Form::kObject && !has_patch_strategy(f);
+           f.child().form == codec::Form::kObject && f.patch_strategy.empty();
 }
 
 }  // namespace
@@ -22,8 +18,7 @@ bool merges_by_field(const codec::FieldInfo& f) {
 std::optional<PatchScope> PatchScope::of(const boost::json::value& patch,
                                          const codec::Message& object) {
     if (!patch.is_object()) return std::nullopt;
-    const auto& slots = codec::type_info(object.GetDescriptor()).slots;
-    const auto& reflection = *object.GetReflection();
+    const auto& slots = codec::type_info(object).slots;
     PatchScope out;
     for (const auto& member : patch.get_object()) {
         std::string_view name = member.key();
@@ -36,14 +31,13 @@ std::optional<PatchScope> PatchScope::of(const boost::json::value& patch,
         const codec::FieldInfo& f = *slot->second.field;
         if (is_list_directive && !f.repeated) return std::nullopt;
         std::optional<PatchScope> inner;
-        if (merges_by_field(f) && reflection.HasField(object, f.field))
-            inner = of(member.value(), reflection.GetMessage(object, f.field));
+        if (merges_by_field(f) && f.is_set(object)) inner = of(member.value(), f.nested(object));
         if (inner) {
             inner->field_ = &f;
             out.partial_.push_back(std::move(*inner));
         } else if (std::ranges::count(out.whole_, f.field) == 0) {
             out.whole_.push_back(f.field);
-            if (f.repeated && !is_list_directive && !has_patch_strategy(f))
+            if (f.repeated && !is_list_directive && f.patch_strategy.empty())
                 out.replaced_.push_back(f.field);
         } else {
             // A directive on the same list refers to its present elements.
@@ -69,7 +63,7 @@ void PatchScope::swap(codec::Message* object, codec::Message* part) const {
         codec::Message* const own = reflection.MutableMessage(object, field);
         inner.swap(own, reflection.MutableMessage(part, field));
         // As the JSON decoder does, so that equal objects have equal bytes.
-        if (!inner.field_->pointer && own->ByteSizeLong() == 0)
+        if (!inner.field_->pointer && codec::is_empty(*own, inner.field_->child()))
             reflection.ClearField(object, field);
     }
 }

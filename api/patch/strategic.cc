@@ -13,7 +13,6 @@
 #include "api/codec/json.h"
 #include "api/codec/types.h"
 #include "api/patch/patch.h"
-#include "api/proto/options.pb.h"
 #include "api/status.h"
 
 namespace api {
@@ -37,7 +36,7 @@ struct FieldSchema {
     Schema value;  // of the field, or of the elements
     bool merge = false;
     bool replace = false;
-    std::string merge_key;
+    std::string_view merge_key;
 };
 
 base::Error unprocessable(std::string message) {
@@ -70,11 +69,9 @@ base::Result<FieldSchema> look_up(const Schema& schema, std::string_view key) {
     const codec::FieldInfo* f = it->second.field;
     if (f == nullptr) return out;
     if (f->message != nullptr && !f->map) out.value.type = &f->child();
-    const auto& traits = f->field->options().GetExtension(coxswain::api::field);
-    const std::string& strategy = traits.patch_strategy();
-    out.merge = strategy.find("merge") != std::string::npos;
-    out.replace = strategy.find("replace") != std::string::npos;
-    out.merge_key = traits.patch_merge_key();
+    out.merge = f->patch_strategy.find("merge") != std::string::npos;
+    out.replace = f->patch_strategy.find("replace") != std::string::npos;
+    out.merge_key = f->patch_merge_key;
     return out;
 }
 
@@ -416,7 +413,7 @@ base::Result<json::array> StrategicMerger::merge_elements(json::array original,
 
 }  // namespace
 
-base::Result<json::value> strategic_merge_patch(json::value document, const json::value& patch,
+base::Result<json::value> strategic_merge_patch(json::value document, json::value patch,
                                                 const google::protobuf::Descriptor* type) {
     if (!patch.is_object())
         return bad_request(
@@ -426,8 +423,9 @@ base::Result<json::value> strategic_merge_patch(json::value document, const json
                                             : "value"));
     json::object original =
         document.is_object() ? std::move(document.get_object()) : json::object();
-    TRY(json::object merged, StrategicMerger().merge(std::move(original), patch.get_object(),
-                                                     Schema{&codec::type_info(type)}));
+    TRY(json::object merged,
+        StrategicMerger().merge(std::move(original), std::move(patch.get_object()),
+                                Schema{&codec::type_info(type)}));
     return json::value(std::move(merged));
 }
 

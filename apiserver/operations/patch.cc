@@ -17,22 +17,22 @@ namespace {
 
 base::Result<boost::json::value> patched_value(const api::Message& object,
                                                const api::TypeMeta& type, api::PatchType patch_type,
-                                               const boost::json::value& patch) {
+                                               boost::json::value patch) {
     auto before = api::to_value(object, type);
     if (patch_type == api::PatchType::kJson) return api::json_patch(before, patch);
     if (patch_type == api::PatchType::kMerge) return api::merge_patch(before, patch);
-    return api::strategic_merge_patch(std::move(before), patch, object.GetDescriptor());
+    return api::strategic_merge_patch(std::move(before), std::move(patch), object.GetDescriptor());
 }
 
 // Only `scope` goes through JSON. If the patch is wrong, the result is false, and `object` has lost
 // only the lists that the patch replaces.
 bool patch_within(api::Message* object, const api::PatchScope& scope, api::PatchType patch_type,
-                  const boost::json::value& patch, api::JsonProblems* problems) {
+                  boost::json::value patch, api::JsonProblems* problems) {
     const std::unique_ptr<api::Message> before(object->New());
     const std::unique_ptr<api::Message> after(object->New());
     scope.clear_replaced(object);
     scope.swap(object, before.get());
-    const auto patched = patched_value(*before, {}, patch_type, patch);
+    const auto patched = patched_value(*before, {}, patch_type, std::move(patch));
     const bool right = patched && api::from_value(*patched, after.get(), nullptr, problems);
     scope.swap(object, (right ? after : before).get());
     return right;
@@ -71,9 +71,9 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(const api::Message& curr
                                                         api::PatchType patch_type,
                                                         std::string_view body,
                                                         api::JsonProblems* problems) {
-    auto parsed = api::parse_json_strictly(body, problems);
+    auto parsed = api::parse_json_checked(body, problems);
     if (!parsed) return api::bad_request("error decoding patch: " + parsed.error().message);
-    const auto& patch = *parsed;
+    auto& patch = *parsed;
     if (problems != nullptr && patch_type == api::PatchType::kJson)
         for (auto& problem : *problems)
             problem.insert(0, "json patch ");
@@ -86,9 +86,12 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(const api::Message& curr
         api::mutable_meta(out.get())->clear_managedfields();
     const auto scope =
         patch_type == api::PatchType::kJson ? std::nullopt : api::PatchScope::of(patch, current);
-    if (scope && patch_within(out.get(), *scope, patch_type, patch, problems)) return out;
-    // Refusals show the whole object.
-    TRY(const auto patched, patched_value(*out, type, patch_type, patch));
+    if (scope) {
+        if (patch_within(out.get(), *scope, patch_type, std::move(patch), problems)) return out;
+        // Refusals show the whole object.
+        TRY(patch, api::parse_json(body));
+    }
+    TRY(const auto patched, patched_value(*out, type, patch_type, std::move(patch)));
     api::TypeMeta got;
     auto decoded = api::from_value(patched, out.get(), &got, problems);
     if (!decoded) return no_object(patched, decoded.error().message);

@@ -6,7 +6,6 @@
 
 #include "api/codec/equal.h"
 #include "api/codec/json.h"
-#include "api/util.h"
 #include "schema/apply/element.h"
 #include "schema/apply/message_layout.h"
 #include "schema/apply/message_types.h"
@@ -61,34 +60,28 @@ Difference Comparison::run(const Message& before, const Message& after, const Me
 
 void Comparison::member(const Message& before, const Message& after, const Member& m) {
     const codec::FieldInfo& f = *m.field;
+    if (codec::is_equal(before, after, f)) return;
     if (m.kind != Member::Kind::kObject) {
-        if (codec::is_equal(before, after, f)) return;
         if (m.kind != Member::Kind::kList || !list(before, after, m)) as_json(before, after, m);
         return;
     }
-    const auto& r = *before.GetReflection();
-    const bool in_both =
-        f.pointer ? r.HasField(before, f.field) && r.HasField(after, f.field) : f.always;
+    const bool in_both = f.pointer ? f.is_set(before) && f.is_set(after) : f.always;
     if (!in_both) return as_json(before, after, m);
-    if (api::same(r.GetMessage(before, f.field), r.GetMessage(after, f.field))) return;
     const Part part =
         part_ == Part::kObject && f.name == "metadata" ? Part::kMetadata : Part::kOther;
-    add(field_element(f.name), Comparison(part).run(r.GetMessage(before, f.field),
-                                                    r.GetMessage(after, f.field), *m.inner));
+    add(field_element(f.name), Comparison(part).run(f.nested(before), f.nested(after), *m.inner));
 }
 
 bool Comparison::list(const Message& before, const Message& after, const Member& m) {
     // To find duplicates among more would take too long.
     constexpr int kMost = 32;
-    const auto& r = *before.GetReflection();
-    const int size = r.FieldSize(before, m.field->field);
-    if (m.inner == nullptr || m.keys.empty() || size > kMost ||
-        size != r.FieldSize(after, m.field->field))
-        return false;
+    const codec::FieldInfo& f = *m.field;
+    const int size = f.size(before);
+    if (m.inner == nullptr || m.keys.empty() || size > kMost || size != f.size(after)) return false;
     std::vector<std::string> keys;
     for (int i = 0; i < size; ++i) {
-        keys.push_back(key_of(r.GetRepeatedMessage(before, m.field->field, i), m));
-        if (keys.back() != key_of(r.GetRepeatedMessage(after, m.field->field, i), m) ||
+        keys.push_back(key_of(f.messages(before)[i], m));
+        if (keys.back() != key_of(f.messages(after)[i], m) ||
             std::find(keys.begin(), keys.end() - 1, keys.back()) != keys.end() - 1)
             return false;
     }
@@ -96,9 +89,8 @@ bool Comparison::list(const Message& before, const Message& after, const Member&
     std::vector<FieldSet::Node> modified;
     std::vector<FieldSet::Node> removed;
     for (int i = 0; i < size; ++i) {
-        Difference item =
-            Comparison().run(r.GetRepeatedMessage(before, m.field->field, i),
-                             r.GetRepeatedMessage(after, m.field->field, i), *m.inner);
+        if (codec::is_equal(f.messages(before)[i], f.messages(after)[i])) continue;
+        Difference item = Comparison().run(f.messages(before)[i], f.messages(after)[i], *m.inner);
         const PathElement key{PathElement::Kind::kKey,
                               std::move(keys[static_cast<std::size_t>(i)])};
         added.push_back({key, false, std::move(item.added)});
@@ -112,7 +104,7 @@ bool Comparison::list(const Message& before, const Message& after, const Member&
 }
 
 void Comparison::as_json(const Message& before, const Message& after, const Member& m) {
-    if (m.kind == Member::Kind::kWhole && m.is_set(before) && m.is_set(after)) {
+    if (m.kind == Member::Kind::kWhole && m.field->is_set(before) && m.field->is_set(after)) {
         modified_.push_back({field_element(m.field->name), true, {}});
         return;
     }

@@ -26,7 +26,7 @@ struct Member {
         std::string otherwise;
     };
 
-    std::vector<const codec::FieldDescriptor*> through;  // inlined messages, outermost first
+    std::vector<const codec::FieldInfo*> through;  // inlined messages, outermost first
     const codec::FieldInfo* field = nullptr;
     std::string opening;  // `"f:name":{`
     const Type* type = nullptr;
@@ -41,15 +41,8 @@ struct Member {
     const codec::Message& holder(const codec::Message& object) const {
         const codec::Message* out = &object;
         for (const auto* f : through)
-            out = &out->GetReflection()->GetMessage(*out, f);
+            out = &f->nested(*out);
         return *out;
-    }
-    // Whether `holder` has anything for it.
-    bool is_set(const codec::Message& holder) const {
-        if (field->map) return codec::map_size(holder, field->field) > 0;
-        const auto& r = *holder.GetReflection();
-        return field->repeated ? r.FieldSize(holder, field->field) > 0
-                               : r.HasField(holder, field->field);
     }
 };
 

@@ -128,7 +128,7 @@ void MessageTypes::fill(MessageType* out, const TypeInfo& info) {
     for (const FieldInfo& f : info) {
         if (f.inlined && f.message != nullptr) {
             for (Member member : add(f.message).members) {
-                member.through.insert(member.through.begin(), f.field);
+                member.through.insert(member.through.begin(), &f);
                 out->members.push_back(std::move(member));
             }
         } else if (!f.key.empty()) {
@@ -234,7 +234,7 @@ std::string key_of(const Message& element, const Member& list) {
     for (const auto& key : list.keys) {
         const Message* holder = &element;
         for (const auto* f : key.slot->through)
-            holder = &holder->GetReflection()->GetMessage(*holder, f);
+            holder = &f->nested(*holder);
         const std::size_t before = out.size();
         codec::append_json_field(&out, *holder, *key.slot->field);
         if (out.size() > before || key.otherwise.empty()) continue;

@@ -13,10 +13,14 @@
 namespace api::apply {
 
 using codec::FieldInfo;
-using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 
 namespace {
+
+// Of what is no pointer: whether it says anything.
+bool has_value(const Message& holder, const FieldInfo& f) {
+    return f.is_set(holder) && !codec::is_zero_field(holder, f);
+}
 
 // Each function answers whether there is something to own, and writes what stands below it.
 // `fresh`: nothing was there before; else what an empty object shows was.
@@ -29,7 +33,6 @@ class Writer {
   private:
     bool value(const Message& holder, const Member& m, bool fresh);
     bool whole(const Message& holder, const Member& m, bool fresh) const;
-    bool single(const Message& holder, const FieldInfo& f) const;
     bool nested(const Message& holder, const Member& m, bool fresh);
     void list(const Message& holder, const Member& m);
     void map(const Message& holder, const Member& m);
@@ -72,7 +75,7 @@ bool Writer::object(const Message& object, const MessageType& type, bool fresh) 
         if (part == Part::kObject && name == left_out_) continue;
         part_ = part == Part::kObject && name == "metadata" ? Part::kMetadata : Part::kOther;
         const Message& holder = m.holder(object);
-        if (!m.is_set(holder) && !(fresh && m.field->always)) continue;
+        if (!m.field->is_set(holder) && !(fresh && m.field->always)) continue;
         const std::size_t at = out_.size();
         open(m);
         if (value(holder, m, fresh))
@@ -87,7 +90,7 @@ bool Writer::value(const Message& holder, const Member& m, bool fresh) {
     const FieldInfo& f = *m.field;
     if (m.kind == Member::Kind::kWhole) return whole(holder, m, fresh);
     if (m.kind == Member::Kind::kObject) return nested(holder, m, fresh);
-    if (!m.is_set(holder)) return fresh && f.always;
+    if (!m.field->is_set(holder)) return fresh && f.always;
     const auto write = [&] { f.map ? map(holder, m) : list(holder, m); };
     if (fresh || !f.always)
         with_self(write);
@@ -99,37 +102,14 @@ bool Writer::value(const Message& holder, const Member& m, bool fresh) {
 bool Writer::whole(const Message& holder, const Member& m, bool fresh) const {
     const FieldInfo& f = *m.field;
     if (fresh && f.always) return true;
-    return f.map || f.repeated || f.pointer ? m.is_set(holder) : single(holder, f);
-}
-
-// Of what is no pointer: whether it says anything.
-bool Writer::single(const Message& holder, const FieldInfo& f) const {
-    const auto& r = *holder.GetReflection();
-    std::string scratch;
-    switch (f.cpp_type) {
-        case FieldDescriptor::CPPTYPE_MESSAGE:
-            return r.HasField(holder, f.field) &&
-                   !codec::is_zero_value(r.GetMessage(holder, f.field), f.child());
-        case FieldDescriptor::CPPTYPE_STRING:
-            return !r.GetStringReference(holder, f.field, &scratch).empty();
-        case FieldDescriptor::CPPTYPE_BOOL:
-            return r.GetBool(holder, f.field);
-        case FieldDescriptor::CPPTYPE_INT32:
-            return r.GetInt32(holder, f.field) != 0;
-        case FieldDescriptor::CPPTYPE_INT64:
-            return r.GetInt64(holder, f.field) != 0;
-        default:
-            return r.GetDouble(holder, f.field) != 0;
-    }
+    return f.map || f.repeated || f.pointer ? m.field->is_set(holder) : has_value(holder, f);
 }
 
 bool Writer::nested(const Message& holder, const Member& m, bool fresh) {
     const FieldInfo& f = *m.field;
-    const auto& r = *holder.GetReflection();
-    const bool has = r.HasField(holder, f.field);
-    if (f.pointer && !has) return fresh && f.always;
-    if (!f.pointer && !f.always && !single(holder, f)) return false;
-    const Message& sub = r.GetMessage(holder, f.field);
+    if (f.pointer && !f.is_set(holder)) return fresh && f.always;
+    if (!f.pointer && !f.always && !has_value(holder, f)) return false;
+    const Message& sub = f.nested(holder);
     if (f.always && !fresh) {
         // It was there: as an empty object, or as null.
         const bool any = object(sub, *m.inner, f.pointer);
@@ -149,19 +129,18 @@ void Writer::element(char letter, std::string_view text, const Message* element_
 
 void Writer::list(const Message& holder, const Member& m) {
     const FieldInfo& f = *m.field;
-    const auto& r = *holder.GetReflection();
     struct Entry {
         PathElement element;
         const Message* object;
     };
     std::vector<Entry> entries;
-    for (int i = 0, n = r.FieldSize(holder, f.field); i < n; ++i) {
+    for (int i = 0, n = f.size(holder); i < n; ++i) {
         if (f.message != nullptr) {
-            const Message& item = r.GetRepeatedMessage(holder, f.field, i);
+            const Message& item = f.messages(holder)[i];
             entries.push_back({{PathElement::Kind::kKey, key_of(item, m)}, &item});
         } else {
             std::string json;
-            codec::append_json_string(&json, r.GetRepeatedString(holder, f.field, i));
+            codec::append_json_string(&json, f.reflection->GetRepeatedString(holder, f.field, i));
             entries.push_back(
                 {{PathElement::Kind::kValue, element_text(std::move(json))}, nullptr});
         }
@@ -180,20 +159,8 @@ void Writer::list(const Message& holder, const Member& m) {
 }
 
 void Writer::map(const Message& holder, const Member& m) {
-    const FieldInfo& f = *m.field;
-    struct Entry {
-        std::string key;
-        const Message* object;
-    };
-    std::vector<Entry> entries;
-    const auto end = codec::map_end(holder, f.field);
-    for (auto it = codec::map_begin(holder, f.field); it != end; ++it)
-        entries.push_back({it.GetKey().GetStringValue(),
-                           f.message == nullptr ? nullptr : &it.GetValueRef().GetMessageValue()});
-    std::sort(entries.begin(), entries.end(),
-              [](const Entry& a, const Entry& b) { return a.key < b.key; });
-    for (const Entry& entry : entries)
-        element('f', entry.key, entry.object, m);
+    for (const codec::MapEntry& entry : m.field->entries(holder))
+        element('f', entry.key, entry.message, m);
 }
 
 }  // namespace
