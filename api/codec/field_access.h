@@ -103,9 +103,10 @@ class FieldAccess {
 
     template <class T>
     static T load(const Message& m, std::uint32_t offset) {
+        const char* const at = reinterpret_cast<const char*>(&m) + offset;
         T out;
         // NOLINTNEXTLINE(bugprone-sizeof-expression): T may be a pointer
-        std::memcpy(&out, reinterpret_cast<const char*>(&m) + offset, sizeof(T));
+        std::memcpy(static_cast<void*>(&out), at, sizeof(T));
         return out;
     }
     template <class T>

@@ -2,7 +2,7 @@
 
 #include "kvstore/mvcc/recent_reads.h"
 
-#include "mvcc_fixture.h"
+#include "test/kvstore/mvcc_fixture.h"
 
 namespace kvstore {
 namespace {
