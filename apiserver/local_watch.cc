@@ -139,9 +139,10 @@ class LocalWatch final : public api::WatchStream {
 
 api::ObjectPtr decode_filtered(const Cached& object, const api::FieldFilter* filter) {
     if (filter == nullptr) return object.object();
+    if (!object.is_protobuf()) return filter->filter_decoded(*object.object());
     std::string buffer;
     const auto bytes = filter->filter_object(object.wire(&buffer));
-    if (!object.is_protobuf() || !bytes) return filter->filter_decoded(*object.object());
+    if (!bytes) return filter->filter_decoded(*object.object());
     std::unique_ptr<api::Message> out(object.resource().prototype().New());
     api::decode_own_bytes(*bytes, out.get());
     api::mutable_meta(out.get())->set_resourceversion(std::to_string(object.revision()));

@@ -139,19 +139,19 @@ struct JwsKey::Impl {
     std::string id;
     // Setting up a signature takes half as long as signing, so each one copies this.
     mutable Digest signer{nullptr, EVP_MD_CTX_free};
-    mutable std::once_flag signer_made;
+    mutable std::mutex signer_mutex;
 
-    // Null if OpenSSL fails.
+    // Null if OpenSSL fails. The next call tries again.
     Digest new_signer() const {
-        std::call_once(signer_made, [this] {
-            signer.reset(EVP_MD_CTX_new());
-            EVP_PKEY_CTX* key = nullptr;
-            if (EVP_DigestSignInit(signer.get(), &key, method.digest, nullptr, private_key.get()) !=
-                    1 ||
-                !padding(key))
-                signer.reset();
-        });
         Digest out(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+        const std::lock_guard lock(signer_mutex);
+        if (!signer) {
+            Digest made(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+            EVP_PKEY_CTX* key = nullptr;
+            const int status =
+                EVP_DigestSignInit(made.get(), &key, method.digest, nullptr, private_key.get());
+            if (status == 1 && padding(key)) signer = std::move(made);
+        }
         if (!signer || EVP_MD_CTX_copy_ex(out.get(), signer.get()) != 1) return {nullptr, nullptr};
         // Without this flag, EVP_DigestSign() copies the context again.
         EVP_MD_CTX_set_flags(out.get(), EVP_MD_CTX_FLAG_FINALISE);

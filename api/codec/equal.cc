@@ -35,9 +35,13 @@ bool equal_single(const Message& a, const Message& b, const FieldInfo& f) {
     }
 }
 
-bool equal_number(const Message& a, const Message& b, const FieldInfo& f, int i) {
+bool equal_element(const Message& a, const Message& b, const FieldInfo& f, int i) {
     const auto& r = *f.reflection;
     switch (f.cpp_type) {
+        case FieldDescriptor::CPPTYPE_MESSAGE:
+            return equal_messages(f.messages(a)[i], f.messages(b)[i], f.child());
+        case FieldDescriptor::CPPTYPE_STRING:
+            return f.texts(a)[i] == f.texts(b)[i];
         case FieldDescriptor::CPPTYPE_BOOL:
             return r.GetRepeatedBool(a, f.field, i) == r.GetRepeatedBool(b, f.field, i);
         case FieldDescriptor::CPPTYPE_INT32:
@@ -54,13 +58,8 @@ bool equal_number(const Message& a, const Message& b, const FieldInfo& f, int i)
 bool equal_lists(const Message& a, const Message& b, const FieldInfo& f) {
     const int size = f.size(a);
     if (size != f.size(b)) return false;
-    for (int i = 0; i < size; ++i) {
-        const bool equal =
-            f.message != nullptr ? equal_messages(f.messages(a)[i], f.messages(b)[i], f.child())
-            : f.cpp_type == FieldDescriptor::CPPTYPE_STRING ? f.texts(a)[i] == f.texts(b)[i]
-                                                            : equal_number(a, b, f, i);
-        if (!equal) return false;
-    }
+    for (int i = 0; i < size; ++i)
+        if (!equal_element(a, b, f, i)) return false;
     return true;
 }
 

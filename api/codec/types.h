@@ -82,7 +82,7 @@ struct TypeInfo {
 };
 
 const TypeInfo& type_info(const Descriptor* descriptor);
-// Several times faster than asking the message for its descriptor.
+// Avoids GetDescriptor(), which goes through call_once each time.
 const TypeInfo& type_info(const Message& message);
 
 // One T for each message type, made when it is first asked for, kept for the life of the process.
