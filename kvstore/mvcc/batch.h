@@ -27,12 +27,11 @@ class Database::Batch {
 
     void set(std::string_view key, std::optional<std::string_view> value) {
         if (value) value = keep(*value);
-        if (const auto it = index_.find(key); it != index_.end()) {
+        key = keep(key);
+        if (const auto [it, is_new] = index_.try_emplace(key, entries_.size()); !is_new) {
             entries_[it->second].value = value;
             return;
         }
-        key = keep(key);
-        index_.emplace(key, entries_.size());
         if (sorted_ != nullptr) sorted_->emplace(key, entries_.size());
         entries_.push_back({key, value});
     }
