@@ -12,8 +12,6 @@
 namespace {
 
 constexpr base::Millis kDeadline{120'000};
-// Upstream's server takes no more at once.
-constexpr int kStreamsOfConnection = 100;
 
 struct Options {
     net::ClientOptions client;
@@ -25,6 +23,7 @@ struct Options {
     std::int64_t requests = 1000;
     int in_flight = 50;
     int watchers = 0;
+    int streams_per_connection = 100;  // the most that upstream's server allows
 };
 
 [[noreturn]] void give_up(const std::string& why) {
@@ -54,7 +53,7 @@ class Load {
     }
 
     net::HttpClient* next_client() {
-        if (streams_++ % kStreamsOfConnection == 0)
+        if (streams_++ % options_.streams_per_connection == 0)
             clients_.push_back(std::make_unique<net::HttpClient>(loop_, options_.client));
         return clients_.back().get();
     }
@@ -166,6 +165,8 @@ int main(int argc, char** argv) {
     app.add_option("--body", o.body);
     app.add_option("--requests", o.requests)->check(CLI::PositiveNumber);
     app.add_option("--in-flight", o.in_flight)->check(CLI::PositiveNumber);
+    app.add_option("--streams-per-connection", o.streams_per_connection)
+        ->check(CLI::PositiveNumber);
     app.add_option("--watch", o.watch, "a path that has an event for each request");
     app.add_option("--watchers", o.watchers)->needs("--watch");
     CLI11_PARSE(app, argc, argv);

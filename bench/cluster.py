@@ -75,7 +75,7 @@ def parse_options() -> argparse.Namespace:
         ("--churn", 60, "seconds of the churn phase"),
         ("--churn-rate", 50, "pods created, and pods deleted, each second"),
         ("--failover", 75, "seconds of churn after the leader is killed"),
-        ("--reads", 10, "approximate seconds of reads in the workers scenario"),
+        ("--reads", 30, "approximate seconds of reads in the workers scenario"),
         ("--concurrency", 200, "nodes that join or relist at a time"),
         ("--limit", 1800, "seconds after which a phase fails"),
     ):

@@ -15,6 +15,7 @@ from cluster_planes import Api, Coxswain, Failure, Meter, Upstream, Usage, run, 
 
 SAMPLE_PERIOD_S = 1
 READERS = 8
+READS_IN_FLIGHT = 32
 READ_ROUNDS = 7
 
 
@@ -181,19 +182,16 @@ class Run:
     def phase_reads(self) -> Json:
         """Compares many connections with one, which uses one worker. Short alternating rounds cancel out drift."""
 
-        def reads_per_second(each: int, readers: int) -> float:
+        def reads_per_second(requests: int, connections: int) -> float:
             pair, port = self.access.admin_pair, urllib.parse.urlsplit(self.access.url).port
-            flags = [f"--port={port}", f"--cert={pair}.crt", f"--key={pair}.key"]
-            flags += [f"--in-flight={4 * READERS // readers}", f"--requests={each * READERS // readers}"]
-            began = time.monotonic()
-            with concurrent.futures.ThreadPoolExecutor(readers) as pool:
-                list(pool.map(lambda _: run(self.options.api_load, *flags, f"--path={scan_path()}"), range(readers)))
-            return READERS * each / (time.monotonic() - began)
+            flags = [f"--port={port}", f"--cert={pair}.crt", f"--key={pair}.key", f"--path={scan_path()}"]
+            flags += [f"--in-flight={READS_IN_FLIGHT}", f"--streams-per-connection={READS_IN_FLIGHT // connections}"]
+            return float(run(self.options.api_load, *flags, f"--requests={requests}"))
 
-        each, round_s = 4, self.options.reads / READ_ROUNDS
-        while (seconds := READERS * each / reads_per_second(each, READERS)) < round_s / 2:
-            each = round(each * min(10, round_s / seconds))
-        rounds = [(reads_per_second(each, READERS), reads_per_second(each, 1)) for _ in range(READ_ROUNDS)]
+        count, round_s = READS_IN_FLIGHT, self.options.reads / READ_ROUNDS
+        while (seconds := count / reads_per_second(count, READERS)) < round_s / 2:
+            count = round(count * min(10, round_s / seconds))
+        rounds = [(reads_per_second(count, READERS), reads_per_second(count, 1)) for _ in range(READ_ROUNDS)]
         return {
             "reads_per_s": statistics.median(many for many, _ in rounds),
             "gain_over_one_connection": statistics.median(many / one for many, one in rounds),

@@ -7,6 +7,7 @@
 #include <ctime>
 
 #include "base/file.h"
+#include "net/next_worker.h"
 #include "net/server_impl.h"
 
 namespace net {
@@ -232,7 +233,7 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     base::Timer accept_timer{loop};
     std::shared_ptr<TlsContext> tls;
     std::vector<std::shared_ptr<Impl>> workers;
-    std::size_t next_worker = 0;
+    std::size_t last_worker = 0;
     int burst_credit = kBacklog;  // connections
     base::SteadyTime reloaded{};
     base::SteadyTime warn_at{};
@@ -329,14 +330,9 @@ void Server::Impl::accept_waiting() {
 
 void Server::Impl::assign(tcp::socket socket) {
     std::size_t open = connection_count;
-    std::shared_ptr<Impl> least;
-    // Workers with equally few connections take turns.
-    ++next_worker;
-    for (std::size_t i = 0; i < workers.size(); ++i) {
-        const auto& worker = workers[(next_worker + i) % workers.size()];
-        open += worker->connection_count;
-        if (!least || worker->connection_count < least->connection_count) least = worker;
-    }
+    std::vector<std::size_t> counts;
+    for (const auto& worker : workers)
+        open += counts.emplace_back(worker->connection_count);
     if (open >= options.max_connections) {
         if (const auto now = steady_clock::now(); now >= warn_at) {
             warn_at = now + std::chrono::seconds(10);
@@ -349,7 +345,7 @@ void Server::Impl::assign(tcp::socket socket) {
         return;  // closes it
     }
     const bool crowded = open >= options.max_connections - options.max_connections / 20;
-    if (!least) {
+    if (workers.empty()) {
         ++connection_count;
         return take(std::move(socket), crowded);
     }
@@ -357,14 +353,16 @@ void Server::Impl::assign(tcp::socket socket) {
     const auto protocol = acceptor.local_endpoint(ec).protocol();
     const int fd = socket.release(ec);
     if (ec) return;
-    ++least->connection_count;
-    least->loop.post([least, protocol, fd, crowded] {
+    last_worker = next_worker(counts, last_worker);
+    const auto worker = workers[last_worker];
+    ++worker->connection_count;
+    worker->loop.post([worker, protocol, fd, crowded] {
         boost::system::error_code failed;
-        tcp::socket adopted(least->loop.context());
-        if (!least->draining) adopted.assign(protocol, fd, failed);
-        if (adopted.is_open()) return least->take(std::move(adopted), crowded);
+        tcp::socket adopted(worker->loop.context());
+        if (!worker->draining) adopted.assign(protocol, fd, failed);
+        if (adopted.is_open()) return worker->take(std::move(adopted), crowded);
         ::close(fd);
-        --least->connection_count;
+        --worker->connection_count;
     });
 }
 

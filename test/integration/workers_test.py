@@ -19,7 +19,7 @@ os.environ["COXSWAIN_API_WORKERS"] = str(WORKERS)
 cluster = Cluster("--members", "1", "--hollow-nodes", "2")
 member = cluster.status()["members"][0]
 first = Api("first", urllib.parse.urlsplit(member["api"]).port, cluster.status())
-# Each new connection goes to the worker that has the fewest.
+# New connections go to the workers in turn.
 apis = [first.new_connection() for _ in range(2 * WORKERS)]
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
 
