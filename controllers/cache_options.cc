@@ -13,7 +13,7 @@ constexpr std::string_view kSerializedWhenIdle[] = {
     "configmaps", "deployments", "endpoints", "endpointslices",  "jobs",
     "pods",       "replicasets", "secrets",   "serviceaccounts", "services"};
 
-// The status stays whole, because patches replace its lists.
+// The conditions stay whole, because patches replace that list.
 std::vector<std::string> unread_pod_fields() {
     std::vector<std::string> out;
     for (const char* field : {"ephemeralContainers", "dnsPolicy", "dnsConfig", "serviceAccount",
@@ -29,6 +29,10 @@ std::vector<std::string> unread_pod_fields() {
               "volumeDevices", "livenessProbe", "readinessProbe", "startupProbe", "lifecycle",
               "terminationMessagePath", "terminationMessagePolicy", "imagePullPolicy",
               "securityContext"})
+            out.push_back(list + field);
+    for (const std::string list : {"status.containerStatuses.", "status.initContainerStatuses."})
+        for (const char* field :
+             {"lastState", "image", "imageID", "containerID", "volumeMounts", "user"})
             out.push_back(list + field);
     return out;
 }

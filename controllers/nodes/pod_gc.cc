@@ -122,12 +122,15 @@ class PodGc final : public api::Controller {
     base::Task<void> mark_failed(const Pod& pod, const char* why) {
         if (api::is_terminal(pod)) co_return base::Status();
         auto next = api::copy(pod);
-        next->mutable_status()->set_phase("Failed");
-        next->mutable_status()->set_observedgeneration(pod.metadata().generation());
         if (why != nullptr)
             set_disruption_target(next.get(), "DeletionByPodGC", why, api::wall_now());
+        // The cached status is partial, so the patch has only what changes.
+        api::core::PodStatus status;
+        status.set_phase("Failed");
+        status.set_observedgeneration(pod.metadata().generation());
+        *status.mutable_conditions() = next->status().conditions();
         boost::json::object patch;
-        patch["status"] = api::to_value(next->status());
+        patch["status"] = api::to_value(status);
         co_return co_await patch_if_unchanged(client_, pods_.resource(), pod, std::move(patch),
                                               std::string("status"));
     }

@@ -4,6 +4,7 @@
 #include "controllers/cache_options.h"
 
 #include "controllers/nodes/node_lifecycle.h"
+#include "controllers/nodes/pod_gc.h"
 #include "test/controllers/fixture.h"
 
 namespace {
@@ -51,6 +52,25 @@ TEST_F(CacheOptionsTest, MarkingALostNodeAndItsPodsKeepsTheFieldsThatAreNotCache
         EXPECT_EQ(informers_->of<Node>().get_as<Node>("n1")->status().images_size(), 0);
         EXPECT_EQ(server_->find<Node>("n1")->status().images_size(), 1);
         EXPECT_EQ(server_->find<Pod>("default/p")->spec().containers(0).args_size(), 1);
+        co_await stop();
+    });
+}
+
+TEST_F(CacheOptionsTest, FailingTheOrphanedPodOfADeletedNodeKeepsItsContainerStatuses) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        auto pod = test::pod("p", "deleted");
+        pod->mutable_metadata()->add_finalizers("example.com/hold");
+        auto* container = pod->mutable_status()->add_containerstatuses();
+        container->set_name("c");
+        container->set_containerid("containerd://kept");
+        set_ready(*pod);
+        co_await start(controllers::make_pod_gc(loop_, client_, *informers_, base::Millis(10)));
+        const auto stored = [this] { return server_->find<Pod>("default/p")->status(); };
+        EXPECT_TRUE(co_await test::eventually([&] { return stored().phase() == "Failed"; }));
+        const auto cached = informers_->of<Pod>().get_as<Pod>("default/p");
+        EXPECT_EQ(cached->status().containerstatuses(0).containerid(), "");
+        EXPECT_EQ(stored().containerstatuses(0).containerid(), "containerd://kept");
+        EXPECT_EQ(stored().conditions_size(), 2);  // Ready and DisruptionTarget
         co_await stop();
     });
 }
