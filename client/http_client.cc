@@ -5,6 +5,7 @@
 
 #include <charconv>
 
+#include "api/arena.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/codec/server_json.h"
@@ -84,16 +85,9 @@ std::string encode(const ResourceInfo& r, const Message& object) {
                                         : to_json(object, type_of(r));
 }
 
-base::Result<std::unique_ptr<Message>> read_object(std::string_view body,
-                                                   std::string_view message_name,
-                                                   const FieldFilter* filter = nullptr,
-                                                   bool is_list = false) {
-    std::unique_ptr<Message> out(new_message(message_name));
-    CHECK(out != nullptr, "{} is no message", message_name);
-    if (!has_protobuf(message_name)) {
-        TRY_VOID(from_server_json(body, out.get()));
-        return out;
-    }
+base::Status read_into(Message* out, std::string_view body, std::string_view message_name,
+                       const FieldFilter* filter, bool is_list) {
+    if (!has_protobuf(message_name)) return from_server_json(body, out);
     TRY(Envelope envelope, decode_envelope(body));
     // What the filter cannot read is decoded whole, or rejected below.
     const auto filtered = filter == nullptr ? base::Result<std::string>(std::string())
@@ -108,6 +102,16 @@ base::Result<std::unique_ptr<Message>> read_object(std::string_view body,
     if (!out->ParseFromCodedStream(&in) || !in.ConsumedEntireMessage())
         return base::internal_error("cannot decode the API server's response as " +
                                     std::string(message_name));
+    return {};
+}
+
+base::Result<std::unique_ptr<Message>> read_object(std::string_view body,
+                                                   std::string_view message_name,
+                                                   const FieldFilter* filter = nullptr,
+                                                   bool is_list = false) {
+    std::unique_ptr<Message> out(new_message(message_name));
+    CHECK(out != nullptr, "{} is no message", message_name);
+    TRY_VOID(read_into(out.get(), body, message_name, filter, is_list));
     return out;
 }
 
@@ -181,7 +185,12 @@ class HttpWatch final : public WatchStream {
     base::Result<WatchEvent> read(const RawEvent& event) const {
         if (event.type == "ERROR") return error_of(500, event.object);
         WatchEvent out;
-        TRY(auto object, read_object(event.object, resource_.message_name, filter_.get()));
+        // Pods change most often, and no cache keeps many of them decoded.
+        std::shared_ptr<Message> object =
+            resource_.plural == "pods" ? new_in_arena(resource_.prototype(), event.object.size())
+                                       : std::shared_ptr<Message>(resource_.prototype().New());
+        TRY_VOID(
+            read_into(object.get(), event.object, resource_.message_name, filter_.get(), false));
         out.filtered = filter_ != nullptr && resource_.has_own_message();
         if (event.type == "ADDED") {
             out.type = EventType::kAdded;

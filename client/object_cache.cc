@@ -1,5 +1,6 @@
 #include "client/object_cache.h"
 
+#include "api/arena.h"
 #include "client/field_filter.h"
 
 namespace api {
@@ -12,7 +13,7 @@ ObjectPtr ObjectCache::put(std::string key, ObjectPtr object) {
     entry.key = it->first;
     entry.epoch = epoch_;
     entry.object = std::move(object);
-    std::string().swap(entry.packed);
+    entry.packed.reset();
     for (auto& [name, one] : indexes_)
         reindex(&one, &entry, before.get(), entry.object.get());
     use(&entry);
@@ -62,8 +63,10 @@ std::vector<std::string> ObjectCache::keys_not_put() const {
 
 ObjectPtr ObjectCache::peek(const Entry& entry) const {
     if (entry.object != nullptr) return entry.object;
-    std::unique_ptr<Message> object(prototype_->New());
-    decode_own_bytes(entry.packed, object.get());
+    CHECK(entry.packed.has_value());
+    const auto object = new_in_arena(*prototype_, entry.packed->size());
+    std::string buffer;
+    decode_own_bytes(entry.packed->unpack(&buffer), object.get());
     return object;
 }
 
@@ -79,7 +82,7 @@ ObjectPtr ObjectCache::use(Entry* entry) const {
 
 void ObjectCache::pack_oldest() const {
     Entry& entry = decoded_.front();
-    if (entry.packed.empty()) entry.packed = entry.object->SerializePartialAsString();
+    if (!entry.packed) entry.packed = packer_.pack(entry.object->SerializePartialAsString());
     entry.object.reset();
     decoded_.pop_front();
 }

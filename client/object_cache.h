@@ -1,8 +1,8 @@
 #pragma once
 // ObjectCache: an informer's objects by key, and their indexes. With a limit on decoded objects,
-// those that are not in use are kept serialized, which takes about a fifth of the memory, and are
-// decoded again when they are read. Readers therefore hold an ObjectPtr, never just a reference,
-// and do not compare pointers. Owned by an Informer and used on its loop.
+// those that are not in use are kept serialized and compressed, and are decoded again when they are
+// read. Readers therefore hold an ObjectPtr, never just a reference, and do not compare pointers.
+// Owned by an Informer and used on its loop.
 
 #include <absl/container/btree_set.h>
 
@@ -10,12 +10,14 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
 
 #include "api/object.h"
+#include "api/packed_bytes.h"
 
 namespace api {
 
@@ -61,7 +63,7 @@ class ObjectCache {
     struct Entry : boost::intrusive::list_base_hook<> {
         std::string_view key;
         ObjectPtr object;
-        std::string packed;
+        std::optional<PackedBytes> packed;
         std::uint32_t epoch = 0;
         bool used = false;
     };
@@ -83,6 +85,7 @@ class ObjectCache {
 
     const std::size_t max_decoded_;
     std::unique_ptr<Message> prototype_;
+    mutable Packer packer_;
     mutable std::map<std::string, Entry, std::less<>> entries_;
     mutable boost::intrusive::list<Entry> decoded_;  // the least recently used first
     std::map<std::string, Index, std::less<>> indexes_;

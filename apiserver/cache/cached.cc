@@ -5,6 +5,7 @@
 #include <atomic>
 #include <mutex>
 
+#include "api/arena.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/codec/wire.h"
@@ -75,16 +76,10 @@ std::string digest_of(const api::ResourceInfo& resource, std::string_view messag
     return out;
 }
 
-// A decoded object is never changed, so its parts can be allocated and freed together.
 std::shared_ptr<api::Message> decode_in_arena(const api::ResourceInfo& resource,
                                               std::string_view message) {
-    google::protobuf::ArenaOptions options;
-    options.max_block_size = 4096;
-    options.start_block_size = std::clamp<std::size_t>(3 * message.size(), 1024, 4096);
-    const std::shared_ptr arena = std::make_unique<google::protobuf::Arena>(options);
-    api::Message* const out = resource.prototype().New(arena.get());
-    if (!out->ParseFromArray(message.data(), static_cast<int>(message.size()))) return nullptr;
-    return {arena, out};
+    auto out = api::new_in_arena(resource.prototype(), message.size());
+    return out->ParseFromArray(message.data(), static_cast<int>(message.size())) ? out : nullptr;
 }
 
 }  // namespace
@@ -124,13 +119,14 @@ struct Cached::Forms {
 };
 
 struct Cached::Views {
+    CachedPtr source;  // of a view: what is stored
     std::weak_ptr<const Cached> last;  // shared as long as it is held
     std::vector<CachedPtr> converted;
     api::ObjectPtr pinned;
 };
 
 Cached::Cached(Private, const api::ResourceInfo& resource, std::int64_t generation, std::string key,
-               std::int64_t revision, PackedBytes bytes)
+               std::int64_t revision, api::PackedBytes bytes)
     : resource_(resource),
       generation_(generation),
       key_(std::move(key)),
@@ -161,7 +157,7 @@ Cached::Kept Cached::keep() const {
     return kept;
 }
 
-bool Cached::index_in_place(std::string* bytes, Packer* packer) {
+bool Cached::index_in_place(std::string* bytes, api::Packer* packer) {
     static constexpr int kSelfLink[] = {kMetadataField,
                                         api::meta::ObjectMeta::kSelfLinkFieldNumber};
     if (!api::is_envelope(*bytes) || !resource_.has_own_message()) return false;
@@ -182,7 +178,7 @@ bool Cached::index_in_place(std::string* bytes, Packer* packer) {
     // Every node lists the Services with a field selector, which would decompress them all.
     const bool packs = packer != nullptr && resource_.kind != "Secret" &&
                        resource_.kind != "Lease" && resource_.kind != "Service";
-    bytes_ = packs ? packer->pack(std::move(*bytes)) : PackedBytes(std::move(*bytes));
+    bytes_ = packs ? packer->pack(std::move(*bytes)) : api::PackedBytes(std::move(*bytes));
     g_total_saving += bytes_.saving();
     return true;
 }
@@ -223,9 +219,9 @@ std::string Cached::uid() const {
 
 std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, std::string key,
                                            std::int64_t revision, std::string bytes,
-                                           Packer* packer) {
+                                           api::Packer* packer) {
     auto out = std::make_shared<Cached>(Private(), resource, resource.generation, std::move(key),
-                                        revision, PackedBytes(""));
+                                        revision, api::PackedBytes(""));
     if (out->index_in_place(&bytes, packer)) return out;
     auto object = decode_stored(resource, bytes);
     if (object != nullptr && is_written_by_go(*object)) {
@@ -237,7 +233,7 @@ std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, st
         }
     }
     if (object != nullptr) {
-        out->bytes_ = PackedBytes(std::move(bytes));
+        out->bytes_ = api::PackedBytes(std::move(bytes));
         out->index_digest(*object);
         return out;
     }
@@ -294,7 +290,8 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
     // Not make_shared, as in keep().
     const std::shared_ptr<Cached> view = std::make_unique<Cached>(
         Private(), resource, resource.generation, object->key_, object->revision_, object->bytes_);
-    view->source_ = object;
+    view->views_ = std::make_unique<Views>();
+    view->views_->source = object;
     Kept of_view = kept ? view->keep() : nullptr;
     const std::lock_guard lock(mutex_of(object.get()));
     if (object->views_ == nullptr) object->views_ = std::make_unique<Views>();
@@ -316,7 +313,7 @@ void Cached::keep_converted(const std::shared_ptr<const Cached>& object,
                             const api::ResourceInfo& resource, const api::Message& converted) {
     auto view = std::make_shared<Cached>(Private(), resource, resource.generation, object->key_,
                                          object->revision_,
-                                         PackedBytes(api::to_json(converted, type_meta(resource))));
+                                         api::PackedBytes(api::to_json(converted, type_meta(resource))));
     const std::lock_guard lock(mutex_of(object.get()));
     if (object->views_ == nullptr) object->views_ = std::make_unique<Views>();
     auto& kept = object->views_->converted;
@@ -335,10 +332,11 @@ std::shared_ptr<const Cached> Cached::converted(const api::ResourceInfo& resourc
 api::ObjectPtr Cached::object() const {
     std::unique_lock lock(mutex_of(this));
     if (auto held = object_.lock()) return held;
+    const Cached* const source = views_ != nullptr ? views_->source.get() : nullptr;
     lock.unlock();
     api::ObjectPtr made =
-        source_ ? kinds::rules_of(resource_).shown(resource_, source_->object(), revision_)
-                : decode();
+        source != nullptr ? kinds::rules_of(resource_).shown(resource_, source->object(), revision_)
+                          : decode();
     CHECK(made != nullptr, "{} was valid when it was cached", key_);
     lock.lock();
     object_ = made;

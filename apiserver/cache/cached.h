@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "api/object.h"
-#include "apiserver/cache/packed_bytes.h"
+#include "api/packed_bytes.h"
 #include "net/http.h"
 
 namespace apiserver {
@@ -23,7 +23,7 @@ class Cached {
     // kube-apiserver wrote is brought into our form. `packer` compresses built-in kinds.
     static std::shared_ptr<const Cached> make(const api::ResourceInfo& resource, std::string key,
                                               std::int64_t revision, std::string bytes,
-                                              Packer* packer = nullptr);
+                                              api::Packer* packer = nullptr);
     ~Cached();
     Cached(const Cached&) = delete;
     Cached& operator=(const Cached&) = delete;
@@ -95,13 +95,13 @@ class Cached {
   public:
     // For std::make_shared.
     Cached(Private, const api::ResourceInfo& resource, std::int64_t generation, std::string key,
-           std::int64_t revision, PackedBytes bytes);
+           std::int64_t revision, api::PackedBytes bytes);
 
   private:
     // Whether it is in the version of `resource` as that is defined now.
     bool is_in(const api::ResourceInfo& resource) const;
     // Takes `bytes`, unless they cannot be used without decoding them.
-    bool index_in_place(std::string* bytes, Packer* packer);
+    bool index_in_place(std::string* bytes, api::Packer* packer);
     void set_digest(std::string digest);
     void index_digest(const api::Message& object);
     // The kept encoding in `slot` if it has this `type`; otherwise what `make` gives.
@@ -118,15 +118,13 @@ class Cached {
     std::int64_t generation_;
     std::string key_;
     std::int64_t revision_;
-    PackedBytes bytes_;
+    api::PackedBytes bytes_;
     // Where the message is in its envelope, if is_protobuf().
     std::uint32_t message_offset_ = 0;
     std::uint32_t message_size_ = 0;
     // A serialized message with at least the labels and a pod's node, which are not compressed.
     std::string digest_;
     std::string_view node_;  // in digest_
-    // Of a view in another version: what is stored.
-    std::shared_ptr<const Cached> source_;
     // Guarded by mutex_of(this), as is the content of Forms.
     mutable std::weak_ptr<const api::Message> object_;
     mutable std::weak_ptr<Forms> kept_;

@@ -40,7 +40,7 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
         &pod));
     pod.mutable_status()->set_message(std::string(500, 'x'));  // enough to be compressed
     const std::size_t saving_before = Cached::total_saving();
-    Packer packer;
+    api::Packer packer;
     CachedPtr cached;
     // SerializeAsString() would order the labels differently in each run.
     const std::string original(
@@ -76,14 +76,14 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
     EXPECT_EQ(Cached::total_saving(), saving_before);
 }
 
-TEST(Packer, CompressesInterleavedFamiliesAndRestoresEverySize) {
+TEST(api::Packer, CompressesInterleavedFamiliesAndRestoresEverySize) {
     std::mt19937 random(3);  // NOLINT(cert-msc32-c,cert-msc51-cpp): seeded
     for (const std::size_t size : {1, 383, 384, 5000, 48 << 10, 70'000}) {
         std::vector<std::string> families(4, std::string(size, '\0'));
         for (auto& family : families)
             std::ranges::generate(family, [&] { return static_cast<char>(random()); });
-        Packer packer;
-        std::vector<std::pair<std::string, PackedBytes>> all;
+        api::Packer packer;
+        std::vector<std::pair<std::string, api::PackedBytes>> all;
         for (std::size_t i = 0; i < 40; ++i) {
             std::string bytes = families[i % 4];
             bytes[random() % size] ^= 1;

@@ -41,6 +41,16 @@ TEST(ObjectCacheTest, SerializedObjectsAreFoundIndexedReplacedAndErasedLikeDecod
     EXPECT_EQ(cache.count_by_index("type", "y"), 1U);
 }
 
+TEST(ObjectCacheTest, ACompressedObjectOutlivesTheObjectThatWasItsDictionary) {
+    api::ObjectCache cache(1);
+    const std::string type(2000, 'x');
+    for (const char* name : {"a", "b", "c"})
+        cache.put(name, secret_of_type(name, (type + name).c_str()));
+    EXPECT_EQ(secret_type(*cache.erase("a")), Strings{type + "a"});
+    EXPECT_EQ(secret_type(*cache.get("b")), Strings{type + "b"});
+    EXPECT_EQ(secret_type(*cache.get("c")), Strings{type + "c"});
+}
+
 TEST(ObjectCacheTest, OnlyObjectsInUseStayDecoded) {
     api::ObjectCache cache(10);
     cache.put("busy", secret_of_type("busy", "x"));

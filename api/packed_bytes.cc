@@ -1,4 +1,4 @@
-#include "apiserver/cache/packed_bytes.h"
+#include "api/packed_bytes.h"
 
 #include <lz4.h>
 
@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 
-namespace apiserver {
+namespace api {
 namespace {
 
 // Smaller objects would save little. LZ4 looks back no further than 64 KiB.
@@ -62,4 +62,4 @@ PackedBytes Packer::pack(std::string bytes) {
     return {std::move(dictionary), "", size};
 }
 
-}  // namespace apiserver
+}  // namespace api

@@ -1,6 +1,6 @@
 #pragma once
-// Compression for the watch cache. The pods of a workload, and their Events, differ in little more
-// than names and times, so each is compressed with an earlier object as its LZ4 dictionary.
+// Compression for caches of objects. The pods of a workload, and their Events, differ in little
+// more than names and times, so each is compressed with an earlier object as its LZ4 dictionary.
 
 #include <array>
 #include <map>
@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace apiserver {
+namespace api {
 
 // Bytes that may be compressed. Immutable; any thread.
 class PackedBytes {
@@ -46,4 +46,4 @@ class Packer {
     std::map<std::size_t, std::array<std::weak_ptr<const std::string>, 4>> recent_;
 };
 
-}  // namespace apiserver
+}  // namespace api
