@@ -185,10 +185,11 @@ class HttpWatch final : public WatchStream {
     base::Result<WatchEvent> read(const RawEvent& event) const {
         if (event.type == "ERROR") return error_of(500, event.object);
         WatchEvent out;
-        // Pods change most often, and no cache keeps many of them decoded.
+        // Pods change most often. A cache that filters them soon packs or trims them, too.
+        const bool is_short_lived = filter_ != nullptr && resource_.plural == "pods";
         std::shared_ptr<Message> object =
-            resource_.plural == "pods" ? new_in_arena(resource_.prototype(), event.object.size())
-                                       : std::shared_ptr<Message>(resource_.prototype().New());
+            is_short_lived ? new_in_arena(resource_.prototype(), event.object.size())
+                           : std::shared_ptr<Message>(resource_.prototype().New());
         TRY_VOID(
             read_into(object.get(), event.object, resource_.message_name, filter_.get(), false));
         out.filtered = filter_ != nullptr && resource_.has_own_message();

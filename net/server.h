@@ -176,8 +176,8 @@ class Server {
 
     // Binds and accepts; returns the bound port. Unavailable when the address is in use,
     // InvalidArgument for bad TLS files.
-    // With `workers`, it serves nothing itself and hands each connection to the worker that has the
-    // fewest. They are open, run on other loops, and are stopped after this one.
+    // With `workers`, it serves nothing itself and hands the connections to them in turn
+    // (net/next_worker.h). They are open, run on other loops, and are stopped after this one.
     base::Result<std::uint16_t> listen(const std::vector<Server*>& workers = {});
     // Instead of listen(), for a worker.
     base::Status open();

@@ -311,9 +311,9 @@ const api::ResourceInfo& Cached::stored_in(const api::ResourceInfo& resource) co
 
 void Cached::keep_converted(const std::shared_ptr<const Cached>& object,
                             const api::ResourceInfo& resource, const api::Message& converted) {
-    auto view = std::make_shared<Cached>(Private(), resource, resource.generation, object->key_,
-                                         object->revision_,
-                                         api::PackedBytes(api::to_json(converted, type_meta(resource))));
+    auto view = std::make_shared<Cached>(
+        Private(), resource, resource.generation, object->key_, object->revision_,
+        api::PackedBytes(api::to_json(converted, type_meta(resource))));
     const std::lock_guard lock(mutex_of(object.get()));
     if (object->views_ == nullptr) object->views_ = std::make_unique<Views>();
     auto& kept = object->views_->converted;

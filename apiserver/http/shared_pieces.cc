@@ -1,6 +1,7 @@
 #include "apiserver/http/shared_pieces.h"
 
 #include <algorithm>
+#include <boost/container_hash/hash.hpp>
 #include <utility>
 
 namespace apiserver {
@@ -14,13 +15,13 @@ std::size_t SharedPieces::Entry::footprint() const {
 
 std::size_t SharedPieces::first_piece(std::span<const CachedPtr> items) {
     constexpr std::size_t kAverageBytes = 64 << 10;
-    constexpr std::uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
     std::size_t count = 0;
     for (std::size_t bytes = 0; count < items.size() && bytes < 2 * kAverageBytes;) {
         const Cached& item = *items[count++];
         bytes += item.size();
-        // Hashing the key instead would cost a cache miss for each item of each list.
-        const std::uint64_t hash = static_cast<std::uint64_t>(item.revision()) * kGoldenRatio >> 32;
+        // The address identifies the object, and hashing its key would cost a cache miss.
+        std::size_t hash = 0;
+        boost::hash_combine(hash, &item);
         if (hash % kAverageBytes < item.size()) break;
     }
     return count;

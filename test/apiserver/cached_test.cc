@@ -76,7 +76,7 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
     EXPECT_EQ(Cached::total_saving(), saving_before);
 }
 
-TEST(api::Packer, CompressesInterleavedFamiliesAndRestoresEverySize) {
+TEST(Packer, CompressesInterleavedFamiliesAndRestoresEverySize) {
     std::mt19937 random(3);  // NOLINT(cert-msc32-c,cert-msc51-cpp): seeded
     for (const std::size_t size : {1, 383, 384, 5000, 48 << 10, 70'000}) {
         std::vector<std::string> families(4, std::string(size, '\0'));

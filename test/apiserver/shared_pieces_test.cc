@@ -13,11 +13,11 @@ namespace {
 
 class SharedPiecesTest : public testing::Test {
   protected:
-    static CachedPtr new_item(std::int64_t revision = 1) {
+    static CachedPtr new_item(const std::string& key = "key") {
         api::core::ConfigMap object;
         object.mutable_metadata()->set_name("c");
         (*object.mutable_data())["a"] = std::string(2000, 'x');
-        return Cached::make(api::resource_of<api::core::ConfigMap>(), "key", revision,
+        return Cached::make(api::resource_of<api::core::ConfigMap>(), key, 1,
                             api::encode_envelope({"v1", "ConfigMap"}, object));
     }
     void add(const std::vector<CachedPtr>& items, std::size_t bytes = 1) {
@@ -72,7 +72,7 @@ TEST_F(SharedPiecesTest, WhenFullItKeepsWhatIsUsedAndDropsTheRest) {
 TEST_F(SharedPiecesTest, RemovingTheFirstObjectLeavesMostPieces) {
     std::vector<CachedPtr> items(3000);
     for (std::size_t i = 0; i < items.size(); ++i)
-        items[i] = new_item(static_cast<std::int64_t>(i));
+        items[i] = new_item(std::to_string(i));
     const auto before = split(items);
     EXPECT_GT(before.size(), 50U);
     EXPECT_LT(before.size(), 200U);

@@ -43,12 +43,18 @@ TEST(ObjectCacheTest, SerializedObjectsAreFoundIndexedReplacedAndErasedLikeDecod
 
 TEST(ObjectCacheTest, ACompressedObjectOutlivesTheObjectThatWasItsDictionary) {
     api::ObjectCache cache(1);
-    const std::string type(2000, 'x');
-    for (const char* name : {"a", "b", "c"})
-        cache.put(name, secret_of_type(name, (type + name).c_str()));
-    EXPECT_EQ(secret_type(*cache.erase("a")), Strings{type + "a"});
-    EXPECT_EQ(secret_type(*cache.get("b")), Strings{type + "b"});
-    EXPECT_EQ(secret_type(*cache.get("c")), Strings{type + "c"});
+    const std::string common(2000, 'x');
+    for (const char* name : {"a", "b", "c"}) {
+        auto object = std::make_shared<api::core::ConfigMap>();
+        (*object->mutable_data())["key"] = common + name;
+        cache.put(name, object);
+    }
+    const auto value_of = [](const api::ObjectPtr& object) {
+        return api::as<api::core::ConfigMap>(*object).data().at("key");
+    };
+    EXPECT_EQ(value_of(cache.erase("a")), common + "a");
+    EXPECT_EQ(value_of(cache.get("b")), common + "b");
+    EXPECT_EQ(value_of(cache.get("c")), common + "c");
 }
 
 TEST(ObjectCacheTest, OnlyObjectsInUseStayDecoded) {
