@@ -15,17 +15,14 @@
 namespace kvstore {
 namespace {
 
-// A table that ends in new large values spans all older ones, and merging it rewrites them. LevelDB
-// ends a table before it spans ten times this size, so a small one bounds that waste.
-constexpr std::size_t kTableBytes = 2 << 20;
-// A database of an earlier release has tables of this size, or of a quarter of its memtable.
-constexpr std::size_t kLargestTableBytes = 8 << 20;
+// Four times what is LevelDB's own choice: fewer to look after where there are gigabytes.
+constexpr std::size_t kTableBytes = 8 << 20;
 
 // Blocks are compressed one by one. At LevelDB's default of 4 KiB, each pod would be alone in its
 // block. Larger blocks make each uncached read slower.
 constexpr std::size_t kBlockBytes = 12 << 10;
 
-constexpr std::size_t kOpenFiles = 1024;
+constexpr std::size_t kOpenFiles = 256;
 
 // Of a level that are merged with one table of the level above, at the most; nearly always fewer.
 constexpr std::uint64_t kMergedTables = 12;
@@ -67,7 +64,7 @@ leveldb::Options Database::Level::table_options() {
     o.env = &env_;
     o.comparator = &order_;
     o.filter_policy = filter_.get();
-    o.max_file_size = std::min(kTableBytes, largest_table_bytes());
+    o.max_file_size = table_bytes();
     o.block_size = kBlockBytes;
     return o;
 }
@@ -78,7 +75,7 @@ base::Status Database::Level::open() {
     o.paranoid_checks = true;
     o.write_buffer_size = options.write_buffer_bytes;
     o.block_cache = cache_.get();
-    o.max_open_files = static_cast<int>(std::min(kOpenFiles, base::max_open_files() / 16));
+    o.max_open_files = static_cast<int>(std::min(kOpenFiles, base::max_open_files() / 4));
     if (!is_simulated()) env_.park();
     leveldb::DB* db = nullptr;
     auto status = leveldb::DB::Open(o, options.directory, &db);
@@ -114,8 +111,8 @@ std::array<std::uint64_t, 7> Database::Level::levels() const {
     return out;
 }
 
-std::uint64_t Database::Level::largest_table_bytes() const {
-    return std::min(kLargestTableBytes, options.write_buffer_bytes / 4);
+std::uint64_t Database::Level::table_bytes() const {
+    return std::min(kTableBytes, options.write_buffer_bytes / 4);
 }
 
 std::uint64_t Database::Level::merge_bytes() const {
@@ -123,8 +120,7 @@ std::uint64_t Database::Level::merge_bytes() const {
     // All of the first level at once, with all that it overlaps.
     std::uint64_t most = bytes[0] > 0 ? bytes[0] + bytes[1] : 0;
     for (std::size_t i = 1; i + 1 < bytes.size(); ++i)
-        most = std::max(most,
-                        std::min(bytes[i] + bytes[i + 1], kMergedTables * largest_table_bytes()));
+        most = std::max(most, std::min(bytes[i] + bytes[i + 1], kMergedTables * table_bytes()));
     return most + memory();
 }
 

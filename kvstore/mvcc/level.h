@@ -79,7 +79,7 @@ class Database::Level {
     std::uint64_t number(const char* property) const;
     // Bytes in each level, to the megabyte.
     std::array<std::uint64_t, 7> levels() const;
-    std::uint64_t largest_table_bytes() const;
+    std::uint64_t table_bytes() const;
 
     TablesEnv env_;
     std::uint64_t asked_at_ = 0;  // of writes, by may_rest()
