@@ -43,9 +43,10 @@ std::string_view PackedBytes::unpack(std::string* buffer) const {
     return *buffer;
 }
 
-PackedBytes Packer::pack(std::string bytes) {
+PackedBytes Packer::pack(std::string_view kind, std::string bytes) {
     const std::size_t size = bytes.size();
-    if (size < kMinPackedBytes || size > kMaxPackedBytes) return PackedBytes(std::move(bytes));
+    if (size < kMinPackedBytes || size > kMaxPackedBytes || kind == "Secret")
+        return PackedBytes(std::move(bytes));
     // Eight size classes for each power of two.
     auto& recent = recent_[size - size % (std::bit_floor(size) / 8)];
     std::string room(std::max(size / kMinPackRatio, kMinPackRoom), '\0');

@@ -39,7 +39,8 @@ class Packer {
   public:
     // An object that shrinks neither to a third nor to 256 bytes becomes a dictionary. So even an
     // object that is the last user of its dictionary takes less than twice its size.
-    PackedBytes pack(std::string bytes);
+    // The `kind` Secret stays uncompressed, because a dictionary would outlive its deletion.
+    PackedBytes pack(std::string_view kind, std::string bytes);
 
   private:
     // By size class, most recently used first. A dictionary is freed with its last object.

@@ -82,12 +82,9 @@ ObjectPtr ObjectCache::use(Entry* entry) const {
 
 void ObjectCache::pack_oldest() const {
     Entry& entry = decoded_.front();
-    if (!entry.packed) {
-        std::string bytes = entry.object->SerializePartialAsString();
-        // A dictionary would keep a deleted Secret's annotations, which may repeat its data.
-        const bool is_secret = entry.object->GetDescriptor()->name() == "Secret";
-        entry.packed = is_secret ? PackedBytes(std::move(bytes)) : packer_.pack(std::move(bytes));
-    }
+    if (!entry.packed)
+        entry.packed = packer_.pack(entry.object->GetDescriptor()->name(),
+                                    entry.object->SerializePartialAsString());
     entry.object.reset();
     decoded_.pop_front();
 }

@@ -174,11 +174,11 @@ bool Cached::index_in_place(std::string* bytes, api::Packer* packer) {
     message_offset_ = static_cast<std::uint32_t>(message.data() - bytes->data());
     message_size_ = static_cast<std::uint32_t>(message.size());
     set_digest(digest_of(resource_, message));
-    // A dictionary would keep a deleted Secret in memory. Leases change too often to repay it.
-    // Every node lists the Services with a field selector, which would decompress them all.
-    const bool packs = packer != nullptr && resource_.kind != "Secret" &&
-                       resource_.kind != "Lease" && resource_.kind != "Service";
-    bytes_ = packs ? packer->pack(std::move(*bytes)) : api::PackedBytes(std::move(*bytes));
+    // Leases change too often to repay compression. Every node lists the Services with a field
+    // selector, which would decompress them all.
+    const auto kind = resource_.kind;
+    const bool packs = packer != nullptr && kind != "Lease" && kind != "Service";
+    bytes_ = packs ? packer->pack(kind, std::move(*bytes)) : api::PackedBytes(std::move(*bytes));
     g_total_saving += bytes_.saving();
     return true;
 }

@@ -87,7 +87,7 @@ TEST(Packer, CompressesInterleavedFamiliesAndRestoresEverySize) {
         for (std::size_t i = 0; i < 40; ++i) {
             std::string bytes = families[i % 4];
             bytes[random() % size] ^= 1;
-            all.emplace_back(bytes, packer.pack(bytes));
+            all.emplace_back(bytes, packer.pack("Pod", bytes));
         }
         // The others outlive the objects that became dictionaries.
         all.erase(all.begin(), all.begin() + 4);
@@ -98,6 +98,16 @@ TEST(Packer, CompressesInterleavedFamiliesAndRestoresEverySize) {
             EXPECT_GT(packed.saving(), size * 4 / 5) << size;
         }
     }
+}
+
+TEST(Packer, ASecretNeverBecomesADictionary) {
+    api::Packer packer;
+    const std::string bytes(2000, 'x');
+    const auto secret = packer.pack("Secret", bytes);
+    EXPECT_EQ(packer.pack("Secret", bytes).saving(), 0U);
+    const auto dictionary = packer.pack("ConfigMap", bytes);
+    EXPECT_EQ(dictionary.saving(), 0U);
+    EXPECT_GT(packer.pack("ConfigMap", bytes).saving(), 0U);
 }
 
 // Random changes of a few pods, seen by watches and lists with every kind of selection.
