@@ -24,6 +24,8 @@ constexpr int kPagesAtOnce = 2;
 // How far back the store is asked what happened before the start, and how long that may take.
 constexpr std::int64_t kRecalled = 20'000;
 constexpr base::Millis kRecallTime{3000};
+// After a timeout. It covers the last bookmarks of a graceful stop, so that nodes need not relist.
+constexpr std::int64_t kRecalledAtLeast = 1'000;
 constexpr base::Millis kAskProgress{20};
 constexpr base::Millis kRetryMin{50};
 constexpr base::Millis kRetryMax{2000};
@@ -46,6 +48,7 @@ base::Awaitable<void> CacheSet::feed() {
     while (!tasks_.stopping()) {
         const auto began = base::steady_now();
         auto ended = co_await load_and_watch();
+        is_loading_many_ = false;
         if (tasks_.stopping()) co_return;
         if (lacks_encryption_key(ended)) {
             LOG_ERROR("apiserver", "refusing to start the API server: {}", ended.error().message);
@@ -92,9 +95,7 @@ base::Task<std::int64_t> CacheSet::load() {
         CO_TRY_VOID(co_await plan_pages(kEvents, kEventsEnd, &pages));
     }
     is_loading_many_ = pages.size() > kManyPages;
-    const base::Status loaded = co_await load_pages(std::move(pages), at);
-    is_loading_many_ = false;
-    CO_TRY_VOID(loaded);
+    CO_TRY_VOID(co_await load_pages(std::move(pages), at));
     co_return at;
 }
 
@@ -182,9 +183,12 @@ base::Task<void> CacheSet::read_pages(Pages* pages, std::int64_t at) {
 
 base::Task<void> CacheSet::recall(std::int64_t at) {
     // What is compacted refuses at once: a half, a quarter, … of the way back may still be there.
-    for (std::int64_t back = std::min(kRecalled, at); back > 1; back /= 2) {
+    for (std::int64_t back = std::min(kRecalled, at); back > 1;) {
         auto recalled = co_await recall_since(at - back, at);
-        if (recalled || recalled.error().code != base::Code::kOutOfRange) co_return recalled;
+        if (recalled || tasks_.stopping()) co_return recalled;
+        const bool is_compacted = recalled.error().code == base::Code::kOutOfRange;
+        if (!is_compacted && back <= kRecalledAtLeast) co_return recalled;
+        back = is_compacted ? back / 2 : kRecalledAtLeast;
     }
     co_return base::Status();
 }
@@ -245,6 +249,7 @@ base::Task<void> CacheSet::load_and_watch() {
     options.progress = true;
     CO_TRY(watcher_, co_await store_.watch(std::move(options)));
     ready_ = true;
+    is_loading_many_ = false;
     // Who waits is told even if nothing was written since; a restored store may stand lower.
     revision_ = 0;
     advance(at);

@@ -49,6 +49,7 @@ TEST(CacheSet, OnlyALargeLoadHoldsBackConnections) {
         CacheSet caches(loop, store);
         bool held_back = false;
         store.on_range = [&] { held_back = held_back || caches.is_loading_many(); };
+        store.on_history = [&] { EXPECT_EQ(caches.is_loading_many(), held_back); };
         caches.start();
         while (!caches.ready())
             loop.context().run_one();
@@ -169,6 +170,33 @@ TEST_F(Recalling, GoesBackToWhatIsCompactedOnly) {
     EXPECT_GT(store_.asked_for_history, 1);
     EXPECT_EQ(events_since(caches_, 3), "expired");
     EXPECT_EQ(events_since(caches_, 5), "6 -blue");
+}
+
+TEST_F(Recalling, ASlowStoreStillYieldsTheLastRevisions) {
+    fill(&store_);
+    store_.revision = 1'003;
+    store_.revisions_in_time = 1'000;
+    load();
+    EXPECT_EQ(events_since(caches_, 3), "expired");
+    EXPECT_EQ(events_since(caches_, 4), "5 green, 6 -blue");
+}
+
+TEST_F(Recalling, NoWatchResumesAcrossTheGapAfterATimeout) {
+    fill(&store_);
+    store_.revisions_in_time = 0;
+    load();
+    // Evicts whatever was recalled, and nothing else.
+    ObjectCache& cache = caches_.of(api::resource_of<api::core::ConfigMap>());
+    kvstore::Event event = *store_.history[2];
+    auto record = kvstore::RecordView::parse(store_.history[2]->record).value();
+    for (std::size_t i = 0; i < kRecentEvents; ++i) {
+        record.mod_revision = ++store_.revision;
+        event.record = record.encode();
+        ASSERT_TRUE(cache.apply(event));
+    }
+    std::vector<CacheEventPtr> events;
+    EXPECT_FALSE(cache.events_since(6, &events));
+    EXPECT_TRUE(cache.events_since(7, &events));
 }
 
 }  // namespace

@@ -26,6 +26,9 @@ class FakeStore final : public test::MemoryStore {
     std::vector<std::shared_ptr<const kvstore::Event>> history;
     std::int64_t compacted = 0;
     int asked_for_history = 0;
+    // A watch of more revisions than this is cancelled after its first event, as by a timeout.
+    std::int64_t revisions_in_time = INT64_MAX;
+    std::function<void()> on_history = [] {};
     // Ends the watch that is open, as though the member had gone.
     void end_watch() { watcher_->cancel(); }
     bool watched() const { return watcher_ != nullptr; }
@@ -56,6 +59,7 @@ class FakeStore final : public test::MemoryStore {
     base::Task<std::shared_ptr<kvstore::Watcher>> watch(kvstore::WatchOptions options) override {
         if (options.start_revision <= revision) {
             ++asked_for_history;
+            on_history();
             co_return std::make_shared<Historian>(*this, options.start_revision);
         }
         watcher_ = std::make_shared<SilentWatcher>();
@@ -73,6 +77,11 @@ class FakeStore final : public test::MemoryStore {
             for (const auto& event : store_.history)
                 if (kvstore::RecordView::parse(event->record)->mod_revision >= from_)
                     update.events.push_back(event);
+            if (store_.revision - from_ < store_.revisions_in_time) co_return update;
+            if (std::exchange(has_sent_, true) || update.events.empty())
+                co_return base::cancelled("the watch was cancelled");
+            update.events.resize(1);
+            update.revision = kvstore::RecordView::parse(update.events[0]->record)->mod_revision;
             co_return update;
         }
         void cancel() override {}
@@ -81,6 +90,7 @@ class FakeStore final : public test::MemoryStore {
       private:
         const FakeStore& store_;
         std::int64_t from_;
+        bool has_sent_ = false;
     };
 
     class SilentWatcher final : public kvstore::Watcher {
