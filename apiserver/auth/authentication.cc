@@ -123,7 +123,8 @@ base::Task<Authenticated> ApiServer::authenticate_service_account(
     const FindObject find = [this](const api::ResourceInfo& resource, std::string_view ns,
                                    std::string_view name) -> api::ObjectPtr {
         const auto found = caches_.of(resource).find(resource.storage_key(ns, name));
-        return found ? found->object() : nullptr;
+        // During a reload, the cache may still have what was deleted.
+        return found && caches_.ready() ? found->object() : nullptr;
     };
     auto user = account_of(*claims, token, seconds_now(), find);
     if (!user && user.error().code == base::Code::kNotFound) {

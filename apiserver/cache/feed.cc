@@ -41,7 +41,23 @@ base::Status first_failure(const std::vector<base::Status>& results) {
     return {};
 }
 
+// Null if it cannot be decoded. An unchanged object is shared with `cache`, so that a reload does
+// not double the memory. After a restore, equal revisions do not imply equal values.
+CachedPtr cached_from(mvccpb::KeyValue* kv, ObjectCache* cache) {
+    auto known = cache->find(kv->key());
+    if (known && known->revision() == kv->mod_revision() && known->bytes() == kv->value())
+        return known;
+    return Cached::make(cache->resource(), kv->key(), kv->mod_revision(),
+                        std::move(*kv->mutable_value()), cache->packer());
+}
+
 }  // namespace
+
+ObjectCache& CacheSet::staged(const ObjectCache& cache) {
+    const auto [entry, is_new] = staged_.try_emplace(&cache, cache.resource());
+    if (is_new) entry->second.loaded(known_since_);
+    return entry->second;
+}
 
 base::Awaitable<void> CacheSet::feed() {
     auto pause = kRetryMin;
@@ -50,6 +66,7 @@ base::Awaitable<void> CacheSet::feed() {
         auto ended = co_await load_and_watch();
         is_loading_many_ = false;
         if (tasks_.stopping()) co_return;
+        staged_.clear();
         if (lacks_encryption_key(ended)) {
             LOG_ERROR("apiserver", "refusing to start the API server: {}", ended.error().message);
             if (auto slept = co_await base::sleep_for(kRetryEncrypted); !slept) co_return;
@@ -90,7 +107,7 @@ base::Task<std::int64_t> CacheSet::load() {
     CO_TRY_VOID(co_await plan_pages(kRoot, kEvents, &pages));
     CO_TRY(const std::int64_t at, co_await plan_pages(kEventsEnd, kRootEnd, &pages));
     if (pages.size() > kManyPages && may_load_late_) {
-        cache_at(kEvents).set_loading(true);
+        staged(cache_at(kEvents)).set_loading(true);
     } else {
         CO_TRY_VOID(co_await plan_pages(kEvents, kEventsEnd, &pages));
     }
@@ -171,11 +188,12 @@ base::Task<void> CacheSet::read_pages(Pages* pages, std::int64_t at) {
             auto* cache = cache_of_key(kv.key());
             if (cache == nullptr) continue;
             if (is_encrypted(kv.value())) co_return missing_key(kv.key(), kv.value());
-            if (const auto object = Cached::make(cache->resource(), kv.key(), kv.mod_revision(),
-                                                 std::move(*kv.mutable_value()), cache->packer()))
-                cache->load(object);
+            // Only Events are loaded when the caches are ready, and nobody reads those meanwhile.
+            ObjectCache& target = ready_ ? *cache : staged(*cache);
+            if (const auto object = cached_from(&kv, cache))
+                target.load(object);
             else
-                cache->load_undecodable(kv.key());
+                target.load_undecodable(kv.key());
         }
     }
     co_return base::Status();
@@ -212,21 +230,21 @@ base::Task<void> CacheSet::recall_since(std::int64_t since, std::int64_t at) {
         auto update = co_await watcher->next();
         if (!update) {
             for (auto& [prefix, cache] : caches_)
-                cache->recalled(at);
+                staged(*cache).recalled(at);
             co_return update.error();
         }
         for (const auto& event : update->events) {
             const auto record = kvstore::RecordView::parse(event->record);
             CHECK(record.has_value());
             if (record->mod_revision > at) continue;
-            if (auto* cache = cache_of_key(event->key)) cache->recall(event);
+            if (auto* cache = cache_of_key(event->key)) staged(*cache).recall(event);
         }
         reached = update->revision;
     }
     // Of the first one itself some changes may be compacted.
     known_since_ = since + 1;
     for (auto& [prefix, cache] : caches_)
-        cache->recalled(known_since_);
+        staged(*cache).recalled(known_since_);
     co_return base::Status();
 }
 
@@ -237,7 +255,7 @@ base::Task<void> CacheSet::load_and_watch() {
     CO_TRY(const std::int64_t at, co_await load());
     known_since_ = at;
     for (auto& [prefix, cache] : caches_)
-        cache->loaded(at);
+        staged(*cache).loaded(at);
     if (auto recalled = co_await recall(at); !recalled)
         LOG_INFO("apiserver", "watches cannot resume from before revision {}: {}", at,
                  recalled.error().message);
@@ -248,11 +266,11 @@ base::Task<void> CacheSet::load_and_watch() {
     options.start_revision = at + 1;
     options.progress = true;
     CO_TRY(watcher_, co_await store_.watch(std::move(options)));
-    ready_ = true;
+    for (auto& [prefix, cache] : caches_)
+        cache->assign(staged(*cache).assign({}));
+    staged_.clear();
     is_loading_many_ = false;
-    // Who waits is told even if nothing was written since; a restored store may stand lower.
-    revision_ = 0;
-    advance(at);
+    become_ready(at);
     publish_content();
     if (cache_at(kEvents).check_loaded()) co_return co_await follow();
     std::vector<base::Task<void>> both;

@@ -10,9 +10,19 @@ void CacheSet::reset() {
     // A restored store may stand lower.
     announced_ = 0;
     for (auto& [prefix, cache] : caches_)
-        cache->clear();
+        cache->reset_subscribers();
     for (CacheSet* follower : followers_)
         follower->loop_.post([follower] { follower->reset(); });
+}
+
+void CacheSet::become_ready(std::int64_t at) {
+    // Requests in progress may have subscribed, or built indexes, since reset().
+    for (auto& [prefix, cache] : caches_)
+        cache->reset_subscribers();
+    ready_ = true;
+    // Waiters are woken even if nothing was written since. A restored store may stand lower.
+    revision_ = 0;
+    advance(at);
 }
 
 void CacheSet::publish_content() {
@@ -29,9 +39,7 @@ void CacheSet::publish_content() {
                     cache->loaded(since);
                 for (auto& [prefix, content] : all)
                     follower->cache_at(prefix).assign(std::move(content));
-                follower->ready_ = true;
-                follower->revision_ = 0;
-                follower->advance(at);
+                follower->become_ready(at);
             });
     }
 }

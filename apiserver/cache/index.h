@@ -10,7 +10,7 @@ namespace apiserver {
 class CacheIndex : public ObjectCache::Subscriber {
   public:
     CacheIndex(CacheSet& caches, const api::ResourceInfo& resource)
-        : caches_(caches), cache_(caches.of(resource)) {
+        : cache_(caches.of(resource)) {
         cache_.subscribe(this);
     }
     ~CacheIndex() override { cache_.unsubscribe(this); }
@@ -24,8 +24,7 @@ class CacheIndex : public ObjectCache::Subscriber {
         clear();
         for (const auto& [key, object] : cache_.objects())
             add(object);
-        // While the caches are being loaded, more may come without a word.
-        built_ = caches_.ready();
+        built_ = true;
     }
 
   private:
@@ -40,7 +39,6 @@ class CacheIndex : public ObjectCache::Subscriber {
     }
     void on_reset() final { built_ = false; }
 
-    CacheSet& caches_;
     ObjectCache& cache_;
     bool built_ = false;
 };

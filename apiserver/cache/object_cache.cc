@@ -70,6 +70,10 @@ ObjectCache::Content ObjectCache::assign(Content content) {
 void ObjectCache::clear() {
     assign({});
     past_ = {};
+    reset_subscribers();
+}
+
+void ObjectCache::reset_subscribers() {
     const auto told = subscribers_;
     for (const auto& [place, subscriber] : told)
         if (subscribers_.contains(place)) subscriber->on_reset();
@@ -142,7 +146,10 @@ CacheEventPtr ObjectCache::apply(const kvstore::Event& event) {
     } else if (made->previous) {
         made->tombstone = made->previous->at(made->revision);
     } else {
-        content_.undecodable.erase(event.key);
+        if (content_.undecodable.erase(event.key) == 0) return nullptr;
+        // Clients may hold an earlier state, and without one there is no DELETED event to send.
+        content_.recent.begin(made->revision);
+        reset_subscribers();
         return nullptr;
     }
     apply(made);

@@ -36,7 +36,7 @@ class ObjectCache {
       public:
         virtual ~Subscriber() = default;
         virtual void on_event(const CacheEventPtr& event) = 0;
-        // The cache was loaded anew and cannot tell what happened between: the watch is over (410).
+        // The content changes without events: a watch is over (410), and derived state is invalid.
         virtual void on_reset() = 0;
 
       private:
@@ -109,6 +109,7 @@ class ObjectCache {
     void recall(std::shared_ptr<const kvstore::Event> event) { past_.add(std::move(event)); }
     void recalled(std::int64_t since);
     void clear();
+    void reset_subscribers();
     // Returns the change that subscribers were told of; null if there is none.
     CacheEventPtr apply(const kvstore::Event& event);
     // A follower's side: what another cache of the same resource has, and what its apply()
@@ -155,7 +156,8 @@ class CacheSet {
     // Of the objects of a CustomResourceDefinition, by its group and plural. They are kept whether
     // or not there is a definition: it may come later than they, or be made anew.
     ObjectCache& of_custom(std::string_view group, std::string_view plural);
-    // Loaded, and told of every revision up to this one.
+    // Loaded, and told of every revision up to this one. During a reload the caches keep their
+    // previous content, so that a request in progress never finds them empty or half loaded.
     bool ready() const { return ready_; }
     std::int64_t revision() const { return revision_; }
     // Whether the datastore is delivering enough objects to keep this loop busy for a while.
@@ -183,6 +185,10 @@ class CacheSet {
         CacheEventPtr event;  // what the sequencer made of it; may be null
     };
     void reset();
+    // When all caches have the content of revision `at`.
+    void become_ready(std::int64_t at);
+    // Where the next content of `cache` is built.
+    ObjectCache& staged(const ObjectCache& cache);
     void publish_content();
     void publish(std::vector<Change> changes, std::int64_t revision);
     base::Awaitable<bool> reach(std::int64_t revision, base::Millis timeout);
@@ -224,6 +230,7 @@ class CacheSet {
     std::unordered_map<const api::ResourceInfo*, ObjectCache*> built_in_;
     // What custom objects are as long as nobody asks for a version of them, by the same prefix.
     std::map<std::string, api::ResourceInfo, std::less<>> custom_;
+    std::map<const ObjectCache*, ObjectCache> staged_;  // empty while it is ready
     // What happened after it is in the caches' events.
     std::int64_t known_since_ = 0;
     std::shared_ptr<kvstore::Watcher> watcher_;

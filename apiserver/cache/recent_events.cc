@@ -111,7 +111,11 @@ void PastEvents::move_to(RecentEvents* out, const api::ResourceInfo& resource, s
             continue;
         }
         last[event->key] = made->object;
-        if (!made->object && !made->previous) continue;
+        if (!made->object && !made->previous) {
+            // Nor across the deletion of such a value.
+            out->begin(made->revision);
+            continue;
+        }
         if (!made->object) made->tombstone = made->previous->at(made->revision);
         out->add(std::move(made));
     }

@@ -196,10 +196,10 @@ base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selectio
         co_return co_await list_past(registry, query.resource, std::move(selection), options.limit,
                                      std::move(token));
     }
-    if (options.resource_version.empty()) {
-        CO_TRY_VOID(co_await registry.caches().wait_fresh());
-    } else if (version > 0) {
+    if (version > 0) {
         CO_TRY_VOID(co_await wait_for_version(registry.caches(), version));
+    } else if (options.resource_version.empty() || !registry.caches().ready()) {
+        CO_TRY_VOID(co_await registry.caches().wait_fresh());
     }
     // A page of a version means that very one, said or not.
     if (match == "Exact" || (match.empty() && version > 0 && options.limit > 0)) {

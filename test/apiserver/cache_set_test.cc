@@ -172,6 +172,17 @@ TEST_F(Recalling, GoesBackToWhatIsCompactedOnly) {
     EXPECT_EQ(events_since(caches_, 5), "6 -blue");
 }
 
+TEST_F(Recalling, NoWatchResumesAcrossTheDeletionOfAnUndecodableValue) {
+    fill(&store_);
+    auto deletion = std::make_shared<kvstore::Event>(*store_.history.back());
+    deletion->previous =
+        kvstore::RecordView{.key = deletion->key, .mod_revision = 1, .value = "garbage"}.encode();
+    store_.history = {deletion};
+    load();
+    EXPECT_EQ(events_since(caches_, 5), "expired");
+    EXPECT_EQ(events_since(caches_, 6), "");
+}
+
 TEST_F(Recalling, ASlowStoreStillYieldsTheLastRevisions) {
     fill(&store_);
     store_.revision = 1'003;

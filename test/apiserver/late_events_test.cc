@@ -194,5 +194,27 @@ TEST_F(LateEvents, ALoadThatOutlivesItsWatchIsDiscarded) {
     EXPECT_EQ(list(), "changed=newest deleted=old kept=old ");
 }
 
+TEST_F(LateEvents, AReloadReplacesThePreviousContentAtOnce) {
+    start(100);
+    release();
+    const auto kept = follower_.of(events_).find("/registry/events/n/kept");
+    store_.end_watch();
+    put("changed", "new");
+    store_.erase("/registry/events/n/deleted");
+    run_until_held();
+    EXPECT_EQ(list(), "not ready");
+    EXPECT_EQ(sequencer_.of(events_).objects().size(), 3U);
+    EXPECT_EQ(follower_.of(events_).objects().size(), 3U);
+    WatchSet watches(loop_);
+    const auto watch = CacheWatch::open(watches, follower_.of(events_), follower_.revision(),
+                                        {.since = follower_.revision()});
+    EXPECT_TRUE(watch.value()->is_idle());
+
+    release();
+    EXPECT_EQ(list(), "changed=new kept=old ");
+    EXPECT_FALSE(watch.value()->is_idle());
+    EXPECT_EQ(follower_.of(events_).find(kept->key()), kept);
+}
+
 }  // namespace
 }  // namespace apiserver

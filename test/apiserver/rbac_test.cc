@@ -29,6 +29,7 @@ class RbacTest : public testing::Test {
         caches_.of(resource).load(
             Cached::make(resource, resource.storage_key(m.namespace_(), m.name()), 1,
                          api::encode_envelope({resource.api_version(), kind}, *o)));
+        caches_.of(resource).reset_subscribers();
     }
     // Why bob may not write it; "" when he may.
     std::string refusal(const std::string& yaml, const std::string& old = "") {

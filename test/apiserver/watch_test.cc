@@ -13,6 +13,7 @@
 #include "api/codec/json.h"
 #include "api/object.h"
 #include "api/proto/core_v1_config.pb.h"
+#include "api/status.h"
 #include "api/v1.h"
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/local_watch.h"
@@ -161,6 +162,15 @@ TEST_F(WatchTest, AnUndecodableValueIsNotADeletion) {
     raw_put("a", "garbage");
     put("a", "blue");
     EXPECT_EQ(read(*watch, 2), "ADDED a@3, MODIFIED a@5");
+}
+
+TEST_F(WatchTest, DeletingAValueThatWasNeverDecodedExpiresWatches) {
+    cache_.load_undecodable(key("a"));
+    const auto watch = open(1).value();
+    remove("a");
+    EXPECT_EQ(read(*watch, 1), "over: " + api::expired_reset().message);
+    EXPECT_FALSE(open(1).has_value());
+    EXPECT_TRUE(open(revision_).has_value());
 }
 
 TEST_F(WatchTest, AVersionThatIsNoLongerKeptIsExpired) {

@@ -1,0 +1,118 @@
+#!/usr/bin/env python3
+"""Requests that are in progress while the API server reloads its watch cache from the datastore."""
+
+import contextlib
+import http.client
+import json
+import select
+import socket
+import threading
+import time
+
+import stores
+from harness import COXSWAIN, equal, eventually, free_port, main
+
+
+class Relay:
+    """Forwards TCP connections. While it is interrupted, it closes the open ones and holds back new ones."""
+
+    def __init__(self, port):
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.port = self.listener.getsockname()[1]
+        self.target = ("127.0.0.1", port)
+        self.is_open = threading.Event()
+        self.is_open.set()
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        while True:
+            threading.Thread(target=self.forward, args=(self.listener.accept()[0],), daemon=True).start()
+
+    def forward(self, client):
+        self.is_open.wait()
+        with client, socket.create_connection(self.target) as server, contextlib.suppress(OSError):
+            while self.is_open.is_set():
+                for source in select.select([client, server], [], [], 0.05)[0]:
+                    if not (data := source.recv(65536)):
+                        return
+                    (server if source is client else client).sendall(data)
+
+    @contextlib.contextmanager
+    def interrupted(self):
+        self.is_open.clear()
+        try:
+            yield
+        finally:
+            self.is_open.set()
+
+
+store = stores.Store("reload").start()
+store.ready()
+relay = Relay(int(store.client.rpartition(":")[2]))
+ADMISSION = "/apis/admissionregistration.k8s.io/v1"
+ROLES = "/apis/rbac.authorization.k8s.io/v1/clusterroles"
+
+
+def begin(port, method, path, body=None):
+    """Sends the headers. The returned function sends the body, and its result reads the response."""
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
+    data = json.dumps(body).encode() if body else b""
+    connection.request(method, path, headers={"Content-Type": "application/json", "Content-Length": len(data)})
+
+    def receive():
+        with contextlib.closing(connection):
+            response = connection.getresponse()
+            return response.status, response.read().decode()
+
+    return lambda: connection.send(data) or receive
+
+
+def call(port, method, path, body=None):
+    try:
+        return begin(port, method, path, body)()()
+    except OSError as error:
+        return 0, str(error)
+
+
+def deny_new_roles(port):
+    rule = {"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["CREATE"], "resources": ["clusterroles"]}
+    policy = {"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": "false"}]}
+    binding = {"policyName": "deny", "validationActions": ["Deny"]}
+    for resource, spec in (("validatingadmissionpolicies", policy), ("validatingadmissionpolicybindings", binding)):
+        status, text = call(port, "POST", f"{ADMISSION}/{resource}", {"metadata": {"name": "deny"}, "spec": spec})
+        equal(status in (201, 409), True, text)
+
+
+def check_admission(workers):
+    port = free_port()
+    flags = [f"--store=127.0.0.1:{relay.port}", f"--listen-api=127.0.0.1:{port}", f"--api-workers={workers}"]
+    server = stores.spawn([COXSWAIN, "apiserver", "--insecure", *flags], "reload.log")
+    eventually("the API is ready", lambda: call(port, "GET", "/readyz")[0] == 200)
+    deny_new_roles(port)
+    role = {"metadata": {"name": f"forbidden-{workers}"}}
+    eventually("the policy is in force", lambda: call(port, "POST", ROLES + "?dryRun=All", role)[0] == 422)
+
+    send_body = begin(port, "POST", ROLES, role)
+    # These pauses only make a fault more likely to show.
+    time.sleep(0.2)
+    with relay.interrupted():
+        eventually("the reload has begun", lambda: call(port, "GET", "/readyz/informer-sync")[0] != 200)
+        receive = send_body()
+        time.sleep(0.2)
+    status, text = receive()
+    equal(status, 422, text)
+    eventually("the API is ready again", lambda: call(port, "GET", "/readyz")[0] == 200)
+    equal(call(port, "GET", f"{ROLES}/{role['metadata']['name']}")[0], 404)
+    server.terminate()
+    server.wait()
+
+
+def admission_policies_stay_in_force():
+    check_admission(workers=1)
+
+
+def admission_policies_stay_in_force_on_workers():
+    check_admission(workers=2)
+
+
+main([admission_policies_stay_in_force, admission_policies_stay_in_force_on_workers])
