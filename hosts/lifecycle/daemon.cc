@@ -25,7 +25,12 @@ bool alive(int pid) {
     std::ifstream stat("/proc/" + std::to_string(pid) + "/stat");
     std::string text((std::istreambuf_iterator<char>(stat)), {});
     const auto close = text.rfind(')');
-    return close != std::string::npos && close + 2 < text.size() && text[close + 2] != 'Z';
+    if (close == std::string::npos || close + 2 >= text.size()) return false;
+    if (text[close + 2] != 'Z') return true;
+    // That is the main thread's state. Locks and ports are held until the last thread has ended.
+    std::error_code ec;
+    std::filesystem::directory_iterator threads("/proc/" + std::to_string(pid) + "/task", ec);
+    return threads != end(threads) && threads.increment(ec) != end(threads);
 }
 
 }  // namespace
