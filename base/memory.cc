@@ -8,8 +8,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
-#include <filesystem>
-#include <fstream>
 #include <sstream>
 
 #include "base/virtual_time.h"
@@ -22,17 +20,6 @@ namespace base {
 namespace {
 
 const auto kPageBytes = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
-
-// The lowest number in the files called `name` from `mount` down to the cgroup at `path`.
-std::size_t lowest_limit(const std::filesystem::path& mount, std::filesystem::path path,
-                         const char* name) {
-    std::size_t lowest = SIZE_MAX;
-    for (path = path.relative_path();; path = path.parent_path()) {
-        if (std::size_t limit = 0; std::ifstream(mount / path / name) >> limit)
-            lowest = std::min(lowest, limit);
-        if (path.empty()) return lowest;
-    }
-}
 
 // jemalloc may be loaded while another allocator, such as a preloaded one, provides free().
 bool jemalloc_provides_free() {
@@ -67,21 +54,6 @@ std::size_t anonymous_memory_bytes() {
     std::size_t shared = 0;
     std::istringstream(text.data()) >> size >> resident >> shared;
     return (resident - std::min(shared, resident)) * kPageBytes;
-}
-
-std::size_t available_memory_bytes(const std::string& root) {
-    std::size_t out = static_cast<std::size_t>(::sysconf(_SC_PHYS_PAGES)) * kPageBytes;
-    const std::filesystem::path mount = root + "/sys/fs/cgroup";
-    std::ifstream groups(root + "/proc/self/cgroup");
-    // Each line is id:controllers:path. Version 2 names no controllers.
-    for (std::string id, controllers, path; std::getline(groups, id, ':') &&
-                                            std::getline(groups, controllers, ':') &&
-                                            std::getline(groups, path);) {
-        if (controllers.empty()) out = std::min(out, lowest_limit(mount, path, "memory.max"));
-        if (controllers == "memory")
-            out = std::min(out, lowest_limit(mount / "memory", path, "memory.limit_in_bytes"));
-    }
-    return out;
 }
 
 void* allocate_sparse(std::size_t bytes) {

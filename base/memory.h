@@ -1,18 +1,13 @@
 #pragma once
-// The memory of this process and of the machine that it runs on. Any thread.
+// The memory of this process. Any thread.
 
 #include <cstddef>
-#include <string>
 
 namespace base {
 
 // Resident anonymous memory. Mapped files are left out, because the kernel can reclaim them. 0 if
 // /proc is not mounted.
 std::size_t anonymous_memory_bytes();
-
-// The machine's memory, or the lowest limit of this process's cgroup and its ancestors if that is
-// less. Both cgroup versions are read. `root` is a prefix for /proc and /sys.
-std::size_t available_memory_bytes(const std::string& root = {});
 
 // As malloc(), for a buffer of which usually only the first page is touched. Such buffers get
 // address ranges of their own, since their gaps would keep the rest of the heap from being moved

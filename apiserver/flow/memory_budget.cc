@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/cgroup.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/metrics.h"

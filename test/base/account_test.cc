@@ -2,14 +2,11 @@
 
 #include <gtest/gtest.h>
 
-#include <filesystem>
-#include <fstream>
 #include <thread>
 
 #include "base/blocking.h"
 #include "base/coro.h"
 #include "base/memory.h"
-#include "base/random.h"
 
 namespace base {
 namespace {
@@ -77,21 +74,7 @@ TEST(Account, IsChargedForComputingButNotForSleeping) {
     EXPECT_LE(account->used, thread_cpu_time() - began + 2 * kTurnLength);
 }
 
-TEST(Memory, TheLowestLimitOfTheCgroupAndItsAncestorsCounts) {
-    const std::filesystem::path root = testing::TempDir() + random_uuid();
-    const auto write = [&](const char* path, const char* text) {
-        std::filesystem::create_directories((root / path).parent_path());
-        std::ofstream(root / path) << text;
-    };
-    const std::size_t machine = available_memory_bytes(root);
-    write("proc/self/cgroup", "4:memory:/old\n0::/system.slice/a:b.service\n");
-    write("sys/fs/cgroup/system.slice/a:b.service/memory.max", "max\n");
-    EXPECT_EQ(available_memory_bytes(root), machine);
-    write("sys/fs/cgroup/system.slice/memory.max", "3000\n");
-    EXPECT_EQ(available_memory_bytes(root), 3000U);
-    write("sys/fs/cgroup/memory/memory.limit_in_bytes", "2000\n");
-    EXPECT_EQ(available_memory_bytes(root), 2000U);
-    std::filesystem::remove_all(root);
+TEST(Memory, TheProcessHasAnonymousMemory) {
     EXPECT_GT(anonymous_memory_bytes(), 0U);
 }
 

@@ -3,13 +3,13 @@
 #include <fmt/format.h>
 
 #include <list>
-#include <thread>
 
 #include "api/codec/scalars.h"
 #include "apiserver/admission/config.h"
 #include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/server.h"
 #include "base/blocking.h"
+#include "base/cgroup.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "hosts/join_service.h"
@@ -146,8 +146,8 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
 }
 
 unsigned worker_count(const Config& config) {
-    const unsigned cores = std::thread::hardware_concurrency();
     if (config.api.workers > 0) return config.api.workers;
+    const auto cores = static_cast<unsigned>(base::available_cores());
     return cores <= 3 ? 1 : std::min(cores - 1, 16U);
 }
 
