@@ -39,7 +39,8 @@ def title(run: Json) -> str:
 
 
 def header(run: Json) -> str:
-    return f"\n### {title(run)}\n\n{COLUMNS}\n{'|---' * (COLUMNS.count('|') - 1)}|"
+    heading = ", ".join([title(run), *run["settings"]])
+    return f"\n### {heading}\n\n{COLUMNS}\n{'|---' * (COLUMNS.count('|') - 1)}|"
 
 
 def row(phase: Json) -> str:
