@@ -30,7 +30,6 @@ constexpr std::chrono::minutes kSeedLifetime{3};
 constexpr std::size_t kMaxKeyIdBytes = 1 << 10;
 constexpr std::size_t kMaxDekSourceBytes = 1 << 10;
 constexpr std::size_t kMaxAnnotationBytes = 32 << 10;
-constexpr std::size_t kMaxCachedDekSources = 10'000;
 
 net::GrpcChannelOptions kms_channel_options(const KmsConfig& config) {
     net::GrpcChannelOptions options;
@@ -105,10 +104,11 @@ void observe_kms_call(const std::string& provider, const std::string& path, std:
 
 }  // namespace
 
-KmsPlugin::KmsPlugin(base::Loop& loop, KmsConfig config)
+KmsPlugin::KmsPlugin(base::Loop& loop, KmsConfig config, std::shared_ptr<DekCache> deks)
     : config_(std::move(config)),
       channel_(loop, kms_channel_options(config_)),
-      health_(failure("its status has not been checked yet")) {}
+      health_(failure("its status has not been checked yet")),
+      deks_(std::move(deks)) {}
 
 base::Error KmsPlugin::failure(std::string_view why) const {
     return base::unavailable(fmt::format("KMS provider {}: {}", config_.name, why));
@@ -177,7 +177,7 @@ base::Task<void> KmsPlugin::replace_seed(std::string key_id) {
     key_id_ = std::move(key_id);
     seed_ = request.plaintext();
     envelope_ = object.SerializeAsString();
-    dek_sources_[dek_source_id(object)] = seed_;
+    deks_->add(dek_source_id(object), seed_);
     co_return base::Status();
 }
 
@@ -200,7 +200,8 @@ base::Task<Decrypted> KmsPlugin::decrypt(std::string context, std::string value)
     if (const char* error = envelope_error(object)) co_return base::data_loss(error);
     const bool is_seed = object.dek_source_type() == kHkdfSeed;
     const std::string id = dek_source_id(object);
-    if (!dek_sources_.contains(id)) {
+    auto dek = deks_->find(id);
+    if (!dek) {
         if (!reachable_) co_return failure("the plugin is unreachable");
         base::metrics()
             .counter("apiserver_storage_envelope_transformation_cache_misses_total",
@@ -215,13 +216,13 @@ base::Task<Decrypted> KmsPlugin::decrypt(std::string context, std::string value)
                co_await call<messages::DecryptResponse>("Decrypt", request.SerializeAsString()));
         if (is_seed ? response.plaintext().size() < kSeedBytes : !is_aes_key(response.plaintext()))
             co_return failure("Decrypt returned a key of the wrong length");
-        if (dek_sources_.size() >= kMaxCachedDekSources) dek_sources_.clear();
-        dek_sources_[id] = response.plaintext();
+        dek = response.plaintext();
+        deks_->add(id, *dek);
     }
     count_key_use("from_storage", config_.name, object.key_id());
     const auto open = is_seed ? derived_gcm_decrypt : gcm_decrypt;
     Decrypted out;
-    CO_TRY(out.plaintext, open(dek_sources_.at(id), context, object.data()));
+    CO_TRY(out.plaintext, open(*dek, context, object.data()));
     out.stale = !is_seed || object.key_id() != key_id_;
     co_return out;
 }

@@ -4,10 +4,11 @@
 // plugin is called only for health checks, and for the first use of a seed. Belongs to one loop,
 // and never blocks it. The caller keeps it alive until its coroutines have returned.
 
-#include <map>
+#include <memory>
 #include <string>
 
 #include "apiserver/encryption/config.h"
+#include "apiserver/encryption/dek_cache.h"
 #include "base/coro.h"
 #include "net/client.h"
 
@@ -21,9 +22,10 @@ struct Decrypted {
 
 class KmsPlugin {
   public:
-    KmsPlugin(base::Loop& loop, KmsConfig config);
+    KmsPlugin(base::Loop& loop, KmsConfig config, std::shared_ptr<DekCache> deks);
 
     const KmsConfig& config() const { return config_; }
+    const std::shared_ptr<DekCache>& deks() const { return deks_; }
 
     // Checks the plugin's status, and replaces the seed if its key ID has changed. Sets health().
     base::Awaitable<void> probe();
@@ -57,8 +59,7 @@ class KmsPlugin {
     std::string envelope_;  // a serialized EncryptedObject without data
     base::SteadyTime seed_expires_{};
 
-    // For reads: decrypted seeds and keys, by everything that the plugin was given to decrypt them.
-    std::map<std::string, std::string> dek_sources_;
+    std::shared_ptr<DekCache> deks_;  // for reads
 };
 
 }  // namespace apiserver::encryption

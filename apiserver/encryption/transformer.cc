@@ -54,24 +54,27 @@ base::Status Transformer::open(const Transformer* sequencer) {
     auto text = is_worker() ? base::Result<std::string>(sequencer_->file_.text)
                             : base::read_file(options_.file);
     if (!text) return text.error().with_context("--encryption-provider-config");
-    auto file = parse(std::move(*text));
+    auto file = parse(std::move(*text), sequencer_->file_.deks);
     if (!file) return file.error().with_context("--encryption-provider-config " + options_.file);
     adopt(std::move(*file));
     return {};
 }
 
-base::Result<Transformer::File> Transformer::parse(std::string text) const {
+base::Result<Transformer::File> Transformer::parse(std::string text, DekCaches deks) const {
     File out;
     TRY(out.rules, parse_configuration(text));
     out.text = std::move(text);
+    out.deks = std::move(deks);
     for (const Rule& rule : out.rules)
         for (const ProviderConfig& provider : rule.providers) {
             if (provider.type != ProviderConfig::Type::kKms) continue;
             const auto old = file_.plugins.find(provider.kms.name);
             const bool is_same =
                 old != file_.plugins.end() && old->second->config() == provider.kms;
+            auto& cache = out.deks[provider.kms.name];
+            if (!cache) cache = is_same ? old->second->deks() : std::make_shared<DekCache>();
             out.plugins[provider.kms.name] =
-                is_same ? old->second : std::make_shared<KmsPlugin>(loop_, provider.kms);
+                is_same ? old->second : std::make_shared<KmsPlugin>(loop_, provider.kms, cache);
         }
     return out;
 }
@@ -116,8 +119,8 @@ base::Awaitable<void> Transformer::reload_for(const std::vector<Transformer*>* w
     reload_error_.clear();
     if (!*changed) co_return;
     for (Transformer* worker : *workers)
-        worker->loop_.post([worker, text = file_.text] {
-            auto file = worker->parse(text);
+        worker->loop_.post([worker, text = file_.text, deks = file_.deks] {
+            auto file = worker->parse(text, deks);
             CHECK(file.has_value(), "the sequencer has accepted the same text");
             worker->adopt(std::move(*file));
         });

@@ -50,14 +50,17 @@ class Transformer {
     base::Task<Decrypted> decrypt(std::string key, std::string value);
 
   private:
+    using DekCaches = std::map<std::string, std::shared_ptr<DekCache>>;  // by provider name
     // A version of the file.
     struct File {
         std::string text;
         std::vector<Rule> rules;
         KmsPlugins plugins;
+        DekCaches deks;  // of those plugins
     };
-    // Keeps the plugins whose settings are unchanged, with their seeds.
-    base::Result<File> parse(std::string text) const;
+    // Keeps the plugins whose settings are unchanged, with their seeds. A worker passes the
+    // sequencer's `deks` for the same text.
+    base::Result<File> parse(std::string text, DekCaches deks = {}) const;
     void adopt(File file);
     void rebuild();
     void update_health();

@@ -150,6 +150,7 @@ def a_hanging_plugin_affects_only_the_values_that_need_it():
     eventually("each loop has its seed", lambda: seeds in a.send("GET", "/metrics")[1])
     kms.hangs = True
     a.create("three")
+    equal([a.send("GET", path)[0] for path in (SECRETS + "/three", SECRETS) * 2], [200] * 4)
     equal(b.send("GET", SECRETS + "/three")[0], 500)
     equal(b.send("GET", SECRETS + "/two")[0], 200)
     b.wait("/readyz/kms-providers", 500)
