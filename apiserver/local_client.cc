@@ -216,9 +216,13 @@ class LocalClient final : public api::Client {
     template <class T, class Call>
     base::Task<T> authorize_and_call(const api::ResourceInfo* asked, AccessRequest request,
                                      WriteContext write, Call call) {
+        const std::weak_ptr alive = alive_;
+        if (!server_.caches().ready()) {
+            CO_TRY_VOID(co_await server_.wait_for_caches());
+            if (alive.expired()) co_return base::cancelled("the caller cancelled the request");
+        }
         auto decision = server_.authorizer().decide(write.user, request);
         if (!decision) {
-            const std::weak_ptr alive = alive_;
             decision = co_await server_.authorizer().authorize(write.user, request);
             if (alive.expired()) co_return base::cancelled("the caller cancelled the request");
         }

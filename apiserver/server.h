@@ -109,6 +109,8 @@ class ApiServer {
     WatchSet& watches() { return watches_; }
     SharedPieces& shared_pieces() { return shared_pieces_; }
     flow::FlowControl& flow() { return *flow_; }
+    // ServiceUnavailable if they are not loaded within ten seconds.
+    base::Task<void> wait_for_caches();
     // Those of this process that serve connections: the workers, or else the sequencer.
     std::vector<ApiServer*> serving_loops();
     // Once it has started; not of a worker.
@@ -150,7 +152,6 @@ class ApiServer {
     base::Status configure_access();
     // Ends the calls to identity providers and authorization webhooks.
     void close_access();
-    base::Task<void> wait_for_caches();
     const api::ResourceInfo* resource_named(const RequestInfo& info);
     base::Task<void> dispatch_resource(std::shared_ptr<RequestContext> context);
     base::Task<User> authenticate(std::shared_ptr<net::Exchange> exchange, std::string_view path);

@@ -80,6 +80,7 @@ base::Result<std::vector<json::value>> parameters_of(CacheSet& caches, const Pol
     std::vector<json::value> out;
     std::string prefix(cache->resource().storage_prefix);
     prefix += ns.empty() ? "/" : "/" + ns + "/";
+    TRY_VOID(cache->check_decodable(prefix + ref.name()));
     cache->for_each(prefix, [&](const CachedPtr& cached) {
         const auto object = cached->object();
         const auto& m = api::meta_of(*object);

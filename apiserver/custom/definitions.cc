@@ -127,6 +127,11 @@ Definitions::~Definitions() {
     cache_.unsubscribe(this);
 }
 
+void Definitions::start() {
+    is_started_ = true;
+    Controller::start();
+}
+
 std::vector<DefinitionPtr> Definitions::definitions() const {
     std::vector<DefinitionPtr> out;
     for (const auto& [key, cached] : cache_.objects())
@@ -144,6 +149,7 @@ api::CustomResources& Definitions::table() {
 }
 
 void Definitions::enqueue_all() {
+    if (!is_started_) return;
     for (const auto& definition : definitions())
         queue().add(definition->metadata().name());
 }
@@ -175,7 +181,7 @@ void Definitions::on_event(const CacheEventPtr& event) {
     if (event->object) {
         const auto definition = api::as<CustomResourceDefinition>(event->object->object());
         table().set(definition);
-        queue().add(definition->metadata().name());
+        if (is_started_) queue().add(definition->metadata().name());
         return;
     }
     table().erase(api::meta_of(*event->tombstone->object()).name());
@@ -208,6 +214,13 @@ base::Task<void> Definitions::remove_objects(DefinitionPtr definition) {
     const std::string name = definition->metadata().name();
     if (!api::has_finalizer(*definition, kinds::kCustomResourceCleanup)) co_return base::Status();
     CO_TRY_VOID(co_await registry_.caches().wait_fresh());
+    // The cache may have been behind, and the name may now belong to a CRD that is in use.
+    const auto is_terminating = [uid = definition->metadata().uid()](const api::Message& now) {
+        return api::meta_of(now).uid() == uid && api::is_deleting(now) &&
+               api::has_finalizer(now, kinds::kCustomResourceCleanup);
+    };
+    const auto fresh = cache_.find(definition_resource().storage_key("", name));
+    if (fresh == nullptr || !is_terminating(*fresh->object())) co_return base::Status();
     if (const auto* resource = table().stored(name)) {
         std::vector<CachedPtr> left;
         registry_.caches().of(*resource).for_each("", [&](const CachedPtr& object) {
@@ -219,6 +232,7 @@ base::Task<void> Definitions::remove_objects(DefinitionPtr definition) {
             if (api::is_deleting(*held)) continue;
             const auto& m = api::meta_of(*held);
             RemoveOptions options;
+            options.options.uid = m.uid();
             auto removed = co_await registry_.remove(*resource, m.namespace_(), m.name(),
                                                      std::move(options), WriteContext::own());
             if (!removed && !api::is_not_found(removed.error())) co_return removed.error();
@@ -229,9 +243,9 @@ base::Task<void> Definitions::remove_objects(DefinitionPtr definition) {
         }
     }
     Registry::Transform release =
-        [](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
+        [is_terminating](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
         auto out = api::clone(current);
-        api::remove_finalizer(out.get(), kinds::kCustomResourceCleanup);
+        if (is_terminating(current)) api::remove_finalizer(out.get(), kinds::kCustomResourceCleanup);
         api::mutable_meta(out.get())->clear_resourceversion();
         return out;
     };

@@ -28,6 +28,8 @@ class Definitions final : public api::Controller, private ObjectCache::Subscribe
     // `registry` outlives it.
     Definitions(base::Loop& loop, Registry& registry);
     ~Definitions() override;
+    // Without it, as on an API worker, this only keeps the table.
+    void start() override;
 
     // Null when there is none. Valid as long as the API server lives.
     const api::ResourceInfo* find(std::string_view group, std::string_view version,
@@ -53,6 +55,7 @@ class Definitions final : public api::Controller, private ObjectCache::Subscribe
     ObjectCache& cache_;
     api::CustomResources table_;
     bool stale_ = true;
+    bool is_started_ = false;
     std::uint64_t generation_ = 1;
 };
 

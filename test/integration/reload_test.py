@@ -83,36 +83,80 @@ def deny_new_roles(port):
         equal(status in (201, 409), True, text)
 
 
-def check_admission(workers):
+def wait_for(port, path, status=200):
+    eventually(f"{path} returns {status}", lambda: call(port, "GET", path)[0] == status)
+
+
+@contextlib.contextmanager
+def api_server(store_port, workers):
     port = free_port()
-    flags = [f"--store=127.0.0.1:{relay.port}", f"--listen-api=127.0.0.1:{port}", f"--api-workers={workers}"]
+    flags = [f"--store=127.0.0.1:{store_port}", f"--listen-api=127.0.0.1:{port}", f"--api-workers={workers}"]
     server = stores.spawn([COXSWAIN, "apiserver", "--insecure", *flags], "reload.log")
-    eventually("the API is ready", lambda: call(port, "GET", "/readyz")[0] == 200)
+    try:
+        wait_for(port, "/readyz")
+        yield port
+    finally:
+        server.terminate()
+        server.wait()
+
+
+def check_admission(port, name):
     deny_new_roles(port)
-    role = {"metadata": {"name": f"forbidden-{workers}"}}
+    role = {"metadata": {"name": name}}
     eventually("the policy is in force", lambda: call(port, "POST", ROLES + "?dryRun=All", role)[0] == 422)
 
     send_body = begin(port, "POST", ROLES, role)
     # These pauses only make a fault more likely to show.
     time.sleep(0.2)
     with relay.interrupted():
-        eventually("the reload has begun", lambda: call(port, "GET", "/readyz/informer-sync")[0] != 200)
+        wait_for(port, "/readyz/informer-sync", 500)
         receive = send_body()
         time.sleep(0.2)
     status, text = receive()
     equal(status, 422, text)
-    eventually("the API is ready again", lambda: call(port, "GET", "/readyz")[0] == 200)
-    equal(call(port, "GET", f"{ROLES}/{role['metadata']['name']}")[0], 404)
-    server.terminate()
-    server.wait()
+    wait_for(port, "/readyz")
+    equal(call(port, "GET", f"{ROLES}/{name}")[0], 404)
 
 
 def admission_policies_stay_in_force():
-    check_admission(workers=1)
+    for workers in (1, 2):
+        with api_server(relay.port, workers) as port:
+            check_admission(port, f"forbidden-{workers}")
 
 
-def admission_policies_stay_in_force_on_workers():
-    check_admission(workers=2)
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+WIDGETS = "/apis/example.com/v1/widgets"
 
 
-main([admission_policies_stay_in_force, admission_policies_stay_in_force_on_workers])
+def define_widgets(port, **metadata):
+    """With one object."""
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    names = {"plural": "widgets", "kind": "Widget"}
+    spec = {"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]}
+    equal(call(port, "POST", CRDS, {"metadata": {"name": "widgets.example.com"}, "spec": spec})[0], 201)
+    wait_for(port, WIDGETS)
+    widget = {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": metadata}
+    equal(call(port, "POST", WIDGETS, widget)[0], 201)
+
+
+def a_crd_that_was_recreated_meanwhile_keeps_its_objects():
+    with api_server(relay.port, 2) as port, api_server(relay.target[1], 1) as other:
+        define_widgets(port, name="old", finalizers=["example.com/hold"])
+        equal(call(port, "DELETE", CRDS + "/widgets.example.com")[0], 200)
+        eventually("the CRD's objects are being deleted", lambda: "deletionTimestamp" in call(port, "GET", WIDGETS)[1])
+        with relay.interrupted():
+            wait_for(port, "/readyz/informer-sync", 500)
+            old = json.loads(call(other, "GET", WIDGETS + "/old")[1])
+            old["metadata"]["finalizers"] = []
+            equal(call(other, "PUT", WIDGETS + "/old", old)[0], 200)
+            wait_for(other, CRDS + "/widgets.example.com", 404)
+            define_widgets(other, name="new")
+            time.sleep(0.5)  # for the finalizer's next attempt
+        wait_for(port, "/readyz")
+        time.sleep(0.5)
+        equal(call(port, "GET", WIDGETS + "/new")[0], 200)
+        idle = 'workqueue_depth{name="customresourcedefinition-controller"} 0\n'
+        eventually("the workers queue no CRDs", lambda: idle in call(port, "GET", "/metrics")[1])
+
+
+main([admission_policies_stay_in_force, a_crd_that_was_recreated_meanwhile_keeps_its_objects])
