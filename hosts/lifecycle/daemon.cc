@@ -19,6 +19,16 @@ namespace {
 
 constexpr base::Millis kStopPatience{15'000};
 
+// Their directories in /proc.
+std::vector<std::filesystem::path> threads_of(int pid) {
+    std::vector<std::filesystem::path> out;
+    std::error_code ec;
+    for (std::filesystem::directory_iterator it("/proc/" + std::to_string(pid) + "/task", ec);
+         it != end(it); it.increment(ec))
+        out.push_back(it->path());
+    return out;
+}
+
 // A process that has ended but was not waited for is no running one.
 bool alive(int pid) {
     if (pid <= 0 || ::kill(pid, 0) != 0) return false;
@@ -28,9 +38,7 @@ bool alive(int pid) {
     if (close == std::string::npos || close + 2 >= text.size()) return false;
     if (text[close + 2] != 'Z') return true;
     // That is the main thread's state. Locks and ports are held until the last thread has ended.
-    std::error_code ec;
-    std::filesystem::directory_iterator threads("/proc/" + std::to_string(pid) + "/task", ec);
-    return threads != end(threads) && threads.increment(ec) != end(threads);
+    return threads_of(pid).size() > 1;
 }
 
 }  // namespace
@@ -41,8 +49,9 @@ int Daemon::pid() const {
     const int pid = std::atoi(text->c_str());
     // After a crash the number may be another process's by now: ours writes to our log.
     std::error_code ec;
-    const std::string output = "/proc/" + std::to_string(pid) + "/fd/1";
-    return alive(pid) && std::filesystem::equivalent(output, log(), ec) ? pid : 0;
+    for (const auto& thread : threads_of(pid))
+        if (std::filesystem::equivalent(thread / "fd/1", log(), ec)) return pid;
+    return 0;
 }
 
 base::Status Daemon::start(std::vector<std::string> command) const {
