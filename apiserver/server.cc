@@ -110,7 +110,10 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
             return serve_outside_api(std::move(exchange));
         return serve(std::move(exchange), User());
     };
-    handlers.on_connection = std::bind_front(&flow::FlowControl::add_connection, flow_.get());
+    handlers.on_connection = [this](std::weak_ptr<net::Connection> connection, bool crowded) {
+        flow_->set_cluster_id(store_probe_->cluster());
+        return flow_->add_connection(std::move(connection), crowded);
+    };
     // Handshakes and requests that can only wait would take most of the loop from the loading.
     handlers.accepts_slowly = [this] { return caches_.is_loading_many(); };
     // The unread bodies of queued requests must not use up the window of those that execute.
@@ -330,7 +333,7 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
     if (auto accepted = negotiate(context->exchange->header("accept")))
         context->accepted = std::move(*accepted);
     // A health check must not wait.
-    if (caches_.ready() && caches_.lags() && !context->info.path.starts_with("/readyz"))
+    if (caches_.ready() && caches_.lags() && !is_health_check(context->info))
         co_await caches_.catch_up();
     const base::Status has_deadline = context->ticket->set_deadline();
     CO_TRY_VOID(co_await identify(context));
@@ -397,7 +400,7 @@ base::Task<void> ApiServer::wait_for_caches() {
 const api::ResourceInfo* ApiServer::resource_named(const RequestInfo& info) {
     if (!info.is_resource) return nullptr;
     const auto* built_in = api::find_resource(info.api_group, info.api_version, info.resource);
-    if (built_in != nullptr || !caches_.ready()) return built_in;
+    if (built_in != nullptr) return built_in;
     return definitions_.find(info.api_group, info.api_version, info.resource);
 }
 

@@ -4,7 +4,7 @@
 Scenarios:
   small     one member, 200 nodes
   upstream  the same load on etcd, kube-apiserver, kube-controller-manager and kube-scheduler
-  large     one member with at least two API workers, 4,900 nodes
+  large     one member, 4,900 nodes; with two API workers on a machine with two or three cores
   failover  three members behind HAProxy, 1,000 nodes; the leader is killed during churn
   workers   CPU-bound reads with one API worker, then with two
 

@@ -293,7 +293,8 @@ base::Task<void> CacheSet::follow() {
                 continue;
             }
             CacheEventPtr event = cache->apply(*source);
-            if (!followers_.empty()) changes.push_back({std::move(source), std::move(event)});
+            if (!followers_.empty())
+                changes.push_back({std::move(source), std::move(event), cache->content().stretch});
         }
         advance(update.revision);
         publish(std::move(changes), update.revision);

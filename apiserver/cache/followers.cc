@@ -50,8 +50,9 @@ void CacheSet::publish(std::vector<Change> changes, std::int64_t revision) {
     const auto shared = std::make_shared<const std::vector<Change>>(std::move(changes));
     for (CacheSet* follower : followers_)
         follower->loop_.post([follower, shared, revision] {
-            for (const auto& [source, event] : *shared) {
+            for (const auto& [source, event, stretch] : *shared) {
                 ObjectCache* cache = follower->cache_of_key(source->key);
+                cache->share(stretch);
                 if (event)
                     cache->apply(event);
                 else

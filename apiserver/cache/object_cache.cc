@@ -80,7 +80,7 @@ void ObjectCache::reset_subscribers() {
 }
 
 void ObjectCache::stretch_history() {
-    stretched_until_ = base::steady_now() + std::chrono::minutes(1);
+    *content_.stretch = base::steady_now() + std::chrono::minutes(1);
 }
 
 void ObjectCache::subscribe(Subscriber* subscriber, std::string_view topic) {
@@ -160,9 +160,9 @@ void ObjectCache::apply(const CacheEventPtr& event) {
     const Cached& shown = event->shown();
     content_.undecodable.erase(shown.key());
     replace(event->previous, event->object);
-    if (stretched_until_ && base::steady_now() > *stretched_until_)
-        stretched_until_.reset();
-    content_.recent.add(event, objects().size(), stretched_until_.has_value());
+    const base::SteadyTime until = *content_.stretch;
+    const bool is_stretched = until != base::SteadyTime() && base::steady_now() <= until;
+    content_.recent.add(event, objects().size(), is_stretched);
     if (subscribers_.empty()) return;
 
     // Collected first: a subscriber may leave, or add one that begins after this event.

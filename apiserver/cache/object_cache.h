@@ -27,6 +27,10 @@ namespace apiserver {
 // All objects of one storage prefix.
 class ObjectCache {
   public:
+    // The end of stretch_history(), or the epoch. All API loops share it, because a client may come
+    // back on any of them.
+    using Stretch = std::shared_ptr<std::atomic<base::SteadyTime>>;
+
     // `progress`: the revision up to which the owner has called apply().
     explicit ObjectCache(const api::ResourceInfo& resource, const std::int64_t* progress = nullptr)
         : resource_(resource), progress_(progress) {}
@@ -54,6 +58,7 @@ class ObjectCache {
         RecentEvents recent;
         std::size_t bytes = 0;  // of `objects`, as stored
         bool is_loading = false;
+        Stretch stretch = std::make_shared<std::atomic<base::SteadyTime>>();
     };
     // False ends the iteration.
     using Visit = std::function<bool(const CachedPtr&)>;
@@ -118,6 +123,9 @@ class ObjectCache {
     // Returns the previous content.
     Content assign(Content content);
     void apply(const CacheEventPtr& event);
+    void share(const Stretch& stretch) {
+        if (content_.stretch != stretch) content_.stretch = stretch;
+    }
 
   private:
     using Place = std::pair<std::size_t, std::uint64_t>;
@@ -132,7 +140,6 @@ class ObjectCache {
     const std::int64_t* progress_;
     absl::btree_map<Place, Subscriber*> subscribers_;
     std::uint64_t subscriptions_ = 0;
-    std::optional<base::SteadyTime> stretched_until_;
 };
 
 // All caches and the watch that feeds them.
@@ -183,6 +190,7 @@ class CacheSet {
     struct Change {
         std::shared_ptr<const kvstore::Event> source;
         CacheEventPtr event;  // what the sequencer made of it; may be null
+        ObjectCache::Stretch stretch;  // for a cache that was created after the load
     };
     void reset();
     // When all caches have the content of revision `at`.

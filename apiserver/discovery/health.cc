@@ -8,7 +8,6 @@
 #include "apiserver/discovery/metrics_page.h"
 #include "apiserver/discovery/store_probe.h"
 #include "apiserver/encryption/encrypting_store.h"
-#include "apiserver/flow/flow_control.h"
 #include "apiserver/server.h"
 #include "base/clock.h"
 #include "client/diagnostics/pages.h"
@@ -110,7 +109,6 @@ void respond_to_balancer(ApiServer& server, RequestContext& context) {
     for (const auto& [key, value] : context.info.query)
         if (key == "cluster") cluster = value;
     std::string trouble = server.store_probe().trouble(cluster);
-    server.flow().set_cluster_id(server.store_probe().cluster());
     int status = trouble.empty() ? 200 : 503;
     if (server.leaving()) {
         status = 404;

@@ -18,14 +18,15 @@ class StoreProbe {
     // Until then it may be about to have a new leader.
     static constexpr base::Millis kElection{1'500};
 
-    // Health checks rotate over the API workers, so a worker's probe shares the clock of its
+    // Health checks rotate over the API workers, so a worker's probe shares the state of its
     // `sequencer`, which outlives it.
     StoreProbe(kvstore::Client& store, CacheSet& caches, base::TaskGroup& tasks,
                StoreProbe* sequencer = nullptr)
         : store_(store),
           caches_(caches),
           tasks_(tasks),
-          waits_since_(sequencer != nullptr ? sequencer->own_waits_since_ : own_waits_since_) {}
+          waits_since_((sequencer != nullptr ? sequencer : this)->own_waits_since_),
+          is_drained_((sequencer != nullptr ? sequencer : this)->own_is_drained_) {}
 
     // What is wrong, "" nothing, as far as it is known; and asks the store anew. `cluster`: the
     // only one that will do, in hexadecimal, or "". A change of leader is no trouble yet.
@@ -44,8 +45,9 @@ class StoreProbe {
     static constexpr base::SteadyTime kNever = base::SteadyTime::max();
     std::atomic<base::SteadyTime> own_waits_since_ = kNever;
     std::atomic<base::SteadyTime>& waits_since_;
+    std::atomic<bool> own_is_drained_ = false;
+    std::atomic<bool>& is_drained_;
     bool asking_ = false;
-    bool is_drained_ = false;
 };
 
 }  // namespace apiserver

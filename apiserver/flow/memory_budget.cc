@@ -49,6 +49,28 @@ void MemoryBudget::release() {
     });
 }
 
+void MemoryBudget::note_growth(const std::string& user, std::size_t bytes) {
+    const std::lock_guard lock(growth_mutex_);
+    growth_[user] += static_cast<double>(bytes);
+}
+
+bool MemoryBudget::is_heavy_writer(const std::string& user) const {
+    const std::lock_guard lock(growth_mutex_);
+    const auto it = growth_.find(user);
+    return it != growth_.end() && it->second > static_cast<double>(limit_) / 32;
+}
+
+void MemoryBudget::fade_growth() {
+    // A half-life of about ten minutes.
+    constexpr double kFade = 0.999;
+    constexpr double kForgottenPerSecond = 1 << 10;
+    const std::lock_guard lock(growth_mutex_);
+    for (auto it = growth_.begin(); it != growth_.end();) {
+        it->second = it->second * kFade - kForgottenPerSecond;
+        it = it->second <= 0 ? growth_.erase(it) : std::next(it);
+    }
+}
+
 void MemoryBudget::tick() {
     static auto& used =
         base::metrics().gauge("coxswain_memory_used_bytes",
@@ -59,13 +81,15 @@ void MemoryBudget::tick() {
         "1 if the stored objects fill more than 80% of the memory budget, otherwise 0.");
     constexpr int kLogEverySeconds = 60;
     const bool shedding = shedding_.exchange(false);
-    if (sample() == Pressure::kNone)
+    if (sample() == Pressure::kNone) {
         stored_seconds_ = 0;
-    else if (!shedding && ++stored_seconds_ % kLogEverySeconds == kStoredAfterSeconds)
+        fade_growth();
+    } else if (!shedding && ++stored_seconds_ % kLogEverySeconds == kStoredAfterSeconds) {
         LOG_WARN("apiserver",
                  "the stored objects are approaching the memory limit: {} of {} MiB are in use, "
                  "and at {}% new objects are rejected. Delete objects, or raise --memory-limit",
                  used_ >> 20, limit_ >> 20, kCriticalPercent);
+    }
     used.set(static_cast<std::int64_t>(used_.load()));
     stored.set(is_full_of_stored_objects() ? 1 : 0);
 }

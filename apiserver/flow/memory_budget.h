@@ -8,6 +8,8 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <string>
+#include <unordered_map>
 
 #include "base/loop.h"
 
@@ -42,11 +44,16 @@ class MemoryBudget {
     // Once a second, by one loop. Pressure that lasts while no loop calls note_shedding() comes
     // from the stored objects.
     void tick();
+    void note_growth(const std::string& user, std::size_t bytes);
+    // Whether `user` has recently enlarged the stored objects by over 1/32 of the limit.
+    bool is_heavy_writer(const std::string& user) const;
     void note_shedding() { shedding_ = true; }
     bool is_full_of_stored_objects() const { return stored_seconds_ >= kStoredAfterSeconds; }
 
   private:
     static constexpr int kStoredAfterSeconds = 3;
+
+    void fade_growth();
 
     const std::size_t limit_;
     const std::function<std::size_t()> measure_;
@@ -54,6 +61,9 @@ class MemoryBudget {
     std::atomic<bool> releasing_ = false;
     std::atomic<bool> shedding_ = false;
     std::atomic<int> stored_seconds_ = 0;
+    mutable std::mutex growth_mutex_;
+    // Bytes by user. They fade, except under pressure.
+    std::unordered_map<std::string, double> growth_;
     std::once_flag releaser_started_;
     std::unique_ptr<base::WorkerPool> releaser_;
 };

@@ -87,23 +87,14 @@ bool MemoryGuard::shed() {
 }
 
 void MemoryGuard::tick() {
-    // A half-life of about ten minutes.
-    constexpr double kFade = 0.999;
-    constexpr double kForgottenPerSecond = 1 << 10;
     for (auto it = heavy_users_.begin(); it != heavy_users_.end();)
         it = --it->second == 0 ? heavy_users_.erase(it) : std::next(it);
-    if (pressure_ != Pressure::kNone) return;
-    overdrawn_.clear();
-    for (auto it = written_.begin(); it != written_.end();) {
-        it->second = it->second * kFade - kForgottenPerSecond;
-        it = it->second <= 0 ? written_.erase(it) : std::next(it);
-    }
+    if (pressure_ == Pressure::kNone) overdrawn_.clear();
 }
 
 bool MemoryGuard::may_grow(const std::string& user) const {
     if (pressure_ != Pressure::kHigh) return pressure_ == Pressure::kNone;
-    const auto it = written_.find(user);
-    return it == written_.end() || it->second <= static_cast<double>(budget_.limit()) / 32;
+    return !budget_.is_heavy_writer(user);
 }
 
 bool MemoryGuard::admits(const std::string& user, const RequestInfo& request,
@@ -121,7 +112,7 @@ bool MemoryGuard::reserve_growth(const std::string& user, std::size_t bytes) {
         if (overdrawn + bytes > kOverdraftBytes) return false;
         overdrawn += bytes;
     }
-    written_[user] += static_cast<double>(bytes);
+    budget_.note_growth(user, bytes);
     return true;
 }
 

@@ -46,8 +46,6 @@ class MemoryGuard {
     base::SteadyTime next_log_;
     // Each with the seconds for which it stays one.
     std::unordered_map<std::string, int> heavy_users_;
-    // Bytes by user. They fade, except under pressure.
-    std::unordered_map<std::string, double> written_;
     // Bytes that each user has added although it may not grow, until the pressure ends.
     std::unordered_map<std::string, std::size_t> overdrawn_;
 };

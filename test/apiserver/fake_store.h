@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "kvstore/drained.h"
 #include "kvstore/mvcc/record.h"
 #include "test/apiserver/memory_store.h"
 
@@ -21,6 +22,7 @@ class FakeStore final : public test::MemoryStore {
     std::size_t object_bytes = 0;
     std::size_t largest_answer = 0;
     int seen = 0;
+    bool is_drained = false;
     std::function<void()> on_range = [] {};
     // What happened up to `revision`, and up to where that is compacted.
     std::vector<std::shared_ptr<const kvstore::Event>> history;
@@ -54,7 +56,9 @@ class FakeStore final : public test::MemoryStore {
         co_return out;
     }
     base::Task<etcdserverpb::StatusResponse> status() override {
-        co_return etcdserverpb::StatusResponse();
+        etcdserverpb::StatusResponse out;
+        if (is_drained) out.add_errors(kvstore::kDrained);
+        co_return out;
     }
     base::Task<std::shared_ptr<kvstore::Watcher>> watch(kvstore::WatchOptions options) override {
         if (options.start_revision <= revision) {

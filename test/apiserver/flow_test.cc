@@ -288,7 +288,9 @@ TEST(MemoryGuard, RejectsTheHeaviestWriterFirstAndAllGrowthAtTheLimit) {
                 out += guard.admits(user, *parse_request(method, path), 100) ? 'y' : 'n';
         return out;
     };
-    EXPECT_TRUE(guard.reserve_growth("writer", kLimit / 4));
+    // Writes through another API worker count too.
+    MemoryGuard other_worker(budget, {&none, &none, &none});
+    EXPECT_TRUE(other_worker.reserve_growth("writer", kLimit / 4));
     EXPECT_EQ(admitted(70), "yyyyyy");
     EXPECT_EQ(admitted(85), "nyyyyy");
     EXPECT_EQ(admitted(95), "nyynyy");

@@ -194,6 +194,17 @@ TEST_F(LateEvents, ALoadThatOutlivesItsWatchIsDiscarded) {
     EXPECT_EQ(list(), "changed=newest deleted=old kept=old ");
 }
 
+TEST_F(LateEvents, AllLoopsKeepTheLongerHistoryThatOneAskedFor) {
+    start(100);
+    release();
+    const std::int64_t before = store_.revision();
+    follower_.of(events_).stretch_history();
+    for (int i = 0; i < 10; ++i)
+        put("changed", std::string(kRecentBytes / 8, 'x'));
+    std::vector<CacheEventPtr> missed;
+    EXPECT_TRUE(sequencer_.of(events_).events_since(before, &missed));
+}
+
 TEST_F(LateEvents, AReloadReplacesThePreviousContentAtOnce) {
     start(100);
     release();

@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "fake_store.h"
+#include "kvstore/drained.h"
 
 namespace apiserver {
 namespace {
@@ -46,6 +47,13 @@ TEST(StoreProbe, AChangeOfLeaderIsNoTroubleAndALongerSilenceIs) {
     store.revision = 7;
     ask();
     EXPECT_EQ(ask(), "");
+
+    StoreProbe of_worker(store, caches, tasks, &probe);
+    of_worker.trouble("");
+    context.poll();
+    store.is_drained = true;
+    ask();
+    EXPECT_EQ(of_worker.trouble(""), kvstore::kDrained);
 
     bool stopped = false;
     boost::asio::co_spawn(context, stop(caches, tasks, &stopped), boost::asio::detached);
