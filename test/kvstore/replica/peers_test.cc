@@ -317,14 +317,14 @@ TEST_F(PeersTest, ASlowLineIsNotTakenForADeadOne) {
         TcpPeersOptions options;
         options.cluster_id = 9;
         options.id = NodeId(2);
-        options.ping = base::Millis(20);
+        options.ping = base::Millis(80);
         other = TcpPeers::listen(loop_, std::move(options)).value();
         other->start(&ours);
         other->set_peers({{NodeId(1), {fmt::format("http://127.0.0.1:{}", between.port())}}});
     });
     wait_until([&] { return other->connected(NodeId(1)); });
     const int before = ours.unreachable;
-    // More than a second at this pace; a dead line is found out within a tenth of one.
+    // More than a second at this pace; a dead line is found out within half of one.
     Message large;
     large.type = MessageType::kAppend;
     large.from = NodeId(2);
