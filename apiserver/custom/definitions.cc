@@ -222,8 +222,10 @@ base::Task<void> Definitions::remove_objects(DefinitionPtr definition) {
     const auto fresh = cache_.find(definition_resource().storage_key("", name));
     if (fresh == nullptr || !is_terminating(*fresh->object())) co_return base::Status();
     if (const auto* resource = table().stored(name)) {
+        const ObjectCache& objects = registry_.caches().of(*resource);
+        CO_TRY_VOID(objects.check_decodable(std::string(resource->storage_prefix) + "/"));
         std::vector<CachedPtr> left;
-        registry_.caches().of(*resource).for_each("", [&](const CachedPtr& object) {
+        objects.for_each("", [&](const CachedPtr& object) {
             left.push_back(object);
             return true;
         });

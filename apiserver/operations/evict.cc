@@ -132,15 +132,16 @@ base::Task<void> mark_and_delete(Registry& registry, api::Ptr<core::Pod> pod, Re
 base::Result<api::Ptr<PodDisruptionBudget>> budget_of(Registry& registry, const core::Pod& pod) {
     const auto& budgets = api::resource_of<PodDisruptionBudget>();
     std::vector<api::Ptr<PodDisruptionBudget>> matching;
-    registry.caches().of(budgets).for_each(
-        budgets.storage_key(pod.metadata().namespace_(), ""), [&](const CachedPtr& cached) {
-            auto budget = api::as<PodDisruptionBudget>(cached->object());
-            const auto selector = api::LabelSelector::from(budget->spec().selector());
-            if (budget->spec().has_selector() && selector &&
-                selector->matches(pod.metadata().labels()))
-                matching.push_back(std::move(budget));
-            return true;
-        });
+    const ObjectCache& cache = registry.caches().of(budgets);
+    const std::string prefix = budgets.storage_key(pod.metadata().namespace_(), "");
+    TRY_VOID(cache.check_decodable(prefix));
+    cache.for_each(prefix, [&](const CachedPtr& cached) {
+        auto budget = api::as<PodDisruptionBudget>(cached->object());
+        const auto selector = api::LabelSelector::from(budget->spec().selector());
+        if (budget->spec().has_selector() && selector && selector->matches(pod.metadata().labels()))
+            matching.push_back(std::move(budget));
+        return true;
+    });
     if (matching.size() > 1)
         return base::internal_error(
             "This pod has more than one PodDisruptionBudget, which the eviction subresource does "

@@ -262,8 +262,11 @@ base::Task<void> ApiServices::write(api::Ptr<APIService> service, Availability n
                             now.reason, now.message, at))
         co_return base::Status();
     Registry::Transform update =
-        [now, at](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
+        [service, now,
+         at](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
         auto out = api::clone(current);
+        // The result is about another backend, and the change has queued a new check.
+        if (!api::same(api::as<APIService>(current).spec(), service->spec())) return out;
         auto* status = static_cast<APIService*>(out.get())->mutable_status();
         api::set_condition(status->mutable_conditions(), "Available", now.status, now.reason,
                            now.message, at);

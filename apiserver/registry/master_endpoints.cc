@@ -162,19 +162,24 @@ base::Task<void> MasterEndpoints::write_slices(std::vector<Master> masters) {
         CO_TRY_VOID(co_await put(slice));
 
     const auto& resource = api::resource_of<discovery::EndpointSlice>();
-    std::vector<std::string> left;
-    registry_.caches().of(resource).for_each(
-        resource.storage_key(kNamespace, std::string(kName) + "-"), [&](const CachedPtr& cached) {
-            const std::string name = api::meta_of(*cached->object()).name();
-            if (!slices.contains(name) && cached->label("kubernetes.io/service-name") == kName)
-                left.push_back(name);
-            return true;
-        });
-    for (const auto& name : left) {
+    const std::string prefix = resource.storage_key(kNamespace, std::string(kName) + "-");
+    std::map<std::string, std::int64_t> left;  // their revisions, by name
+    registry_.caches().of(resource).for_each(prefix, [&](const CachedPtr& cached) {
+        const std::string name = api::meta_of(*cached->object()).name();
+        // Slices with other names belong to users.
+        const bool has_port = cached->key().find_first_not_of("0123456789", prefix.size()) == std::string::npos;
+        if (has_port && !slices.contains(name) &&
+            cached->label("kubernetes.io/service-name") == kName)
+            left[name] = cached->revision();
+        return true;
+    });
+    for (const auto& [name, revision] : left) {
         RemoveOptions options;
+        options.options.resource_version = std::to_string(revision);
         auto removed = co_await registry_.remove(resource, kNamespace, name, std::move(options),
                                                  WriteContext::own());
-        if (!removed && !api::is_not_found(removed.error())) co_return removed.error();
+        if (!removed && !api::is_not_found(removed.error()) && !api::is_conflict(removed.error()))
+            co_return removed.error();
     }
     co_return base::Status();
 }

@@ -216,6 +216,45 @@ def a_corrupt_value_is_an_error_until_it_is_removed():
     eventually("garbage collection", lambda: not exists("configmap", "dependent"))
 
 
+def a_corrupt_budget_blocks_evictions():
+    key = "/registry/poddisruptionbudgets/default/corrupt"
+    c.kubectl("run", "guarded", "--image=web")
+    c.kubectl("patch", "pod", "guarded", "--subresource=status", "-p", '{"status": {"phase": "Running"}}')
+    c.coxctl("put", key, "garbage")
+    eviction = json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "guarded"}})
+    evict = ["create", "--raw", "/api/v1/namespaces/default/pods/guarded/eviction", "-f", "-"]
+    contains(c.kubectl("get", "pdb", check=False)[1], key)
+    contains(c.kubectl(*evict, stdin=eviction, check=False)[1], key)
+    c.coxctl("del", key)
+    c.kubectl("get", "pdb")
+    c.kubectl(*evict, stdin=eviction)
+
+
+def a_corrupt_custom_resource_keeps_its_crd():
+    key, name = "/registry/example.com/widgets/corrupt", "widgets.example.com"
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    names = {"plural": "widgets", "kind": "Widget"}
+    spec = {"group": "example.com", "scope": "Cluster", "names": names, "versions": [version]}
+    kind = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
+    create({**kind, "metadata": {"name": name}, "spec": spec})
+    c.kubectl("wait", "--for=condition=Established", "crd", name)
+    c.coxctl("put", key, "garbage")
+    c.kubectl("delete", "crd", name, "--wait=false")
+    time.sleep(0.5)
+    equal(exists("crd", name), True)
+    c.coxctl("del", key)
+    eventually("the CRD is gone", lambda: not exists("crd", name))
+
+
+def only_the_api_servers_own_endpoint_slices_are_removed():
+    for name in ("kubernetes-mine", "kubernetes-1234"):
+        metadata = {"name": name, "labels": {"kubernetes.io/service-name": "kubernetes"}}
+        kind = {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice"}
+        create({**kind, "metadata": metadata, "addressType": "IPv4"})
+    eventually("the slice of a port that nobody serves is gone", lambda: not exists("endpointslice", "kubernetes-1234"))
+    equal(exists("endpointslice", "kubernetes-mine"), True)
+
+
 def a_corrupt_value_stops_only_the_controllers_that_need_its_resource():
     key = "/registry/jobs/default/corrupt"
     c.coxctl("put", key, "garbage")
@@ -246,6 +285,9 @@ main(
         owner_references_cross_into_an_aggregated_api,
         a_namespace_waits_only_for_a_server_that_has_objects,
         a_corrupt_value_is_an_error_until_it_is_removed,
+        a_corrupt_budget_blocks_evictions,
+        a_corrupt_custom_resource_keeps_its_crd,
+        only_the_api_servers_own_endpoint_slices_are_removed,
         a_corrupt_value_stops_only_the_controllers_that_need_its_resource,
         the_api_server_does_not_start_on_encrypted_values,
     ]
