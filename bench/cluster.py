@@ -4,7 +4,7 @@
 Scenarios:
   small     one member, 200 nodes
   upstream  the same load on etcd, kube-apiserver, kube-controller-manager and kube-scheduler
-  large     one member, 4,900 nodes; with two API workers on a machine with two or three cores
+  large     one member, 4,900 nodes
   failover  three members behind HAProxy, 1,000 nodes; the leader is killed during churn
   workers   CPU-bound reads with one API worker, then with two
 
@@ -117,12 +117,7 @@ def planned_runs(options: argparse.Namespace) -> Iterator[tuple[str, str, list[s
             for phase in options.phases:
                 if (scenario, phase) != ("upstream", "restart"):
                     phases += ["settle", phase] if phase in ("idle", "steady") else [phase]
-            settings = options.set if scenario != "upstream" else []
-            # As docs/sizing.md advises. With more cores, the default has enough workers.
-            is_chosen = any(setting.startswith("api-workers") for setting in settings)
-            if scenario == "large" and len(os.sched_getaffinity(0)) in (2, 3) and not is_chosen:
-                settings = [*settings, "api-workers: 2"]
-            yield scenario, scenario, phases, settings
+            yield scenario, scenario, phases, [] if scenario == "upstream" else options.set
 
 
 def carry_out(result: Json, phases: list[str], options: argparse.Namespace, say: Callable[[str], None]) -> bool:
