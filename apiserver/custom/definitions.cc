@@ -245,9 +245,9 @@ base::Task<void> Definitions::remove_objects(DefinitionPtr definition) {
         }
     }
     Registry::Transform release =
-        [is_terminating](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
-        auto out = api::clone(current);
-        if (is_terminating(current)) api::remove_finalizer(out.get(), kinds::kCustomResourceCleanup);
+        [is_terminating](const api::Message& now) -> base::Result<std::unique_ptr<api::Message>> {
+        auto out = api::clone(now);
+        if (is_terminating(now)) api::remove_finalizer(out.get(), kinds::kCustomResourceCleanup);
         api::mutable_meta(out.get())->clear_resourceversion();
         return out;
     };

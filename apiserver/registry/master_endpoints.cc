@@ -167,7 +167,8 @@ base::Task<void> MasterEndpoints::write_slices(std::vector<Master> masters) {
     registry_.caches().of(resource).for_each(prefix, [&](const CachedPtr& cached) {
         const std::string name = api::meta_of(*cached->object()).name();
         // Slices with other names belong to users.
-        const bool has_port = cached->key().find_first_not_of("0123456789", prefix.size()) == std::string::npos;
+        const bool has_port =
+            cached->key().find_first_not_of("0123456789", prefix.size()) == std::string::npos;
         if (has_port && !slices.contains(name) &&
             cached->label("kubernetes.io/service-name") == kName)
             left[name] = cached->revision();

@@ -230,8 +230,8 @@ void add_flags(CLI::App& app, ApiConfig& c) {
          "Static token file, with lines of the form token,user,uid,\"group1,group2\".");
     flag(app, "api-workers", c.workers,
          "Number of threads that serve API requests. 0 chooses 1 on up to three cores, and "
-         "otherwise one less than the number of cores, at most 16. Cores are counted within the CPU "
-         "affinity and the cgroup's CPU quota.")
+         "otherwise one less than the number of cores, at most 16. Cores are counted within the "
+         "CPU affinity and the cgroup's CPU quota.")
         ->check(CLI::Range(0, 256));
     flag(app, "tls-cert-file", c.serving_certificate,
          "Serving certificate (PEM) of the Kubernetes API. Default: --cert-file.");
