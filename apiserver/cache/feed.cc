@@ -24,7 +24,7 @@ constexpr int kPagesAtOnce = 2;
 // How far back the store is asked what happened before the start, and how long that may take.
 constexpr std::int64_t kRecalled = 20'000;
 constexpr base::Millis kRecallTime{3000};
-// After a timeout. It covers the last bookmarks of a graceful stop, so that nodes need not relist.
+// The fallback if that times out. It reaches the bookmarks of a graceful stop, to avoid relists.
 constexpr std::int64_t kRecalledAtLeast = 1'000;
 constexpr base::Millis kAskProgress{20};
 constexpr base::Millis kRetryMin{50};

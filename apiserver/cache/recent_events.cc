@@ -82,7 +82,7 @@ void PastEvents::move_to(RecentEvents* out, const api::ResourceInfo& resource, s
     std::unordered_map<std::string, CachedPtr> last;  // of the keys that were changed so far
     for (const auto& event : std::exchange(events_, {})) {
         const auto record = parse(event->record);
-        // A gap may follow it, and evicting it later would mark that gap as known.
+        // Left over from an interrupted recall. Its eviction would mark the unread rest as known.
         if (record.mod_revision < since) continue;
         auto made = std::make_shared<CacheEvent>();
         made->revision = record.mod_revision;

@@ -19,7 +19,7 @@ namespace {
 
 constexpr base::Millis kStopPatience{15'000};
 
-// Their directories in /proc.
+// The /proc directory of each of the process's threads.
 std::vector<std::filesystem::path> threads_of(int pid) {
     std::vector<std::filesystem::path> out;
     std::error_code ec;

@@ -48,7 +48,7 @@ TEST(ServerTls, ClientCertificatesTellWhoItIs) {
         EXPECT_EQ(curl(ca + alice + s.url("/whoami")), "alice verified dev ops\n");
         EXPECT_EQ(curl(ca + alice + "--http1.1 " + s.url("/whoami")), "alice verified dev ops\n");
         EXPECT_EQ(curl(ca + s.url("/whoami")), "nobody\n");
-        // There may be a token: the handshake goes on, and says that this one is not believed.
+        // The request may carry a token, so the handshake succeeds with an unverified certificate.
         EXPECT_EQ(curl(ca + stranger + s.url("/whoami")), "alice unverified dev ops\n");
     }
     TestServer s(with_tls(ClientAuth::kRequire));
