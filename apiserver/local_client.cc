@@ -3,6 +3,8 @@
 
 #include "apiserver/local_client.h"
 
+#include <atomic>
+
 #include "api/status.h"
 #include "apiserver/aggregated_client.h"
 #include "apiserver/custom/converter.h"
@@ -38,7 +40,7 @@ AccessRequest access_for(const char* verb, const api::ResourceInfo& resource, st
     return out;
 }
 
-class LocalClient final : public api::Client {
+class LocalClient final : public api::Client, public std::enable_shared_from_this<LocalClient> {
   public:
     LocalClient(ApiServer& server, User user, std::string field_manager)
         : server_(server),
@@ -193,9 +195,9 @@ class LocalClient final : public api::Client {
         const std::string subresource = request.subresource;
         const RequestMetrics::Call counted{&resource, verb, subresource, !request.name.empty(),
                                            !request.namespace_name.empty()};
-        auto make = [this, asked = &resource, request = std::move(request), write = context(),
+        auto make = [self = shared_from_this(), request = std::move(request), write = context(),
                      call = std::move(call)]() mutable {
-            return authorize_and_call<T>(asked, std::move(request), std::move(write),
+            return authorize_and_call<T>(std::move(self), std::move(request), std::move(write),
                                          std::move(call));
         };
         if (gave_up_) co_return base::cancelled("the caller cancelled the request");
@@ -213,23 +215,21 @@ class LocalClient final : public api::Client {
     static base::Task<T> refuse(base::Error error) {
         co_return error;
     }
+    // It owns `self`, because after give_up() the caller may drop the client during the call.
     template <class T, class Call>
-    base::Task<T> authorize_and_call(const api::ResourceInfo* asked, AccessRequest request,
-                                     WriteContext write, Call call) {
-        const std::weak_ptr alive = alive_;
-        if (!server_.caches().ready()) {
-            CO_TRY_VOID(co_await server_.wait_for_caches());
-            if (alive.expired()) co_return base::cancelled("the caller cancelled the request");
-        }
-        auto decision = server_.authorizer().decide(write.user, request);
-        if (!decision) {
-            decision = co_await server_.authorizer().authorize(write.user, request);
-            if (alive.expired()) co_return base::cancelled("the caller cancelled the request");
-        }
+    static base::Task<T> authorize_and_call(std::shared_ptr<LocalClient> self,
+                                            AccessRequest request, WriteContext write, Call call) {
+        ApiServer& server = self->server_;
+        if (!server.caches().ready()) CO_TRY_VOID(co_await server.wait_for_caches());
+        auto decision = server.authorizer().decide(write.user, request);
+        if (!decision) decision = co_await server.authorizer().authorize(write.user, request);
+        if (self->gave_up_) co_return base::cancelled("the caller cancelled the request");
         CO_TRY_VOID(Authorizer::status_of(*decision, write.user, request));
-        const auto* known = api::find_resource(asked->group, asked->version, asked->plural);
+        const auto* known =
+            api::find_resource(request.api_group, request.api_version, request.resource);
         if (known == nullptr)
-            known = server_.definitions().find(asked->group, asked->version, asked->plural);
+            known =
+                server.definitions().find(request.api_group, request.api_version, request.resource);
         if (known == nullptr) co_return api::no_such_path();
         co_return co_await call(known, write);
     }
@@ -353,7 +353,6 @@ class LocalClient final : public api::Client {
     }
 
     ApiServer& server_;
-    const std::shared_ptr<bool> alive_ = std::make_shared<bool>();  // expires with this client
     User user_;
     std::string field_manager_;
     // The caller's side. It outlives its calls: they are awaited there.
@@ -362,7 +361,7 @@ class LocalClient final : public api::Client {
     std::optional<api::LeaseTerm> term_;
     RequestMetrics server_metrics_;
     api::ClientMetrics client_metrics_{"in-process"};
-    bool gave_up_ = false;
+    std::atomic<bool> gave_up_ = false;
 };
 
 }  // namespace

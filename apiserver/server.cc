@@ -63,7 +63,7 @@ ApiServer::ApiServer(base::Loop& loop, std::shared_ptr<kvstore::Client> store,
           std::make_unique<ReloadedFile>(loop, "--authorization-config", !is_worker())),
       definitions_(loop, registry_),
       proxy_clients_(loop, options_.egress.cluster),
-      api_services_(std::make_unique<ApiServices>(loop, registry_, proxy_clients_, !is_worker(),
+      api_services_(std::make_unique<ApiServices>(loop, registry_, proxy_clients_,
                                                   options_.authentication.front_proxy)),
       tasks_(loop),
       store_probe_(std::make_unique<StoreProbe>(
@@ -89,10 +89,16 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
     registry_.admission().mount_tokens = tokens_.can_sign();
     registry_.admission().service_ranges = options_.service_ranges;
     registry_.set_event_ttl(options_.event_ttl);
-    const auto start_sequencer = [this](std::vector<CacheSet*> followers) {
-        caches_.start(std::move(followers));
+    const auto start_sequencer = [this] {
+        std::vector<CacheSet*> caches;
+        std::vector<ApiServices*> api_services;
+        for (ApiServer* worker : workers_) {
+            caches.push_back(&worker->caches_);
+            api_services.push_back(worker->api_services_.get());
+        }
+        caches_.start(std::move(caches));
         definitions_.start();
-        api_services_->start();
+        api_services_->lead(std::move(api_services));
         endpoints_ = std::make_unique<MasterEndpoints>(registry_, options_.advertise_address,
                                                        options_.advertise_port);
         tasks_.spawn("bootstrap", bootstrap());
@@ -100,7 +106,7 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
     };
     // A simulation has only in-process clients.
     if (base::in_virtual_time()) {
-        start_sequencer({});
+        start_sequencer();
         return std::uint16_t{0};
     }
     net::ServerHandlers handlers;
@@ -121,16 +127,12 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
     http_ = std::make_unique<net::Server>(loop_, options_.http, std::move(handlers));
     if (is_worker()) {
         TRY_VOID(http_->open());
-        api_services_->start();
         tasks_.spawn("bootstrap", bootstrap());
         return std::uint16_t{0};
     }
     std::vector<net::Server*> servers;
-    std::vector<CacheSet*> followers;
-    for (ApiServer* worker : workers_) {
+    for (ApiServer* worker : workers_)
         servers.push_back(worker->http_.get());
-        followers.push_back(&worker->caches_);
-    }
     auto port = http_->listen(servers);
     if (!port) {
         http_.reset();
@@ -141,7 +143,7 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
     // No connection has been handed to them yet.
     for (ApiServer* worker : workers_)
         worker->options_.advertise_port = options_.advertise_port;
-    start_sequencer(std::move(followers));
+    start_sequencer();
     tasks_.spawn("endpoints", keep_endpoints());
     tasks_.spawn("storage size", report_storage_size(registry_, tasks_));
     tasks_.spawn("FlowSchema conditions", keep_flow_conditions());

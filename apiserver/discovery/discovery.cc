@@ -23,20 +23,20 @@ struct GroupVersion {
     std::string_view group;
     std::string_view version;
     std::vector<const api::ResourceInfo*> resources;
-    const RemoteVersion* remote = nullptr;  // another server has it
+    const RemoteDiscovery* remote = nullptr;  // another server has it
 };
 
 using GroupVersions = std::vector<GroupVersion>;
 
 // Those of other servers stand with their group, or behind all.
-void add_remote(const ApiServices& services, GroupVersions* all) {
-    for (const auto* remote : services.versions()) {
+void add_remote(ApiServices& services, GroupVersions* all) {
+    for (const auto& remote : services.versions()) {
         const auto last = std::find_if(all->rbegin(), all->rend(),
-                                       [&](const auto& gv) { return gv.group == remote->group; });
+                                       [&](const auto& gv) { return gv.group == remote.group; });
         const auto same = std::find_if(all->begin(), all->end(), [&](const auto& gv) {
-            return gv.group == remote->group && gv.version == remote->version;
+            return gv.group == remote.group && gv.version == remote.version;
         });
-        const GroupVersion entry{remote->group, remote->version, {}, remote};
+        const GroupVersion entry{remote.group, remote.version, {}, remote.discovery.get()};
         if (same == all->end())
             all->insert(last == all->rend() ? all->end() : last.base(), entry);
         else if (same->resources.empty() ||
@@ -206,14 +206,14 @@ const GroupVersion* find_group_version(const GroupVersions& all, std::string_vie
 // With the documents that other servers have.
 std::string openapi_index(ApiServer& server) {
     std::string own = api::openapi_v3_index(server.definitions().all());
-    const auto remote = server.api_services().versions();
+    const auto& remote = server.api_services().versions();
     if (remote.empty()) return own;
     json::value index = json::parse(own);
     auto& paths = index.at("paths").as_object();
-    for (const auto* v : remote)
-        if (!v->openapi.empty())
-            paths["apis/" + v->group + "/" + v->version] =
-                json::object{{"serverRelativeURL", v->openapi}};
+    for (const auto& v : remote)
+        if (!v.discovery->openapi.empty())
+            paths["apis/" + v.group + "/" + v.version] =
+                json::object{{"serverRelativeURL", v.discovery->openapi}};
     return json::serialize(index);
 }
 
@@ -222,8 +222,8 @@ bool serve_openapi(ApiServer& server, RequestContext& context, std::string_view 
     const auto custom = server.definitions().all();
     if (path == "/openapi/v2") {
         api::ForeignApis others;
-        for (const auto* remote : server.api_services().versions())
-            others.push_back(&remote->openapi_v2);
+        for (const auto& remote : server.api_services().versions())
+            others.push_back(&remote.discovery->openapi_v2);
         const auto accept = context.exchange->header("accept");
         if (accept.find("com.github.proto-openapi.spec.v2") != std::string_view::npos) {
             documents.respond(

@@ -70,12 +70,8 @@ class ApiServices::Watch final : public ObjectCache::Subscriber {
         cache_.subscribe(this);
     }
     ~Watch() override { cache_.unsubscribe(this); }
-    void on_event(const CacheEventPtr& event) override {
-        // Services and their slices matter only to known servers, and are not decoded otherwise.
-        if (&cache_ == &owner_.cache_ || !owner_.versions_.empty())
-            owner_.on_change(*event->shown().object());
-    }
-    void on_reset() override {}  // all are looked at anyway
+    void on_event(const CacheEventPtr& event) override { owner_.on_change(event->shown()); }
+    void on_reset() override { ++owner_.generation_; }
 
   private:
     ApiServices& owner_;
@@ -83,22 +79,23 @@ class ApiServices::Watch final : public ObjectCache::Subscriber {
 };
 
 ApiServices::ApiServices(base::Loop& loop, Registry& registry, ProxyClients& clients,
-                         bool writes_status, FrontProxyOptions front_proxy)
+                         FrontProxyOptions front_proxy)
     : Controller("apiservice-availability", loop, 4),
       registry_(registry),
       clients_(clients),
-      writes_status_(writes_status),
       front_proxy_(registry, std::move(front_proxy)),
       cache_(registry.caches().of(resource())) {
-    for (const auto* watched :
-         {&resource(), &api::resource_of<Service>(), &api::resource_of<EndpointSlice>()})
-        watches_.push_back(std::make_unique<Watch>(*this, registry.caches().of(*watched)));
+    watches_.push_back(std::make_unique<Watch>(*this, cache_));
 }
 
 ApiServices::~ApiServices() = default;
 
-void ApiServices::start() {
-    Controller::start();
+void ApiServices::lead(std::vector<ApiServices*> followers) {
+    followers_ = std::move(followers);
+    for (const auto* watched : {&api::resource_of<Service>(), &api::resource_of<EndpointSlice>()})
+        watches_.push_back(std::make_unique<Watch>(*this, registry_.caches().of(*watched)));
+    is_leading_ = true;
+    start();
     tasks_.spawn("API services", look_now_and_then());
 }
 
@@ -113,14 +110,18 @@ base::Awaitable<void> ApiServices::look_now_and_then() {
     }
 }
 
-void ApiServices::on_change(const api::Message& object) {
-    const auto& m = api::meta_of(object);
-    if (object.GetDescriptor() == APIService::descriptor()) return queue().add(m.name());
-    const bool is_slice = object.GetDescriptor() == EndpointSlice::descriptor();
-    const std::string_view name =
-        is_slice ? api::label(object, "kubernetes.io/service-name") : std::string_view(m.name());
-    for (const auto& [service, version] : versions_)
-        if (version.service == fmt::format("{}/{}", m.namespace_(), name)) queue().add(service);
+void ApiServices::on_change(const Cached& object) {
+    std::string key = object.key().substr(object.resource().storage_prefix.size() + 1);
+    if (&object.resource() == &cache_.resource()) {
+        ++generation_;
+        if (is_leading_) queue().add(key);
+        return;
+    }
+    if (object.resource().kind == "EndpointSlice")
+        key.replace(key.find('/') + 1, key.npos,
+                    object.label("kubernetes.io/service-name").value_or(""));
+    for (const auto& [name, backend] : backends_)
+        if (backend == key) queue().add(name);
 }
 
 api::Ptr<APIService> ApiServices::find(std::string_view path) const {
@@ -144,19 +145,24 @@ api::Ptr<APIService> ApiServices::find(std::string_view path) const {
     return service->spec().has_service() ? service : nullptr;
 }
 
-std::vector<const RemoteVersion*> ApiServices::versions() const {
-    std::vector<const RemoteVersion*> out;
-    for (const auto& [name, version] : versions_)
-        out.push_back(&version);
+const std::vector<RemoteVersion>& ApiServices::versions() {
+    if (std::exchange(versions_generation_, generation_) == generation_) return versions_;
+    versions_.clear();
     // A group has the priority of its highest version.
-    std::map<std::string_view, int> of_group;
-    for (const auto* v : out)
-        of_group[v->group] = std::max(of_group[v->group], v->group_priority);
-    std::sort(out.begin(), out.end(), [&](const auto* a, const auto* b) {
-        return std::tuple(-of_group[a->group], a->group, -a->version_priority, b->version) <
-               std::tuple(-of_group[b->group], b->group, -b->version_priority, a->version);
+    std::map<std::string, int> of_group;
+    for (const auto& [key, cached] : cache_.objects()) {
+        const auto service = api::as<APIService>(cached->object());
+        const auto& spec = service->spec();
+        if (!spec.has_service()) continue;
+        versions_.push_back({spec.group(), spec.version(), spec.versionpriority(),
+                             discovery_of(service->metadata().name())});
+        of_group[spec.group()] = std::max(of_group[spec.group()], spec.grouppriorityminimum());
+    }
+    std::ranges::sort(versions_, [&](const auto& a, const auto& b) {
+        return std::tuple(-of_group[a.group], a.group, -a.version_priority, b.version) <
+               std::tuple(-of_group[b.group], b.group, -b.version_priority, a.version);
     });
-    return out;
+    return versions_;
 }
 
 // ---- whether they answer
@@ -172,45 +178,48 @@ std::optional<Availability> ApiServices::know(const APIService& service) const {
     return judge(service, held.get(), slices_of(caches, asked.namespace_(), asked.name()));
 }
 
-void ApiServices::forget(const std::string& name) {
-    if (versions_.erase(name) > 0) ++generation_;
+std::shared_ptr<const RemoteDiscovery> ApiServices::discovery_of(const std::string& name) const {
+    const auto found = discovered_.find(name);
+    return found != discovered_.end() ? found->second : std::make_shared<RemoteDiscovery>();
+}
+
+void ApiServices::publish(const std::string& name,
+                          std::shared_ptr<const RemoteDiscovery> discovery) {
+    if (discovery)
+        discovered_[name] = discovery;
+    else if (discovered_.erase(name) == 0)
+        return;
+    ++generation_;
+    for (ApiServices* follower : followers_)
+        follower->loop_.post([follower, name, discovery] { follower->publish(name, discovery); });
 }
 
 base::Task<void> ApiServices::reconcile(std::string name) {
     const auto cached = cache_.find(resource().storage_key("", name));
-    if (cached == nullptr) {
-        forget(name);
-        co_return base::Status();
-    }
-    const auto service = api::as<APIService>(cached->object());
-    auto now = know(*service);
-    if (!service->spec().has_service()) {
-        forget(name);
+    const auto service = cached ? api::as<APIService>(cached->object()) : nullptr;
+    auto now = service ? know(*service) : std::nullopt;
+    if (!service || !service->spec().has_service()) {
+        backends_.erase(name);
+        publish(name, nullptr);
+        if (!service) co_return base::Status();
         co_return co_await write(service, std::move(*now));
     }
-    RemoteVersion next = versions_[name];
-    const auto& spec = service->spec();
-    next.group = spec.group();
-    next.version = spec.version();
-    next.service = spec.service().namespace_() + "/" + spec.service().name();
-    next.group_priority = spec.grouppriorityminimum();
-    next.version_priority = spec.versionpriority();
-    next.is_current = false;
+    const auto& backend = service->spec().service();
+    backends_[name] = backend.namespace_() + "/" + backend.name();
+    auto next = std::make_shared<RemoteDiscovery>(*discovery_of(name));
+    next->is_current = false;
     if (!now) {
-        const auto asked = co_await ask(service, &next);
+        const auto asked = co_await ask(service, next.get());
         now = asked ? Availability{"True", "Passed", "all checks passed"}
                     : Availability{"False", "FailedDiscoveryCheck", asked.error().message};
     }
-    RemoteVersion& shown = versions_[name];
-    if (shown != next) {
-        shown = std::move(next);
-        ++generation_;
-    }
+    // Before the status, so that a worker that reports Available also has the resources.
+    if (*next != *discovery_of(name)) publish(name, std::move(next));
     if (now->status != "True") queue().add_after(name, kLookAgain);
     co_return co_await write(service, std::move(*now));
 }
 
-base::Task<void> ApiServices::ask(api::Ptr<APIService> service, RemoteVersion* out) {
+base::Task<void> ApiServices::ask(api::Ptr<APIService> service, RemoteDiscovery* out) {
     const std::string path = path_of(*service);
     const std::string url = url_of(*service, path);
     std::string why;
@@ -226,7 +235,8 @@ base::Task<void> ApiServices::ask(api::Ptr<APIService> service, RemoteVersion* o
             why = fmt::format("bad status from {}: {}", url, answer->status);
             continue;
         }
-        auto resources = read_resources(answer->text(), out->group, out->version);
+        auto resources =
+            read_resources(answer->text(), service->spec().group(), service->spec().version());
         if (resources) out->resources = std::move(*resources);
         out->is_current = resources.has_value();
         // Without one there is only less to read for people.
@@ -255,7 +265,6 @@ base::Task<std::string> ApiServices::ask_for_openapi(api::Ptr<APIService> servic
 }
 
 base::Task<void> ApiServices::write(api::Ptr<APIService> service, Availability now) {
-    if (!writes_status_) co_return base::Status();
     const auto at = api::wall_now();
     auto next = api::copy(*service);
     if (!api::set_condition(next->mutable_status()->mutable_conditions(), "Available", now.status,

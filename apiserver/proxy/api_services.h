@@ -1,9 +1,8 @@
 #pragma once
-// ApiServices: other API servers behind this one. An APIService with a service says which group
-// version another server has: requests for it are passed on to an endpoint of that service, with
-// the user's name. Whether it answers is looked at now and then, and stands in the APIService's
-// condition Available; what it has stands in discovery. Every API server does this for itself. API
-// loop.
+// ApiServices: the aggregation layer. An APIService with a Service names a group version that
+// another server has, and its requests are forwarded there with the user's identity. The sequencer
+// probes those servers, sets the condition Available, and gives its workers their discovery
+// documents. API loop.
 
 #include <cstdint>
 #include <map>
@@ -23,38 +22,42 @@ namespace apiserver {
 
 struct RequestContext;
 
-// A group version that another server has, as discovery shows it.
+// What an aggregated API server has reported about one group version.
+struct RemoteDiscovery {
+    boost::json::array resources;  // in the form of aggregated discovery
+    bool is_current = false;       // false until it has been probed, and after a failed probe
+    std::string openapi;           // the path of its OpenAPI v3 document, if it has one
+    api::ForeignApi openapi_v2;
+
+    bool operator==(const RemoteDiscovery&) const = default;
+};
+
 struct RemoteVersion {
     std::string group;
     std::string version;
-    std::string service;  // of the server: "namespace/name"
-    int group_priority = 0;
     int version_priority = 0;
-    boost::json::array resources;  // in the form of aggregated discovery
-    bool is_current = false;       // false: the server has not answered when it was last asked
-    std::string openapi;           // where its OpenAPI v3 document is; "": it has none
-    api::ForeignApi openapi_v2;
-
-    bool operator==(const RemoteVersion&) const = default;
+    std::shared_ptr<const RemoteDiscovery> discovery;  // never null
 };
 
 class ApiServices final : public api::Controller {
   public:
-    // `registry` and `clients` outlive it. Only one in a process `writes_status`: each write makes
-    // all of them probe again.
-    ApiServices(base::Loop& loop, Registry& registry, ProxyClients& clients, bool writes_status,
+    // `registry` and `clients` outlive it.
+    ApiServices(base::Loop& loop, Registry& registry, ProxyClients& clients,
                 FrontProxyOptions front_proxy);
     ~ApiServices() override;
 
-    void start() override;
+    // Starts the probes. `followers` are never started. They get the results on their own loops,
+    // until stop() has returned.
+    void lead(std::vector<ApiServices*> followers);
     // Lets other servers know this one (front_proxy.h). To be called at the start, and now and
     // then.
     base::Task<void> refresh_identity() { return front_proxy_.refresh(); }
 
     // Of "/apis/GROUP/VERSION" and all below it; null when no other server has it: this one may.
     api::Ptr<APIService> find(std::string_view path) const;
-    // By group and version; groups of a higher priority first, versions likewise.
-    std::vector<const RemoteVersion*> versions() const;
+    // One for each APIService with a Service, even if it has not been probed. Higher priorities come
+    // first. Valid until the caller suspends.
+    const std::vector<RemoteVersion>& versions();
     // Another number whenever versions() may answer something else.
     std::uint64_t generation() const { return generation_; }
 
@@ -71,26 +74,33 @@ class ApiServices final : public api::Controller {
     class Watch;
 
     base::Awaitable<void> look_now_and_then();
-    void on_change(const api::Message& object);
+    void on_change(const Cached& object);
     base::Task<void> reconcile(std::string name) override;
     std::optional<Availability> know(const APIService& service) const;
     // Asks the server what it has.
-    base::Task<void> ask(api::Ptr<APIService> service, RemoteVersion* out);
+    base::Task<void> ask(api::Ptr<APIService> service, RemoteDiscovery* out);
     base::Task<std::string> ask_for_openapi(api::Ptr<APIService> service);
     base::Task<void> write(api::Ptr<APIService> service, Availability now);
-    void forget(const std::string& name);
+    std::shared_ptr<const RemoteDiscovery> discovery_of(const std::string& name) const;
+    // Null forgets the APIService.
+    void publish(const std::string& name, std::shared_ptr<const RemoteDiscovery> discovery);
 
     base::Result<std::shared_ptr<net::HttpClient>> client_of(const APIService& service);
     base::Task<net::Response> fetch(api::Ptr<APIService> service, std::string path, User user);
 
     Registry& registry_;
     ProxyClients& clients_;
-    const bool writes_status_;
     FrontProxy front_proxy_;
     ObjectCache& cache_;
     std::vector<std::unique_ptr<Watch>> watches_;
-    std::map<std::string, RemoteVersion, std::less<>> versions_;  // by the APIService's name
+    bool is_leading_ = false;
+    std::vector<ApiServices*> followers_;
+    // Both by the APIService's name. A backend is the "namespace/name" of its Service.
+    std::map<std::string, std::string> backends_;
+    std::map<std::string, std::shared_ptr<const RemoteDiscovery>> discovered_;
     std::uint64_t generation_ = 0;
+    std::vector<RemoteVersion> versions_;
+    std::optional<std::uint64_t> versions_generation_;
 };
 
 }  // namespace apiserver

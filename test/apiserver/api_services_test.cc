@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <boost/asio/detached.hpp>
 
 #include "api/codec/yaml.h"
 #include "api/status.h"
@@ -45,6 +46,8 @@ struct OtherServer {
         for (const auto group : e->request().headers.all("x-remote-group"))
             who += " " + std::string(group);
         asked.push_back(path + " " + who + " " + (e->peer() ? e->peer()->common_name : "nobody"));
+        while (hangs)
+            (void)co_await base::sleep_for(base::Millis(5));
         if (path == "/apis/things.example.com/v1")
             e->respond(net::Response::of(broken ? 500 : 200, kResources, "application/json"));
         else if (e->request().query().starts_with("watch"))
@@ -67,6 +70,7 @@ struct OtherServer {
     std::uint16_t port = 0;
     std::vector<std::string> asked;
     bool broken = false;
+    bool hangs = false;
 };
 
 class ApiServicesTest : public testing::Test {
@@ -193,8 +197,48 @@ TEST_F(ApiServicesTest, PassOnWhatAnotherServerHas) {
 
         const auto versions = services.versions();
         EXPECT_EQ(versions.size(), 1U);
-        EXPECT_TRUE(versions.at(0)->is_current);
-        EXPECT_EQ(versions.at(0)->resources.size(), 1U);
+        EXPECT_TRUE(versions.at(0).discovery->is_current);
+        EXPECT_EQ(versions.at(0).discovery->resources.size(), 1U);
+        co_await stop();
+    });
+}
+
+// Clients take a group that discovery omits for one that has no objects.
+TEST_F(ApiServicesTest, DiscoveryListsAGroupAsStaleUntilItIsProbed) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        co_await start();
+        co_await create(kService);
+        other_->hangs = true;
+        co_await register_other();
+        EXPECT_TRUE(co_await test::eventually([this] { return !other_->asked.empty(); }));
+        const auto versions = server_->api_services().versions();
+        EXPECT_EQ(versions.size(), 1U);
+        EXPECT_EQ(versions.at(0).group, "things.example.com");
+        EXPECT_FALSE(versions.at(0).discovery->is_current);
+        other_->hangs = false;
+        co_await expect_availability("True Passed");
+        co_await stop();
+    });
+}
+
+TEST_F(ApiServicesTest, ACallMayOutliveTheClientThatGaveItUp) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        co_await start();
+        auto client = server_->make_client({"jane", "", {std::string(kMastersGroup)}});
+        base::Loop caller("caller");
+        bool is_dropped = false;
+        const auto call = [&]() -> base::Awaitable<void> {
+            const auto& resource = api::resource_of<APIService>();
+            EXPECT_FALSE(co_await client->get(resource, "", "none"));
+            client.reset();
+            is_dropped = true;
+        };
+        // The API loop does not run meanwhile.
+        boost::asio::co_spawn(caller.context(), call(), boost::asio::detached);
+        caller.context().poll();
+        client->give_up();
+        caller.context().poll();
+        EXPECT_TRUE(is_dropped);
         co_await stop();
     });
 }

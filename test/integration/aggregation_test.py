@@ -3,6 +3,7 @@
 import base64
 import http.server
 import json
+import os
 import pathlib
 import ssl
 import subprocess
@@ -12,6 +13,7 @@ import time
 from harness import SOURCE, Cluster, Skip, contains, equal, eventually, free_port, main, run, scratch
 from https_server import Json
 
+os.environ["COXSWAIN_API_WORKERS"] = "2"  # they get discovery from the sequencer
 METRICS_SERVER = SOURCE / ".cache/metrics-server/metrics-server"
 c = Cluster("--members", "3", "--haproxy", "--hollow-nodes", "2")
 port = free_port()
@@ -133,7 +135,7 @@ def another_server_has_its_place():
     contains(out, "the server is currently unable to handle the request")
     apply(external("garden", "default"))
     eventually("it answers", lambda: available(name) == "True Passed")
-    contains(eventually("all masters tell of it", lambda: c.kubectl("api-resources", "--api-group=garden.example.com")), "flowers   fl")
+    eventually("discovery lists it", lambda: "flowers   fl" in c.kubectl("api-resources", "--api-group=garden.example.com"))
     contains(c.kubectl("get", "apiservices", name), "default/garden   True")
     equal(c.kubectl("get", "flowers", "-o", "name"), "flower.garden.example.com/rose\n")
 
