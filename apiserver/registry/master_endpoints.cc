@@ -95,7 +95,7 @@ base::Task<void> MasterEndpoints::renew() {
     co_return base::Status();
 }
 
-base::Task<std::vector<MasterEndpoints::Master>> MasterEndpoints::living() {
+base::Task<MasterEndpoints::Masters> MasterEndpoints::living() {
     CO_TRY(const auto found, co_await read_leases(registry_.store()));
     std::vector<Master> out;
     for (const auto& kv : found.kvs()) {
@@ -111,14 +111,20 @@ base::Task<std::vector<MasterEndpoints::Master>> MasterEndpoints::living() {
         std::from_chars(text.data() + colon + 1, text.data() + text.size(), master.port);
         if (master.port != 0) out.push_back(std::move(master));
     }
-    co_return out;
+    std::ranges::sort(out, {}, [](const Master& m) { return std::tie(m.port, m.address); });
+    out.erase(std::unique(out.begin(), out.end()), out.end());
+    co_return Masters{std::move(out), found.header().revision()};
 }
 
 // Makes the object, or brings the one that is there up to it.
-base::Task<void> MasterEndpoints::put(std::shared_ptr<api::Message> wanted) {
+base::Task<void> MasterEndpoints::put(std::shared_ptr<api::Message> wanted, std::int64_t revision) {
     const auto& resource = api::resource_of(wanted->GetDescriptor());
     Registry::Transform change =
-        [wanted](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
+        [wanted, revision,
+         &resource](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
+        const auto& metadata = api::meta_of(current);
+        if (std::stoll(metadata.resourceversion()) > revision)
+            return api::conflict(resource.qualified(), metadata.name());
         auto out = api::clone(current);
         take_content(*wanted, out.get());
         return out;
@@ -130,25 +136,42 @@ base::Task<void> MasterEndpoints::put(std::shared_ptr<api::Message> wanted) {
     if (!api::is_not_found(updated.error())) co_return updated.error();
     auto made =
         co_await registry_.create(resource, kNamespace, api::clone(*wanted), WriteContext::own());
-    if (!made && !api::is_already_exists(made.error())) co_return made.error();
+    if (made) co_return base::Status();
+    if (api::is_already_exists(made.error())) co_return api::conflict(resource.qualified(), name);
+    co_return made.error();
+}
+
+base::Task<void> MasterEndpoints::remove(CachedPtr object, std::int64_t revision) {
+    const std::string name = api::meta_of(*object->object()).name();
+    RemoveOptions options;
+    options.options.resource_version = std::to_string(std::min(object->revision(), revision));
+    auto removed = co_await registry_.remove(object->resource(), kNamespace, name,
+                                             std::move(options), WriteContext::own());
+    if (!removed && !api::is_not_found(removed.error())) co_return removed.error();
     co_return base::Status();
 }
 
 // Today's kube-proxy reads these only. One slice has one set of ports: masters that listen on
 // another port, as those of one machine do, stand in another.
-base::Task<void> MasterEndpoints::write_slices(std::vector<Master> masters) {
+// The last server leaves its address there, so that pods reach it as soon as it has restarted.
+base::Task<void> MasterEndpoints::write_slices(Masters masters) {
+    if (masters.all.empty()) co_return base::Status();
+    // A slice has one address family. As upstream, IPv4 wins.
+    const auto is_v6 = [](const Master& m) { return m.address.find(':') != std::string::npos; };
+    const bool v6 = std::ranges::all_of(masters.all, is_v6);
+    if (!v6) std::erase_if(masters.all, is_v6);
+    const std::string family = v6 ? "IPv6" : "IPv4";
     std::map<std::string, std::shared_ptr<discovery::EndpointSlice>> slices;
-    for (const auto& master : masters) {
+    for (const auto& master : masters.all) {
         const std::string name =
-            master.port == masters[0].port ? kName : fmt::format("{}-{}", kName, master.port);
+            master.port == masters.all[0].port ? kName : fmt::format("{}-{}", kName, master.port);
         auto& slice = slices[name];
         if (!slice) {
             slice = std::make_shared<discovery::EndpointSlice>();
             slice->mutable_metadata()->set_name(name);
             slice->mutable_metadata()->set_namespace_(kNamespace);
             (*slice->mutable_metadata()->mutable_labels())["kubernetes.io/service-name"] = kName;
-            const bool v6 = master.address.find(':') != std::string::npos;
-            slice->set_addresstype(v6 ? "IPv6" : "IPv4");
+            slice->set_addresstype(family);
             auto* port = slice->add_ports();
             port->set_name("https");
             port->set_port(master.port);
@@ -158,45 +181,40 @@ base::Task<void> MasterEndpoints::write_slices(std::vector<Master> masters) {
         endpoint->add_addresses(master.address);
         endpoint->mutable_conditions()->set_ready(true);
     }
-    for (const auto& [name, slice] : slices)
-        CO_TRY_VOID(co_await put(slice));
-
     const auto& resource = api::resource_of<discovery::EndpointSlice>();
+    for (const auto& [name, slice] : slices) {
+        // The family cannot be updated.
+        const auto old =
+            registry_.caches().of(resource).find(resource.storage_key(kNamespace, name));
+        if (old && api::as<discovery::EndpointSlice>(old->object())->addresstype() != family)
+            CO_TRY_VOID(co_await remove(old, masters.revision));
+        CO_TRY_VOID(co_await put(slice, masters.revision));
+    }
+
     const std::string prefix = resource.storage_key(kNamespace, std::string(kName) + "-");
-    std::map<std::string, std::int64_t> left;  // their revisions, by name
+    std::vector<CachedPtr> left;
     registry_.caches().of(resource).for_each(prefix, [&](const CachedPtr& cached) {
-        const std::string name = api::meta_of(*cached->object()).name();
         // Slices with other names belong to users.
         const bool has_port =
             cached->key().find_first_not_of("0123456789", prefix.size()) == std::string::npos;
-        if (has_port && !slices.contains(name) &&
+        if (has_port && !slices.contains(api::meta_of(*cached->object()).name()) &&
             cached->label("kubernetes.io/service-name") == kName)
-            left[name] = cached->revision();
+            left.push_back(cached);
         return true;
     });
-    for (const auto& [name, revision] : left) {
-        RemoveOptions options;
-        options.options.resource_version = std::to_string(revision);
-        auto removed = co_await registry_.remove(resource, kNamespace, name, std::move(options),
-                                                 WriteContext::own());
-        if (!removed && !api::is_not_found(removed.error()) && !api::is_conflict(removed.error()))
-            co_return removed.error();
-    }
+    for (const auto& slice : left)
+        CO_TRY_VOID(co_await remove(slice, masters.revision));
     co_return base::Status();
 }
 
-base::Task<void> MasterEndpoints::write(std::vector<Master> masters) {
-    std::sort(masters.begin(), masters.end(), [](const Master& a, const Master& b) {
-        return std::tie(a.port, a.address) < std::tie(b.port, b.address);
-    });
-    masters.erase(std::unique(masters.begin(), masters.end()), masters.end());
+base::Task<void> MasterEndpoints::write(Masters masters) {
     auto endpoints = std::make_shared<core::Endpoints>();
     endpoints->mutable_metadata()->set_name(kName);
     endpoints->mutable_metadata()->set_namespace_(kNamespace);
     (*endpoints->mutable_metadata()->mutable_labels())["endpointslice.kubernetes.io/skip-mirror"] =
         "true";
     core::EndpointSubset* subset = nullptr;
-    for (const auto& master : masters) {
+    for (const auto& master : masters.all) {
         if (subset == nullptr || subset->ports(0).port() != master.port) {
             subset = endpoints->add_subsets();
             auto* port = subset->add_ports();
@@ -206,8 +224,18 @@ base::Task<void> MasterEndpoints::write(std::vector<Master> masters) {
         }
         subset->add_addresses()->set_ip(master.address);
     }
-    CO_TRY_VOID(co_await put(endpoints));
+    CO_TRY_VOID(co_await put(endpoints, masters.revision));
     co_return co_await write_slices(std::move(masters));
+}
+
+base::Task<void> MasterEndpoints::reconcile() {
+    constexpr int kAttempts = 5;
+    for (int attempt = 1;; ++attempt) {
+        CO_TRY(auto masters, co_await living());
+        auto written = co_await write(std::move(masters));
+        if (written || !api::is_conflict(written.error()) || attempt == kAttempts)
+            co_return written;
+    }
 }
 
 base::Task<void> MasterEndpoints::publish() {
@@ -215,8 +243,7 @@ base::Task<void> MasterEndpoints::publish() {
     CO_TRY(const auto status, co_await registry_.store().status());
     if (is_withdrawn_ || kvstore::is_drained(status)) co_return base::Status();
     CO_TRY_VOID(co_await renew());
-    CO_TRY(auto masters, co_await living());
-    CO_TRY_VOID(co_await write(std::move(masters)));
+    CO_TRY_VOID(co_await reconcile());
     // This may have undone a concurrent withdrawal.
     if (is_withdrawn_) co_return co_await withdraw();
     co_return base::Status();
@@ -232,8 +259,7 @@ base::Task<void> MasterEndpoints::withdraw() {
     request.set_id(lease_);
     const auto revoked = co_await registry_.store().lease_revoke(std::move(request));
     if (!revoked && revoked.error().code != base::Code::kNotFound) co_return revoked.error();
-    CO_TRY(auto masters, co_await living());
-    co_return co_await write(std::move(masters));
+    co_return co_await reconcile();
 }
 
 }  // namespace apiserver

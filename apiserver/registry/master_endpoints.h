@@ -34,11 +34,18 @@ class MasterEndpoints {
         std::uint16_t port = 0;
         bool operator==(const Master&) const = default;
     };
+    struct Masters {
+        std::vector<Master> all;  // sorted by port and address
+        std::int64_t revision = 0;
+    };
     base::Task<void> renew();
-    base::Task<std::vector<Master>> living();
-    base::Task<void> write(std::vector<Master> masters);
-    base::Task<void> write_slices(std::vector<Master> masters);
-    base::Task<void> put(std::shared_ptr<api::Message> wanted);
+    base::Task<void> reconcile();
+    base::Task<Masters> living();
+    // These return Conflict for an object that was written after the leases were read.
+    base::Task<void> write(Masters masters);
+    base::Task<void> write_slices(Masters masters);
+    base::Task<void> put(std::shared_ptr<api::Message> wanted, std::int64_t revision);
+    base::Task<void> remove(CachedPtr object, std::int64_t revision);
 
     Registry& registry_;
     std::string address_;

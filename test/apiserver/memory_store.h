@@ -1,8 +1,10 @@
 #pragma once
 // MemoryStore: the part of kvstore::Client that Registry uses, on a map; answers at once.
 
+#include <functional>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "kvstore/client.h"
 #include "kvstore/errors.h"
@@ -14,6 +16,7 @@ class MemoryStore : public kvstore::Client {
     const std::map<std::string, mvccpb::KeyValue>& keys() const { return keys_; }
     bool full = false;  // takes no puts
     std::string failing_key;  // a transaction that begins with a put of it fails
+    std::function<void()> after_next_range;
     std::int64_t revision() const { return revision_; }
     // For the test itself: each is a revision.
     void set(const std::string& key, const std::string& value) {
@@ -32,6 +35,7 @@ class MemoryStore : public kvstore::Client {
              it != keys_.end() && (it->first == request.key() || it->first < request.range_end());
              ++it)
             *out.add_kvs() = it->second;
+        if (after_next_range) std::exchange(after_next_range, nullptr)();
         co_return out;
     }
     base::Task<etcdserverpb::TxnResponse> txn(etcdserverpb::TxnRequest request) override {
