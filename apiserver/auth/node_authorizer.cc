@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
+#include <boost/container_hash/hash.hpp>
 
 #include "api/codec/wire.h"
 #include "api/proto/certificates_v1.pb.h"
@@ -98,19 +100,30 @@ std::optional<std::string> node_of(const User& user) {
 }
 
 bool NodeAuthorizer::any_pod(const std::string& node, std::string_view namespace_name,
+                             std::string_view object,
                              const std::function<bool(const Cached&)>& matches) const {
+    constexpr std::size_t kHintsPerPod = 8;
     const auto& pods = api::resource_of<core::Pod>();
-    std::vector<const Cached*> all;
-    caches_.of(pods).for_each_on_node(node, pods.storage_key(namespace_name, ""),
-                                      [&](const CachedPtr& pod) {
-                                          all.push_back(pod.get());
-                                          return true;
-                                      });
+    const ObjectCache& cache = caches_.of(pods);
+    std::vector<std::pair<const Cached*, std::size_t>> all;  // with their positions
+    cache.for_each_on_node(node, pods.storage_key(namespace_name, ""), [&](const CachedPtr& pod) {
+        all.emplace_back(pod.get(), all.size() + 1);
+        return true;
+    });
+    const auto is_match = [&](const auto& pod) {
+        return matches(*pod.first) && !is_mirror(*pod.first);
+    };
+    if (all.size() < 2) return std::ranges::any_of(all, is_match);
+    if (hints_.size() < kHintsPerPod * cache.objects().size())
+        hints_.assign(std::bit_ceil(kHintsPerPod * cache.objects().size()), 0);
+    auto& hint = hints_[boost::hash_value(std::tie(node, namespace_name, object)) % hints_.size()];
+    if (hint > 0 && hint <= all.size() && is_match(all[hint - 1])) return true;
     // A kubelet mostly reads for the pod that it is starting, which is the last one to have
     // changed.
-    std::ranges::sort(all, std::greater(), &Cached::revision);
-    return std::ranges::any_of(
-        all, [&](const Cached* pod) { return matches(*pod) && !is_mirror(*pod); });
+    std::ranges::sort(all, std::greater(), [](const auto& pod) { return pod.first->revision(); });
+    const auto found = std::ranges::find_if(all, is_match);
+    if (found != all.end()) hint = static_cast<std::uint8_t>(found->second);
+    return found != all.end();
 }
 
 // The volume that is bound to what a pod mounts; null when there is none.
@@ -135,7 +148,7 @@ api::Ptr<core::PersistentVolume> NodeAuthorizer::volume_of(const core::Pod& pod,
 bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) const {
     const auto& name = object.name;
     const auto by_pod = [&](std::string_view ns, auto matches) {
-        return any_pod(node, ns, [&](const Cached& pod) {
+        return any_pod(node, ns, name, [&](const Cached& pod) {
             return matches(api::as<core::Pod>(*pod.object()));
         });
     };
@@ -144,7 +157,7 @@ bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) 
                       [&](const core::Pod& pod) { return uses_claim(pod, ref.name()); });
     };
     if (object.resource == "configmaps")
-        return any_pod(node, object.namespace_name, [&](const Cached& pod) {
+        return any_pod(node, object.namespace_name, name, [&](const Cached& pod) {
             return references_naming(pod, name).config_maps.contains(name);
         });
     if (object.resource == "persistentvolumeclaims")
@@ -162,7 +175,7 @@ bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) 
         return is_for<api::storage::VolumeAttachment>(node, object, caches_);
     if (object.resource == "podcertificaterequests")
         return is_for<api::certificates::PodCertificateRequest>(node, object, caches_);
-    if (any_pod(node, object.namespace_name, [&](const Cached& pod) {
+    if (any_pod(node, object.namespace_name, name, [&](const Cached& pod) {
             return references_naming(pod, name).secrets.contains({"", name});
         }))
         return true;
@@ -213,7 +226,7 @@ AccessDecision NodeAuthorizer::account_token(const std::string& node,
         return denied("can only create token subresource of serviceaccount");
     static constexpr int kAccount[] = {core::Pod::kSpecFieldNumber,
                                        core::PodSpec::kServiceAccountNameFieldNumber};
-    const bool runs = any_pod(node, request.namespace_name, [&](const Cached& pod) {
+    const bool runs = any_pod(node, request.namespace_name, request.name, [&](const Cached& pod) {
         std::string buffer;
         return api::wire::find(pod.wire(&buffer), kAccount).value_or("") == request.name;
     });

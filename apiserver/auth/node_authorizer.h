@@ -4,9 +4,11 @@
 // (admission/node_restriction.cc), which knows the objects. API loop. Source: kube-apiserver's
 // authorization mode Node.
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
@@ -29,7 +31,8 @@ class NodeAuthorizer {
     api::Ptr<api::core::PersistentVolume> volume_of(const api::core::Pod& pod,
                                                     const api::core::Volume& mounted) const;
     // Whether `matches` is true for one of the node's pods, mirror pods aside. Namespace "": any.
-    bool any_pod(const std::string& node, std::string_view namespace_name,
+    // The pod that last matched for the same `object` name is tried first.
+    bool any_pod(const std::string& node, std::string_view namespace_name, std::string_view object,
                  const std::function<bool(const Cached&)>& matches) const;
     bool uses(const std::string& node, const AccessRequest& object) const;
     AccessDecision read_related(const std::string& node, const AccessRequest& request) const;
@@ -41,6 +44,9 @@ class NodeAuthorizer {
     AccessDecision pods(const std::string& node, const AccessRequest& request) const;
 
     CacheSet& caches_;
+    // By the hash of any_pod()'s arguments: which of the pods matched, counted from 1. An entry that
+    // is stale or collides costs only time.
+    mutable std::vector<std::uint8_t> hints_;
 };
 
 }  // namespace apiserver

@@ -117,6 +117,24 @@ TEST_F(NodeTest, ReadsNothingElse) {
     EXPECT_EQ(may("list pods / spec.nodeName=a"), "yes");
 }
 
+TEST_F(NodeTest, AccessFollowsThePodsAndNotTheLastAnswer) {
+    const auto pod = [this](const char* name, const char* node, const char* secret) {
+        have(
+            fmt::format("{{apiVersion: v1, kind: Pod, metadata: {{name: {}, namespace: 'n'}}, "
+                        "spec: {{nodeName: {}, imagePullSecrets: [{{name: {}}}]}}}}",
+                        name, node, secret));
+    };
+    pod("z", "a", "last");
+    EXPECT_EQ(may("list secrets n/last"), "yes");
+    EXPECT_EQ(may("watch secrets n/last"), "yes");
+    pod("b", "a", "first");  // it moves the others
+    EXPECT_EQ(may("watch secrets n/last"), "yes");
+    pod("z", "a", "another");
+    EXPECT_NE(may("watch secrets n/last"), "yes");
+    pod("z", "b", "last");
+    EXPECT_NE(may("watch secrets n/last"), "yes");
+}
+
 TEST_F(NodeTest, WritesWhatIsItsOwn) {
     EXPECT_EQ(may("patch nodes/status /a"), "yes");
     EXPECT_EQ(may("patch nodes /b"), "no: node 'a' cannot modify other nodes");
