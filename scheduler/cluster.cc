@@ -208,6 +208,14 @@ void Cluster::set_preempted(const PodInfo& pod, bool preempted) {
         preempted_.erase(pod.key);
 }
 
+bool Cluster::awaits_victims(const PodInfo& pod) const {
+    const auto* on = node(nominated(pod.key));
+    return on != nullptr && std::ranges::any_of(on->pods(), [&](const PodInfoPtr& other) {
+               return other->priority < pod.priority &&
+                      ((other->shape->deleting && other->preempted) || is_preempted(*other));
+           });
+}
+
 void Cluster::set_object(const api::ObjectPtr& object) {
     const auto known = objects_.known(*object);
     if (known != nullptr && is_older(*object, *known)) return;
@@ -222,6 +230,8 @@ void Cluster::set_object(const api::ObjectPtr& object) {
 }
 
 void Cluster::remove_object(const api::Message& object) {
+    // Pods that outlive their namespace are matched without its labels.
+    if (object.GetDescriptor() == api::core::Namespace::descriptor()) counts_.clear();
     note_attachment(object, false);
     if (const auto known = objects_.known(object)) devices_.change(known, nullptr);
     objects_.remove(object);

@@ -82,6 +82,8 @@ class Cluster {
     // Pods whose deletion is under way for the sake of others, though nothing shows it yet.
     void set_preempted(const PodInfo& pod, bool preempted);
     bool is_preempted(const PodInfo& pod) const { return preempted_.contains(pod.key); }
+    // Whether preempted pods of a lower priority are still on the node that it is nominated to.
+    bool awaits_victims(const PodInfo& pod) const;
 
     // Everything that is neither a node nor a pod. What is older than what is there changes
     // nothing: the scheduler's own writes come here before the watch tells of them.

@@ -116,6 +116,7 @@ void Framework::refuse(Sifted* sifted, base::Random* random, Outcome* out) const
         out->preemption = plugin->post_filter(filtering, refused, random);
         if (unused != nullptr) out->preemption.unused_claim = std::move(unused);
         if (!out->preemption.node.empty()) return;
+        out->refused_by.merge(out->preemption.refused_by);
         if (!out->preemption.message.empty()) more.push_back(out->preemption.message);
     }
     if (!more.empty()) out->message += fmt::format(" {}", fmt::join(more, ", "));

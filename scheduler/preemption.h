@@ -26,6 +26,8 @@ struct Preemption {
     std::vector<PodInfoPtr> victims;
     std::vector<Victims> candidates;  // that one was chosen from
     std::string message;              // why there is none
+    // The filters that reject a node even without its lower-priority pods.
+    std::set<const Plugin*> refused_by;
     bool keeps_nomination = false;    // a former one is under way
     // Allocated where the pod cannot go, though nobody uses it: to be freed.
     api::Ptr<devices::ResourceClaim> unused_claim;

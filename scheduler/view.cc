@@ -131,6 +131,7 @@ void View::on_node(const api::ObjectPtr& before, const api::ObjectPtr& now) {
     change.old_node = api::as<Node>(before);
     if (now == nullptr) {
         cluster_.remove_node(api::meta_of(*before).name());
+        retry_nominated(api::meta_of(*before).name());
         change.kind = Change::kNodeRemoved;
         return wake(change);
     }
@@ -142,12 +143,21 @@ void View::on_node(const api::ObjectPtr& before, const api::ObjectPtr& now) {
     wake(change);
 }
 
+void View::retry_nominated(const std::string& node) {
+    const auto* nominated = cluster_.nominated_to(node);
+    if (nominated == nullptr) return;
+    for (const auto& [key, pod] : *nominated)
+        if (!cluster_.awaits_victims(*pod)) queue_->retry(key, steady_now());
+}
+
 void View::on_removed(const PodInfoPtr& pod, const std::string& node) {
     Change change;
     change.kind = Change::kPodRemoved;
     change.pod = pod;
     change.node = cluster_.node(node);
     wake(change);
+    retry_nominated(node);
+    hooks_.on_work();
 }
 
 void View::forget(const PodInfo& pod) {
@@ -200,9 +210,13 @@ void View::on_waiting_pod(const PodInfoPtr& pod, bool is_new) {
         if (queue_->contains(pod->key)) queue_->set(pod, steady_now());
         return;
     }
-    // A former leader's.
-    if (is_new && !pod->pod->status().nominatednodename().empty())
-        cluster_.nominate(pod, pod->pod->status().nominatednodename());
+    if (const auto node = cluster_.nominated(pod->key); !node.empty()) {
+        const auto before = cluster_.nominated_to(node)->at(pod->key);
+        cluster_.nominate(pod, node);
+        if (is_more_than_status(*before, *pod)) on_removed(before, node);
+    } else if (is_new) {
+        cluster_.nominate(pod, pod->pod->status().nominatednodename());  // by a former leader
+    }
     queue_->set(pod, steady_now());
     hooks_.on_work();
 }
@@ -218,6 +232,9 @@ void View::on_placed_pod(const PodInfoPtr& pod) {
         if (before != nullptr) on_removed(before, node);
         return;
     }
+    // Another writer has bound or changed it during our attempt.
+    if (was_assumed && (node != pod->node || is_more_than_status(*before, *pod)))
+        on_removed(before, node);
     Change change;
     change.pod = pod;
     change.old_pod = before;

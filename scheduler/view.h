@@ -44,6 +44,8 @@ class View {
     void on_placed_pod(const PodInfoPtr& pod);
     void on_waiting_pod(const PodInfoPtr& pod, bool is_new);
     void on_removed(const PodInfoPtr& pod, const std::string& node);
+    // Retries the pods that are nominated to the node, and have no victims left to wait for.
+    void retry_nominated(const std::string& node);
     void wake(const Change& change);
 
     Trimmer trimmer_;

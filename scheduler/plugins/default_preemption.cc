@@ -160,6 +160,8 @@ class DefaultPreemption final : public PostFilterPlugin {
         out.candidates = find(filtering, nodes, &without, random);
         const auto* best = least_of(out.candidates);
         if (best == nullptr) {
+            for (const auto& [node, refusal] : without)
+                if (refusal.plugin != this) out.refused_by.insert(refusal.plugin);
             out.message =
                 "preemption: " + refusals_text(filtering->cluster().nodes().size(), without);
             return out;
@@ -180,12 +182,8 @@ class DefaultPreemption final : public PostFilterPlugin {
         const bool hopeless = std::any_of(refused.begin(), refused.end(), [&](const auto& r) {
             return r.node == node && r.refusal.verdict.code == Verdict::Code::kUnresolvable;
         });
-        if (hopeless) return "";
-        for (const auto& other : node->pods())
-            if (other->priority < pod.priority &&
-                ((other->shape->deleting && other->preempted) || cluster.is_preempted(*other)))
-                return "a terminating pod on the nominated node.";
-        return "";
+        if (hopeless || !cluster.awaits_victims(pod)) return "";
+        return "a terminating pod on the nominated node.";
     }
 
     std::vector<Victims> find(Filtering* filtering, const Nodes& nodes,

@@ -148,15 +148,24 @@ class NodeResourcesFit final : public FilterPlugin, public ScorePlugin {
     bool may_help(const Change& change, const PodInfo& pod, const Cluster& cluster) const override {
         if (change.kind == Change::kDeviceClass) return !pod.shape->requests.others.empty();
         if (change.node == nullptr) return false;
-        const auto& wanted = pod.shape->requests;
-        if (!check_room(options_, wanted, *change.node, cluster.devices()).fits()) return false;
-        if (change.node->nominated() == nullptr) return true;
+        const auto fits = [&](const NodeInfo& node) {
+            return check_room(options_, pod.shape->requests, node, cluster.devices()).fits();
+        };
+        const auto is_victim = [&](const auto& other) { return other->priority < pod.priority; };
+        // View retries a nominated pod when its victims are gone.
+        const bool may_preempt = std::ranges::any_of(change.node->pods(), is_victim) &&
+                                 pod.pod->spec().preemptionpolicy() != "Never" &&
+                                 cluster.nominated(pod.key).empty();
+        if (!may_preempt && !fits(*change.node)) return false;
+        NodeInfo trial = *change.node;
+        for (const auto& other : change.node->pods())
+            if (may_preempt && is_victim(other)) trial.remove(*other);
         // Room that preemption makes for one pod must not wake all others. When a nomination ends
         // unused, View reports that as a removed pod.
-        NodeInfo reserved = *change.node;
-        for (const auto& [key, other] : *change.node->nominated())
-            if (yields_to(pod, *other)) reserved.add(other);
-        return check_room(options_, wanted, reserved, cluster.devices()).fits();
+        if (const auto* nominated = change.node->nominated())
+            for (const auto& [key, other] : *nominated)
+                if (yields_to(pod, *other)) trial.add(other);
+        return fits(trial);
     }
 
     FilterSetup set_up(const PodInfo& pod, const Cluster& cluster) const override {

@@ -185,21 +185,21 @@ class PodAffinity final : public FilterPlugin, public ScorePlugin {
     unsigned wakes_on() const override { return Change::kNodes | Change::kPods; }
 
     bool may_help(const Change& change, const PodInfo& pod, const Cluster& cluster) const override {
-        if (change.pod == nullptr) {
-            if (change.node == nullptr) return false;
-            return std::all_of(pod.shape->affinity.begin(), pod.shape->affinity.end(),
-                               [&](const auto& term) {
-                                   return change.node->labels().contains(term.topology_key);
-                               });
-        }
-        if (change.kind != Change::kPodRemoved && !pod.shape->affinity.empty() &&
-            matches_all(pod.shape->affinity, *change.pod->shape, cluster))
-            return true;
-        // What kept it away is gone, or is another now.
+        // A node takes its pods with it into a topology domain, or out of it.
+        if (change.pod == nullptr)
+            return change.kind != Change::kNodeChanged ||
+                   !same_labels(change.old_node->metadata().labels(), change.node->labels());
+        const auto attracts = [&](const PodInfo& other) {
+            return !pod.shape->affinity.empty() &&
+                   matches_all(pod.shape->affinity, *other.shape, cluster);
+        };
+        if (change.kind != Change::kPodRemoved && attracts(*change.pod)) return true;
+        if (change.kind == Change::kPodPlaced) return false;
+        // What repelled it is gone or relabeled, or it may be the first of its group now.
         const auto& gone = change.kind == Change::kPodChanged ? change.old_pod : change.pod;
-        return change.kind != Change::kPodPlaced &&
-               (matches_any(pod.shape->anti_affinity, *gone->shape, cluster) ||
-                matches_any(gone->shape->anti_affinity, *pod.shape, cluster));
+        return matches_any(pod.shape->anti_affinity, *gone->shape, cluster) ||
+               matches_any(gone->shape->anti_affinity, *pod.shape, cluster) ||
+               (attracts(*gone) && attracts(pod));
     }
 
     FilterSetup set_up(const PodInfo& pod, const Cluster& cluster) const override {

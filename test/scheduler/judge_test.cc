@@ -50,6 +50,7 @@ class Both {
         if (random().chance(1, 10)) set_node();
         if (random().chance(1, 20)) remove_node();
         if (random().chance(1, 20)) set_namespace("b");
+        if (random().chance(1, 20)) remove_namespace("b");
         if (random().chance(1, 4)) remove_pod();
         if (random().chance(1, 4)) set_volume_limit();
         if (random().chance(1, 4)) set_attachment();
@@ -88,6 +89,13 @@ class Both {
             random().chance(1, 2) ? "red" : "blue";
         world_.namespaces[name] = made;
         real_.set_object(made);
+    }
+    // Its pods stay, as when its finalizer is removed by hand.
+    void remove_namespace(const std::string& name) {
+        auto without_labels = std::make_shared<api::core::Namespace>();
+        without_labels->mutable_metadata()->set_name(name);
+        world_.namespaces[name] = without_labels;
+        real_.remove_object(*without_labels);
     }
     void set_claim(const std::string& namespace_name, const std::string& name) {
         const std::string volume_name = namespace_name + "-" + name;

@@ -1,6 +1,6 @@
 sources = files(
   'volume_binding_test.cc',
-  'hostile_pods_test.cc', 'recount_test.cc',
+  'hints_test.cc', 'hostile_pods_test.cc', 'recount_test.cc',
   'cluster_test.cc', 'configuration_test.cc', 'devices_test.cc', 'extenders_test.cc', 'judge_test.cc', 'plain_scheduler.cc', 'plain_volumes.cc',
   'plugins_test.cc', 'queue_test.cc', 'random_cluster.cc', 'scheduler_test.cc', 'trim_test.cc')
 scheduler_test = executable('scheduler_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,

@@ -188,6 +188,95 @@ TEST_F(SchedulerTest, PreemptsLessImportantPodsAndTakesTheirPlace) {
     });
 }
 
+class NominatedPodTest : public SchedulerTest {
+  protected:
+    static std::shared_ptr<Pod> bound(const char* name, const char* node_name) {
+        auto out = pod(name, "1");
+        out->mutable_spec()->set_nodename(node_name);
+        return out;
+    }
+    static std::shared_ptr<Pod> avoiding(const char* name, const char* app) {
+        auto out = pod(name);
+        auto* term = out->mutable_spec()
+                         ->mutable_affinity()
+                         ->mutable_podantiaffinity()
+                         ->add_requiredduringschedulingignoredduringexecution();
+        term->set_topologykey("kubernetes.io/hostname");
+        (*term->mutable_labelselector()->mutable_matchlabels())["app"] = app;
+        return out;
+    }
+    base::Awaitable<bool> is_nominated_to(const char* node_name) {
+        return test::eventually([this, node_name] {
+            return server->find<Pod>("default/high")->status().nominatednodename() == node_name;
+        });
+    }
+    // The pod `high` waits for its victim on n1.
+    base::Awaitable<void> start() {
+        scheduler_ = make();
+        server->put(node("n1", "1"));
+        server->put(bound("low1", "n1"));
+        auto high = pod("high", "1");
+        high->mutable_spec()->set_priority(10);
+        (*high->mutable_metadata()->mutable_labels())["app"] = "old";
+        server->put(high);
+        scheduler_->start();
+        EXPECT_TRUE(co_await is_nominated_to("n1"));
+    }
+    base::Awaitable<void> stop() {
+        co_await scheduler_->stop();
+        scheduler_.reset();
+    }
+    base::Awaitable<void> add_full_node() {
+        server->put(bound("low2", "n2"));
+        (void)co_await base::sleep_for(base::Millis(100));
+        server->put(node("n2", "1"));
+        (void)co_await base::sleep_for(base::Millis(100));
+    }
+
+    std::unique_ptr<scheduler::Scheduler> scheduler_;
+};
+
+TEST_F(NominatedPodTest, PreemptsElsewhereWhenItsNodeIsDeleted) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        co_await start();
+        co_await add_full_node();
+        server->erase(api::resource_of<api::core::Node>(), "n1");
+        EXPECT_TRUE(co_await is_nominated_to("n2"));
+        co_await stop();
+    });
+}
+
+TEST_F(NominatedPodTest, PreemptsElsewhereWhenItsRoomIsTaken) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        co_await start();
+        co_await add_full_node();
+        auto intruder = bound("intruder", "n1");
+        intruder->mutable_spec()->set_priority(20);
+        server->put(intruder);
+        server->erase(api::resource_of<Pod>(), "default/low1");
+        EXPECT_TRUE(co_await is_nominated_to("n2"));
+        co_await stop();
+    });
+}
+
+TEST_F(NominatedPodTest, RepelsOthersByItsCurrentLabels) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        co_await start();
+        server->put(avoiding("avoids-old", "old"));
+        EXPECT_TRUE(co_await test::eventually([this] {
+            return server->find<Pod>("default/avoids-old")->status().conditions_size() == 1;
+        }));
+        auto high = api::copy(*server->find<Pod>("default/high"));
+        (*high->mutable_metadata()->mutable_labels())["app"] = "new";
+        server->put(high);
+        server->put(avoiding("avoids-new", "new"));
+        EXPECT_TRUE(co_await test::eventually([this] { return node_of("avoids-old") == "n1"; }));
+        (void)co_await base::sleep_for(base::Millis(100));
+        EXPECT_EQ(node_of("avoids-new"), "");
+        co_await stop();
+    });
+}
+
 TEST_F(SchedulerTest, TriesAgainWhenAVictimCannotBeDeleted) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         auto scheduler = make();
