@@ -90,7 +90,11 @@ base::Result<ListQuery> list_query(const RequestContext& context) {
     query.options.resource_version = info.param("resourceVersion");
     query.options.resource_version_match = info.param("resourceVersionMatch");
     TRY_VOID(check_list_options(info, query.options));
-    TRY(query.options.limit, parse_number(info.param("limit"), "limit"));
+    // A negative limit is no limit.
+    const std::string_view limit = info.param("limit");
+    const bool is_negative =
+        limit.size() > 1 && limit[0] == '-' && parse_number(limit.substr(1), "limit");
+    TRY(query.options.limit, parse_number(is_negative ? "" : limit, "limit"));
     return query;
 }
 

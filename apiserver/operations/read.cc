@@ -46,14 +46,18 @@ struct ContinueToken {
 std::string encode_token(const ContinueToken& token) {
     boost::json::object json{
         {"v", "meta.k8s.io/v1"}, {"rv", token.revision}, {"start", token.start}};
-    return base::base64_encode(boost::json::serialize(json));
+    // Earlier releases read only padded base64, and kube-apiserver only unpadded.
+    std::string text = boost::json::serialize(json);
+    text.resize((text.size() + 2) / 3 * 3, ' ');
+    return base::base64url_encode(text);
 }
 
 base::Result<ContinueToken> decode_token(const std::string& text) {
     const auto bad = [] {
         return api::bad_request("continue key is not valid: illegal base64 or JSON");
     };
-    auto bytes = base::base64_decode(text);
+    auto bytes = base::base64url_decode(text);
+    if (!bytes) bytes = base::base64_decode(text);
     if (!bytes) return bad();
     boost::system::error_code ec;
     const auto json = boost::json::parse(*bytes, ec);
@@ -62,9 +66,10 @@ base::Result<ContinueToken> decode_token(const std::string& text) {
     const auto* start = json.as_object().if_contains("start");
     if (revision == nullptr || !revision->is_int64() || start == nullptr || !start->is_string())
         return bad();
-    // It is a part of a key: nothing that leads out of the prefix.
-    if (start->as_string().find("..") != boost::json::string::npos) return bad();
-    return ContinueToken{revision->as_int64(), std::string(start->as_string())};
+    // Keys are not paths, so nothing in it can lead out of the prefix.
+    std::string_view key = start->as_string();
+    if (key.starts_with('/')) key.remove_prefix(1);  // as kube-apiserver writes it
+    return ContinueToken{revision->as_int64(), std::string(key)};
 }
 
 // Its moment is forgotten: what is left can be had as it is now.
@@ -115,7 +120,7 @@ base::Task<ListPage> list_at(Registry& registry, const api::ResourceInfo* resour
                 object = Cached::make(cache.resource(), kv->key(), kv->mod_revision(),
                                       std::move(*kv->mutable_value()));
             if (!object) co_return undecodable_value(kv->key());
-            if (!selection.matches(*object)) continue;
+            if (!selection.matches(object)) continue;
             page.items.push_back(std::move(object));
             if (limit > 0 && static_cast<std::int64_t>(page.items.size()) == limit) {
                 const std::int64_t left = answer->count() - i - 1;
@@ -193,6 +198,8 @@ base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selectio
             "specifying resource version is not allowed when using continue");
     if (!options.continue_token.empty()) {
         CO_TRY(auto token, decode_token(options.continue_token));
+        if (registry.caches().ready() && token.revision > registry.caches().revision())
+            CO_TRY_VOID(co_await wait_for_version(registry.caches(), token.revision));
         co_return co_await list_past(registry, query.resource, std::move(selection), options.limit,
                                      std::move(token));
     }
@@ -223,8 +230,9 @@ base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selectio
         !query.name.empty() && (!query.resource->namespaced || !query.namespace_name.empty());
     CO_TRY_VOID(
         cache.check_decodable(one_object ? selection.prefix() + query.name : selection.prefix()));
-    auto page =
-        page_of(&cache, std::move(selection), options.limit, registry.caches().revision(), "", {});
+    // As upstream, so that an informer's first list is one request.
+    const std::int64_t limit = options.resource_version == "0" ? 0 : options.limit;
+    auto page = page_of(&cache, std::move(selection), limit, registry.caches().revision(), "", {});
     co_return co_await std::move(page);
 }
 
@@ -235,7 +243,7 @@ base::Task<ListPage> list_components(Registry& registry, ListQuery query) {
     CO_TRY(auto all, co_await component_statuses(registry.caches()));
     ListPage page;
     for (auto& component : all)
-        if (selection.matches(*component)) page.items.push_back(std::move(component));
+        if (selection.matches(component)) page.items.push_back(std::move(component));
     co_return page;
 }
 

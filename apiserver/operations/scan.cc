@@ -31,7 +31,7 @@ void Scan::advance() {
     if (is_walking_) walk();
     while (!is_walking_ && !undone_.empty()) {
         CachedPtr old = std::move(undone_.extract(undone_.begin()).mapped());
-        if (old && selection_.matches(*old)) found_.push_back(std::move(old));
+        if (old && selection_.matches(old)) found_.push_back(std::move(old));
         if (base::turn_is_over()) return;
     }
 }
@@ -42,7 +42,7 @@ void Scan::walk() {
     std::size_t visited = 0;
     const Cached* paused_after = nullptr;
     const auto visit = [&](const CachedPtr& object) {
-        if (!undone_.contains(object->key()) && selection_.matches(*object))
+        if (!undone_.contains(object->key()) && selection_.matches(object))
             found_.push_back(object);
         if (found_.size() == most_) return false;
         if (++visited % stride == 0 && base::turn_is_over()) paused_after = object.get();

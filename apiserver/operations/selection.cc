@@ -64,8 +64,12 @@ base::Result<Selection> Selection::parse(const api::ResourceInfo& resource,
         term.field = it->second;
     }
     const auto is_own = [](const auto& term) { return !term.field.starts_with("metadata."); };
-    if (resource.converted_by_webhook && std::ranges::any_of(out.fields_.terms(), is_own))
-        std::swap(out.fields_, out.shown_fields_);
+    if (!resource.has_own_message() && std::ranges::any_of(out.fields_.terms(), is_own)) {
+        if (resource.converted_by_webhook)
+            std::swap(out.fields_, out.shown_fields_);
+        else
+            out.defaulted_as_ = &resource;
+    }
     // A name is compared with the key, which needs no decoding. Kubelets select secrets by name.
     if (const auto* one = out.fields_.required("metadata.name"); one && out.name_.empty())
         out.name_ = "/" + *one;
@@ -101,6 +105,9 @@ std::string Selection::signature() const {
     // Not with {:?}, which escapes the byte 0xA0 and the character U+00A0 alike.
     std::string out;
     api::wire::append_field(&out, 1, labels_.to_string());
+    if (defaulted_as_ != nullptr)
+        api::wire::append_field(
+            &out, 5, fmt::format("{} {}", fmt::ptr(defaulted_as_), defaulted_as_->generation));
     for (const auto& term : fields_.terms()) {
         api::wire::append_field(&out, 2, term.field);
         api::wire::append_field(&out, term.equal ? 3 : 4, term.value);
@@ -119,15 +126,18 @@ void Selection::for_each_candidate(const ObjectCache& cache, const ObjectCache::
     }
 }
 
-bool Selection::matches(const Cached& object) const {
-    if (!name_.empty() && !object.key().ends_with(name_)) return false;
-    if (node_ && object.node() != *node_) return false;
+bool Selection::matches(const CachedPtr& object) const {
+    if (!name_.empty() && !object->key().ends_with(name_)) return false;
+    if (node_ && object->node() != *node_) return false;
     for (const auto& requirement : labels_.requirements()) {
-        const auto found = object.label(requirement.key);
+        const auto found = object->label(requirement.key);
         const std::string value(found.value_or(""));
         if (!requirement.matches(found ? &value : nullptr)) return false;
     }
-    return fields_.empty() || matches_fields(object);
+    if (fields_.empty()) return true;
+    // Also null if the CRD has got a conversion webhook meanwhile.
+    const auto defaulted = defaulted_as_ ? Cached::in_version(object, *defaulted_as_) : nullptr;
+    return matches_fields(defaulted ? *defaulted : *object);
 }
 
 bool Selection::matches_fields(const Cached& object) const {

@@ -33,7 +33,7 @@ class Selection {
     void for_each_candidate(const ObjectCache& cache, const ObjectCache::Visit& visit,
                             std::string_view from = {}) const;
     // Of an object as it is stored.
-    bool matches(const Cached& object) const;
+    bool matches(const CachedPtr& object) const;
     // Where a webhook converts objects, only the version that is asked for has the fields to select
     // by. An object must then pass both matches() and, once converted, matches_shown().
     bool needs_shown() const { return !shown_fields_.empty(); }
@@ -50,6 +50,8 @@ class Selection {
     // For each of those terms, its field numbers; empty unless all are plain strings.
     std::vector<std::vector<int>> wire_paths_;
     api::FieldSelector shown_fields_;
+    // Of custom resources, whose fields are selected with the CRD's defaults applied.
+    const api::ResourceInfo* defaulted_as_ = nullptr;
     bool spans_namespaces_ = false;
     bool in_namespace_ = false;
 };

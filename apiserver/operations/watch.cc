@@ -94,8 +94,8 @@ CacheWatch::~CacheWatch() {
 std::pair<bool, bool> CacheWatch::match(const CacheEventPtr& event) const {
     if (shared_match_ && shared_match_->event.lock() == event)
         return {shared_match_->before, shared_match_->now};
-    const bool before = event->previous && options_.selection.matches(*event->previous);
-    const bool now = event->object && options_.selection.matches(*event->object);
+    const bool before = event->previous && options_.selection.matches(event->previous);
+    const bool now = event->object && options_.selection.matches(event->object);
     if (shared_match_) *shared_match_ = {event, before, now};
     return {before, now};
 }

@@ -27,7 +27,7 @@ TEST(Selection, TakesPodsByNameNodeAndOtherFields) {
         const auto selection = Selection::parse(kPods, "n", name, "", fields).value();
         std::string out;
         for (const auto& p : pods)
-            if (selection.matches(*p) && selection.matches(*p->at(3)))
+            if (selection.matches(p) && selection.matches(p->at(3)))
                 out += api::meta_of(*p->object()).name() + " ";
         return out;
     };

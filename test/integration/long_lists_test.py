@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Long lists share their encoded pieces, and still hold exactly what each request selects."""
 
+import base64
 import gzip
 import itertools
 import json
@@ -8,7 +9,7 @@ import random
 import sys
 import urllib.parse
 
-from harness import SOURCE, Cluster, equal, main
+from harness import SOURCE, Cluster, equal, eventually, main
 
 sys.path.insert(0, str(SOURCE / "test/conformance"))
 from servers import api_of  # noqa: E402
@@ -86,4 +87,61 @@ def long_lists_equal_short_pages_while_objects_change():
         write("POST", f"c{41 * step + 1 | 1:03}")
 
 
-main([long_lists_equal_short_pages_while_objects_change])
+def paging_options_and_tokens_are_upstreams():
+    roles, names = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles", ["a", "b..c", "d"]
+    for name in names:
+        api.expect(201, "POST", roles, {"metadata": {"name": name}})
+
+    def get(query):
+        body = api.expect(200, "GET", f"{roles}?{query}")
+        return [item["metadata"]["name"] for item in body["items"]], body["metadata"]
+
+    def token(revision, start, encode=lambda text: base64.urlsafe_b64encode(text).rstrip(b"=")):
+        text = json.dumps({"v": "meta.k8s.io/v1", "rv": revision, "start": start})
+        return urllib.parse.quote(encode(text.encode()))
+
+    _, first = get("limit=1")
+    revision = int(first["resourceVersion"])
+    equal(get("continue=" + first["continue"])[0], names[1:])
+    equal("=" not in first["continue"] and len(first["continue"]) % 4 == 0, True, "it needs no padding")
+    for start in ("/a\0", "/aa", "/aaa"):
+        equal(get("continue=" + token(revision, start))[0], names[1:], "kube-apiserver's token")
+        equal(get("continue=" + token(revision, start[1:], base64.b64encode))[0], names[1:], "an earlier release's")
+    api.expect(504, "GET", f"{roles}?continue={token(revision + 10**6, 'b')}")
+    for query in ("resourceVersion=0&limit=1", "limit=-1"):
+        equal(get(query)[0], names, query)
+    api.expect(400, "GET", roles + "?limit=-x")
+
+
+def field_selectors_see_the_defaults_of_a_crd():
+    def set_schema(method, path, color):
+        spec = {"type": "object", "properties": {"color": {"type": "string", **color}}}
+        version = {"name": "v1", "served": True, "storage": True, "selectableFields": [{"jsonPath": ".spec.color"}]}
+        version["schema"] = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
+        crd = {"group": "a.test", "scope": "Cluster", "names": {"plural": "ws", "kind": "W"}, "versions": [version]}
+        kind = "application/json" if method == "POST" else "application/merge-patch+json"
+        body = json.dumps({"metadata": {"name": "ws.a.test"}, "spec": crd}).encode()
+        equal(api.send(method, path, {"Content-Type": kind}, body)[0] // 100, 2)
+
+    def count(selector):
+        return len(api.expect(200, "GET", f"{things}?fieldSelector={selector}")["items"])
+
+    crds, things = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", "/apis/a.test/v1/ws"
+    set_schema("POST", crds, {})
+    eventually("it is served", lambda: api.expect(200, "GET", things))
+    api.expect(201, "POST", things, {"apiVersion": "a.test/v1", "kind": "W", "metadata": {"name": "w"}, "spec": {}})
+    equal((count("spec.color=red"), count("spec.color!=red")), (0, 1))
+    set_schema("PATCH", crds + "/ws.a.test", {"default": "red"})
+    eventually("the default applies", lambda: api.expect(200, "GET", things + "/w")["spec"] == {"color": "red"})
+    equal((count("spec.color=red"), count("spec.color!=red")), (1, 0))
+    api.expect(200, "DELETE", things + "?fieldSelector=spec.color!=red")
+    equal(count(""), 1)
+
+
+main(
+    [
+        long_lists_equal_short_pages_while_objects_change,
+        paging_options_and_tokens_are_upstreams,
+        field_selectors_see_the_defaults_of_a_crd,
+    ]
+)
