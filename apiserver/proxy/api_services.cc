@@ -15,6 +15,7 @@
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/pass_on.h"
 #include "base/metrics.h"
+#include "base/virtual_time.h"
 #include "net/websocket.h"
 
 namespace apiserver {
@@ -29,7 +30,6 @@ using api::discovery::EndpointSlice;
 constexpr base::Millis kLookEvery{30'000};
 // At a server that does not answer.
 constexpr base::Millis kLookAgain{3'000};
-constexpr base::Millis kUntilReady{50};
 constexpr base::Millis kAnswerWithin{5'000};
 constexpr int kAttempts = 3;
 // As long as a request may take that neither watches nor is a stream.
@@ -71,7 +71,10 @@ class ApiServices::Watch final : public ObjectCache::Subscriber {
     }
     ~Watch() override { cache_.unsubscribe(this); }
     void on_event(const CacheEventPtr& event) override { owner_.on_change(event->shown()); }
-    void on_reset() override { ++owner_.generation_; }
+    void on_reset() override {
+        ++owner_.generation_;
+        owner_.enqueue_all();
+    }
 
   private:
     ApiServices& owner_;
@@ -99,15 +102,25 @@ void ApiServices::lead(std::vector<ApiServices*> followers) {
     tasks_.spawn("API services", look_now_and_then());
 }
 
+base::Task<void> ApiServices::refresh_identity() {
+    CO_TRY_VOID(co_await front_proxy_.refresh());
+    if (!std::exchange(has_identity_, true)) enqueue_all();
+    co_return base::Status();
+}
+
 base::Awaitable<void> ApiServices::look_now_and_then() {
     while (!tasks_.stopping()) {
-        const bool ready = registry_.caches().ready();
-        if (ready)
-            for (const auto& [key, cached] : cache_.objects())
-                queue().add(api::meta_of(*cached->object()).name());
-        if (auto slept = co_await base::sleep_for(ready ? kLookEvery : kUntilReady); !slept)
-            co_return;
+        if (auto slept = co_await base::sleep_for(kLookEvery); !slept) co_return;
+        if (registry_.caches().ready()) enqueue_all();
     }
+}
+
+void ApiServices::enqueue_all() {
+    if (!is_leading_) return;
+    for (const auto& [key, cached] : cache_.objects())
+        queue().add(api::meta_of(*cached->object()).name());
+    for (const auto& [name, backend] : backends_)
+        queue().add(name);
 }
 
 void ApiServices::on_change(const Cached& object) {
@@ -206,6 +219,8 @@ base::Task<void> ApiServices::reconcile(std::string name) {
     }
     const auto& backend = service->spec().service();
     backends_[name] = backend.namespace_() + "/" + backend.name();
+    // A probe without the client certificate would fail, and make it unavailable on all servers.
+    if (!now && !has_identity_ && !base::in_virtual_time()) co_return base::Status();
     auto next = std::make_shared<RemoteDiscovery>(*discovery_of(name));
     next->is_current = false;
     if (!now) {
@@ -251,6 +266,8 @@ base::Task<void> ApiServices::ask(api::Ptr<APIService> service, RemoteDiscovery*
 
 base::Task<std::string> ApiServices::ask_for_openapi(api::Ptr<APIService> service) {
     CO_TRY(const auto answer, co_await fetch(service, "/openapi/v3", aggregator()));
+    if (answer.status != 200 && answer.status != 404)
+        co_return base::unavailable(fmt::format("status {}", answer.status));
     const std::string key = path_of(*service).substr(1);
     boost::system::error_code ec;
     const json::value index = json::parse(answer.text(), ec);

@@ -51,7 +51,7 @@ class ApiServices final : public api::Controller {
     void lead(std::vector<ApiServices*> followers);
     // Lets other servers know this one (front_proxy.h). To be called at the start, and now and
     // then.
-    base::Task<void> refresh_identity() { return front_proxy_.refresh(); }
+    base::Task<void> refresh_identity();
 
     // Of "/apis/GROUP/VERSION" and all below it; null when no other server has it: this one may.
     api::Ptr<APIService> find(std::string_view path) const;
@@ -74,6 +74,7 @@ class ApiServices final : public api::Controller {
     class Watch;
 
     base::Awaitable<void> look_now_and_then();
+    void enqueue_all();
     void on_change(const Cached& object);
     base::Task<void> reconcile(std::string name) override;
     std::optional<Availability> know(const APIService& service) const;
@@ -94,6 +95,7 @@ class ApiServices final : public api::Controller {
     ObjectCache& cache_;
     std::vector<std::unique_ptr<Watch>> watches_;
     bool is_leading_ = false;
+    bool has_identity_ = false;
     std::vector<ApiServices*> followers_;
     // Both by the APIService's name. A backend is the "namespace/name" of its Service.
     std::map<std::string, std::string> backends_;

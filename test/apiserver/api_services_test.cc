@@ -243,6 +243,29 @@ TEST_F(ApiServicesTest, ACallMayOutliveTheClientThatGaveItUp) {
     });
 }
 
+TEST_F(ApiServicesTest, ARestartedServerProbesOnlyWithItsClientCertificate) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        co_await start();
+        co_await create(kService);
+        co_await register_other();
+        co_await expect_availability("True Passed");
+        co_await server_->stop(base::Millis(0));
+        other_->asked.clear();
+        // Its bootstrap cannot finish.
+        store_->erase("/registry/namespaces/kube-public");
+        store_->full = true;
+        server_ = std::make_unique<ApiServer>(loop_, store_, server_->options());
+        EXPECT_TRUE(server_->start());
+        EXPECT_TRUE(co_await test::eventually([this] { return server_->caches().ready(); }));
+        (void)co_await base::sleep_for(base::Millis(200));
+        EXPECT_EQ(other_->asked, std::vector<std::string>());
+        store_->full = false;
+        EXPECT_TRUE(co_await test::eventually([this] { return !other_->asked.empty(); }));
+        EXPECT_TRUE(other_->asked.at(0).ends_with(" front-proxy-client"));
+        co_await stop();
+    });
+}
+
 TEST_F(ApiServicesTest, NoticeAServerThatFails) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         co_await start();
