@@ -153,9 +153,11 @@ bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) 
         });
     };
     const auto claim = [&](const core::ObjectReference& ref) {
-        return by_pod(ref.namespace_(),
-                      [&](const core::Pod& pod) { return uses_claim(pod, ref.name()); });
+        return !ref.namespace_().empty() && by_pod(ref.namespace_(), [&](const core::Pod& pod) {
+            return uses_claim(pod, ref.name());
+        });
     };
+    if (object.resource.ends_with("claims") && object.namespace_name.empty()) return false;
     if (object.resource == "configmaps")
         return any_pod(node, object.namespace_name, name, [&](const Cached& pod) {
             return references_naming(pod, name).config_maps.contains(name);

@@ -32,8 +32,14 @@ base::Task<void> ensure(Registry& registry, const api::ResourceInfo* resource,
         co_return base::Status();
     auto made = co_await registry.create(*resource, namespace_name, api::clone(*object),
                                          WriteContext::own());
-    if (!made && made.error().code != base::Code::kAlreadyExists) co_return made.error();
-    co_return base::Status();
+    if (made || made.error().code == base::Code::kAlreadyExists) co_return base::Status();
+    // A Service that another server has just created fails on its cluster IP instead.
+    if (made.error().code == base::Code::kInvalidArgument) {
+        const auto found =
+            co_await registry.get(*resource, namespace_name, api::meta_of(*object).name());
+        if (found) co_return base::Status();
+    }
+    co_return made.error();
 }
 
 CachedPtr find(Registry& registry, const api::Message& like) {

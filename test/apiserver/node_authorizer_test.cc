@@ -99,10 +99,14 @@ TEST_F(NodeTest, ReadsWhatItsPodsUse) {
 }
 
 TEST_F(NodeTest, ReadsNothingElse) {
+    have(
+        "{apiVersion: v1, kind: PersistentVolume, metadata: {name: nowhere}, spec: {claimRef: "
+        "{name: data}}}");
     const std::string none = "no: no relationship found between node 'a' and this object";
     for (const char* what :
          {"get secrets n/other", "get secrets m/key", "get secrets n/stolen", "get pods n/q",
           "get secrets storage/publish", "get secrets storage/expand",
+          "get persistentvolumes /nowhere", "get persistentvolumeclaims /data",
           "get persistentvolumes /other", "create serviceaccounts/token n/default"})
         EXPECT_EQ(may(what), none) << what;
     EXPECT_EQ(may("get secrets n/key", "b"),
