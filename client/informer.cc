@@ -12,6 +12,13 @@
 namespace api {
 namespace {
 
+bool is_same_version(const ObjectPtr& cached, const Message& object) {
+    const auto& m = meta_of(object);
+    return cached != nullptr && !m.resourceversion().empty() &&
+           meta_of(*cached).resourceversion() == m.resourceversion() &&
+           meta_of(*cached).uid() == m.uid();
+}
+
 // An object is serialized after one to two such periods without use.
 constexpr base::Millis kPackPeriod{2000};
 
@@ -107,8 +114,13 @@ base::Task<void> Informer::list_all() {
     options.filter = options_.filter;
     options.limit = options_.page_size;
     std::string version;
+    // Readers must not see new objects beside the deleted ones that they replace.
+    std::vector<ObjectPtr> changed;
     for (;;) {
-        if (options.continue_token.empty()) cache_->begin_replace();
+        if (options.continue_token.empty()) {
+            cache_->begin_replace();
+            changed.clear();
+        }
         auto page = co_await client_->list(resource_, options_.namespace_name, options);
         if (tasks_.stopping()) co_return base::cancelled("the informer was stopped");
         if (!page) {
@@ -118,8 +130,13 @@ base::Task<void> Informer::list_all() {
             options.limit = options.limit < (1 << 30) ? options.limit * 2 : 0;
             continue;
         }
-        for (auto& item : page->items)
-            put(transformed(std::move(item), page->filtered));
+        for (auto& item : page->items) {
+            auto object = transformed(std::move(item), page->filtered);
+            if (synced_ && !is_same_version(cache_->get(key_of(*object)), *object))
+                changed.push_back(std::move(object));
+            else
+                put(std::move(object));
+        }
         version = std::move(page->resource_version);
         options.continue_token = std::move(page->continue_token);
         if (options.continue_token.empty()) break;
@@ -127,6 +144,8 @@ base::Task<void> Informer::list_all() {
         cache_->pack_idle();
     }
     ++lists_;
+    for (auto& object : changed)
+        put(std::move(object));
     for (const auto& key : cache_->keys_not_put())
         erase(key, cache_->get(key));
     // An aggregated API server may have no versions; "" would repeat the list without a pause.
@@ -185,9 +204,7 @@ ObjectPtr Informer::transformed(ObjectPtr object, bool filtered) const {
 
 void Informer::put(ObjectPtr object) {
     ObjectPtr before = cache_->put(key_of(*object), object);
-    if (before != nullptr && !meta_of(*object).resourceversion().empty() &&
-        meta_of(*before).resourceversion() == meta_of(*object).resourceversion() &&
-        meta_of(*before).uid() == meta_of(*object).uid()) {
+    if (is_same_version(before, *object)) {
         // Handlers may hold the first copy; do not keep a second one.
         cache_->put(key_of(*object), std::move(before));
         return;

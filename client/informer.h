@@ -32,7 +32,7 @@ struct InformerOptions {
     base::Millis max_backoff{10 * 1000};
     std::shared_ptr<const FieldFilter> filter;  // may be null; applied before the transform
     Transform transform;                        // may be empty
-    std::int64_t page_size = 500;               // of lists; each page is applied as it arrives
+    std::int64_t page_size = 500;               // of lists; a relist takes effect in one step
     // If not 0, at most this many objects stay decoded, and only while they are in use: see
     // client/object_cache.h for what that requires of readers.
     std::size_t max_decoded = 0;

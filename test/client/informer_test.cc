@@ -207,6 +207,30 @@ TEST_F(InformerTest, ListsInPagesAndStartsOverWhenATokenExpires) {
     });
 }
 
+TEST_F(InformerTest, ARelistTakesEffectInOneStep) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        for (const char* name : {"5", "6", "7", "8", "9"})
+            client->put(config("a", name));
+        const auto paging = std::make_shared<PagingClient>(client);
+        api::InformerOptions options;
+        options.page_size = 2;
+        informer =
+            std::make_unique<api::Informer>(loop, paging, api::resource_of<ConfigMap>(), options);
+        informer->on_change([this](const auto& before, const auto& now) { seen(before, now); });
+        co_await synced();
+        seen.lines.clear();
+        paging->on_expiry = [this] { EXPECT_EQ(seen.lines, std::vector<std::string>()); };
+        client->close_watches();
+        client->erase(api::resource_of<ConfigMap>(), "a/9");
+        client->put(config("a", "1"));
+        client->expire_history();
+        co_await saw("-a/9");
+        EXPECT_EQ(seen.lines, (std::vector<std::string>{"+a/1", "-a/9"}));
+        EXPECT_FALSE(paging->on_expiry);
+        co_await informer->stop();
+    });
+}
+
 TEST_F(InformerTest, TransformsListedWatchedAndDeletedObjects) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         client->put(config("a", "listed"));
