@@ -5,6 +5,7 @@
 #include "api/conditions.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "base/later.h"
 
 namespace controllers {
 
@@ -42,6 +43,20 @@ bool is_available(const api::core::Pod& pod, std::chrono::seconds min_ready, Wal
     const auto* ready = pod_condition(pod, "Ready");
     return ready->has_lasttransitiontime() &&
            api::from_time(ready->lasttransitiontime()) + min_ready <= now;
+}
+
+std::optional<base::Millis> time_until_available(const Pods& pods, std::chrono::seconds min_ready,
+                                                 WallTime now) {
+    std::optional<base::Millis> out;
+    for (const auto& pod : pods) {
+        if (!is_ready(*pod) || is_available(*pod, min_ready, now)) continue;
+        const auto* ready = pod_condition(*pod, "Ready");
+        if (!ready->has_lasttransitiontime()) continue;
+        const auto at = base::later(api::from_time(ready->lasttransitiontime()), min_ready);
+        out = std::min(std::chrono::ceil<base::Millis>(at - now),
+                       out.value_or(std::chrono::minutes(1)));
+    }
+    return out;
 }
 
 bool is_active(const api::core::Pod& pod) {

@@ -2,6 +2,7 @@
 // What controllers ask of pods. Pure; any thread, where nothing else is said.
 
 #include <chrono>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -21,6 +22,10 @@ const api::core::PodCondition* pod_condition(const api::core::Pod& pod, std::str
 bool is_ready(const api::core::Pod& pod);
 // Ready for at least so long.
 bool is_available(const api::core::Pod& pod, std::chrono::seconds min_ready, WallTime now);
+// Until the first of the ready pods becomes available; nullopt if none will. At most a minute,
+// because the wall clock may be set.
+std::optional<base::Millis> time_until_available(const Pods& pods, std::chrono::seconds min_ready,
+                                                 WallTime now);
 // Neither finished nor on its way out.
 bool is_active(const api::core::Pod& pod);
 

@@ -116,8 +116,12 @@ class SliceController final : public ServiceController {
                 needless.push_back(slice);
         }
         // New ones first, needless ones last: an endpoint that moves is never missing.
-        for (const auto& entry : current)
-            CO_TRY_VOID(co_await write_slices(service, entry.first, entry.second, &needless));
+        base::Status result;
+        for (const auto& entry : current) {
+            auto written = co_await write_slices(service, entry.first, entry.second, &needless);
+            if (result) result = std::move(written);
+        }
+        CO_TRY_VOID(result);
         for (const auto& slice : needless) {
             const auto& m = slice->metadata();
             auto gone = co_await client_->remove<EndpointSlice>(m.namespace_(), m.name());

@@ -22,6 +22,7 @@ class EndpointsController final : public ServiceController {
         endpoints_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
             if (now != nullptr) return add_later(api::key_of(*now));
             written_.forget(api::key_of(*before));
+            widowed_.erase(api::key_of(*before));
             add_soon(api::key_of(*before));
         });
         services_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {

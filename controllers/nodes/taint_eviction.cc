@@ -52,7 +52,8 @@ class TaintEviction final : public api::Controller {
         Countdown& countdown = countdowns_.try_emplace(key, fresh).first->second;
         // A shorter toleration belongs to a new taint, and counts from now.
         if (period < countdown.period) countdown.due = std::min(countdown.due, fresh.due);
-        if (period > countdown.period) countdown.due = base::later(countdown.started, period);
+        if (period > countdown.period)
+            countdown.due = std::max(countdown.due, base::later(countdown.started, period));
         countdown.period = period;
         return countdown.due;
     }

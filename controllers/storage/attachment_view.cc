@@ -12,7 +12,7 @@ namespace {
 using api::core::Node;
 using api::core::Pod;
 
-// Of PVs, and of nodes by their iSCSI and Fibre Channel volumes.
+// Of PVs, and of nodes by the volumes in their status.
 constexpr const char* kByUniqueName = "uniqueName";
 // Of VolumeAttachments: the PV's name, or the unique name of an inline volume.
 constexpr const char* kBySource = "source";
@@ -52,8 +52,12 @@ AttachmentView::AttachmentView(api::Informers& informers)
     });
     nodes_.add_index(kByUniqueName, [](const api::Message& node) {
         std::vector<std::string> out;
-        for (const auto& volume : api::as<Node>(node).status().volumesattached())
-            if (is_san_name(volume.name())) out.push_back(volume.name());
+        const auto& status = api::as<Node>(node).status();
+        for (const auto& volume : status.volumesattached())
+            out.push_back(volume.name());
+        for (const auto& name : status.volumesinuse())
+            if (!is_san_name(name) && std::ranges::find(out, name) == out.end())
+                out.push_back(name);
         return out;
     });
     attachments_.add_index(kBySource, [](const api::Message& attachment) {
@@ -162,8 +166,11 @@ std::set<std::string> AttachmentView::holders_of(const std::string& unique_name)
     for (const auto& source : sources)
         for (const auto& attachment : attachments_.by_index(kBySource, source))
             out.insert(api::as<Attachment>(*attachment).spec().nodename());
+    // The PV that a VolumeAttachment names may be gone.
     for (const auto& node : nodes_.by_index(kByUniqueName, unique_name))
-        out.insert(api::meta_of(*node).name());
+        if (const auto& name = api::meta_of(*node).name();
+            is_san_name(unique_name) || attachments_.get(attachment_name(unique_name, name)))
+            out.insert(name);
     return out;
 }
 

@@ -220,11 +220,8 @@ base::Task<void> DaemonSets::report(DaemonView view, int collisions, bool manage
     if (collisions > 0) status->set_collisioncount(collisions);
     const auto min_ready = std::chrono::seconds(view.set->spec().minreadyseconds());
     // The status counts only the oldest pod of each node, but a surge waits for the newest.
-    const auto becomes_available = [&](const PodPtr& pod) {
-        return is_ready(*pod) && !is_available(*pod, min_ready, view.now);
-    };
-    if (min_ready.count() > 0 && std::ranges::any_of(view.pods, becomes_available))
-        queue().add_after(api::key_of(*view.set), min_ready + std::chrono::seconds(1));
+    if (const auto wait = time_until_available(view.pods, min_ready, view.now))
+        queue().add_after(api::key_of(*view.set), *wait);
     if (api::equivalent(*next, *view.set)) co_return base::Status();
     CO_TRY(auto written, co_await client_->update_status<DaemonSet>(std::move(next)));
     written_.note(written);

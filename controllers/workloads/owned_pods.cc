@@ -30,6 +30,7 @@ OwnedPods::OwnedPods(const api::ResourceInfo& owners, std::shared_ptr<api::Clien
                      OwnedPodsOptions options)
     : resource_(owners),
       client_(std::move(client)),
+      owners_(informers.of(owners)),
       pods_(informers.of<Pod>()),
       orphans_(pods_, Members::Which::kOrphans),
       events_(events),
@@ -67,10 +68,11 @@ void OwnedPods::look_soon(const std::string& key, const std::string& owner_uid) 
 // Null when the pod's controller is not of this kind.
 const api::meta::OwnerReference* OwnedPods::owner_of(const api::ObjectPtr& pod) const {
     const auto* owner = pod == nullptr ? nullptr : api::controller_of(*pod);
-    return owner != nullptr && owner->kind() == resource_.kind &&
-                   owner->apiversion() == resource_.api_version()
-               ? owner
-               : nullptr;
+    if (owner == nullptr || owner->kind() != resource_.kind) return nullptr;
+    if (owner->apiversion() == resource_.api_version()) return owner;
+    // Old pods may name a version that is gone, such as extensions/v1beta1.
+    const auto known = owners_.get(api::key_of(api::meta_of(*pod).namespace_(), owner->name()));
+    return known != nullptr && api::meta_of(*known).uid() == owner->uid() ? owner : nullptr;
 }
 
 void OwnedPods::on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) {

@@ -86,6 +86,7 @@ class OwnedPods {
 
     const api::ResourceInfo& resource_;
     std::shared_ptr<api::Client> client_;
+    api::Informer& owners_;
     api::Informer& pods_;
     Members orphans_;  // pods that an owner may adopt
     api::EventRecorder& events_;

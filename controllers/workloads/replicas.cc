@@ -149,26 +149,17 @@ base::Task<void> ReplicaController::report(std::string key, api::ObjectPtr owner
     ReplicaStatus status;
     const auto now = api::wall_now();
     status.terminating = mine.terminating;
-    auto next_available = WallTime::max();
     for (const auto& pod : mine.pods) {
         ++status.replicas;
         if (has_labels(*pod, wish.pod_template->metadata().labels())) ++status.fully_labeled;
         if (!is_ready(*pod)) continue;
         ++status.ready;
-        if (is_available(*pod, wish.min_ready, now))
-            ++status.available;
-        else if (const auto* ready = pod_condition(*pod, "Ready"); ready->has_lasttransitiontime())
-            next_available =
-                std::min(next_available,
-                         base::later(api::from_time(ready->lasttransitiontime()), wish.min_ready));
+        if (is_available(*pod, wish.min_ready, now)) ++status.available;
     }
     status.failure_reason = std::move(failure.reason);
     status.failure_message = std::move(failure.message);
-    // Capped, because the wall clock may be set.
-    if (next_available != WallTime::max())
-        queue().add_after(
-            key, std::min<base::Millis>(std::chrono::ceil<base::Millis>(next_available - now),
-                                        std::chrono::minutes(1)));
+    if (const auto wait = time_until_available(mine.pods, wish.min_ready, now))
+        queue().add_after(key, *wait);
     status.observed_generation = api::meta_of(*owner).generation();
     const auto change = compare_status(status_of(*owner, status), status, wish.replicas);
     if (change == StatusChange::kNone) co_return base::Status();

@@ -210,6 +210,38 @@ TEST_F(AttachDetachTest, MigratedVolumesAreAttachedByTheirDriver) {
     });
 }
 
+TEST_F(AttachDetachTest, AMountedVolumeStaysExclusiveWhenItsPvIsReplaced) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        co_await begin();
+        co_await run("a", "n1");
+        EXPECT_TRUE(co_await test::eventually([this] { return attachments() == "n1"; }));
+        co_await attached();
+        EXPECT_TRUE(co_await test::eventually([this] { return !reported("n1").empty(); }));
+        co_await change<Node>(
+            "n1", [this](auto* n) { n->mutable_status()->add_volumesinuse(reported("n1")); }, true);
+        co_await end("a");
+        co_await change<PersistentVolume>(
+            "v", [](auto* v) { v->mutable_metadata()->clear_finalizers(); });
+        EXPECT_TRUE(co_await client_->remove<PersistentVolume>("", "v"));
+        co_await create(
+            "{apiVersion: v1, kind: PersistentVolume, metadata: {name: w}, spec: {capacity: "
+            "{storage: 1Gi}, accessModes: [ReadWriteOnce], csi: {driver: d.example.com, "
+            "volumeHandle: h}}}");
+        co_await create(
+            "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: d}, spec: "
+            "{storageClassName: '', accessModes: [ReadWriteOnce], resources: "
+            "{requests: {storage: 1Gi}}}}");
+        co_await run("b", "n2", "persistentVolumeClaim: {claimName: d}");
+        EXPECT_TRUE(co_await test::eventually(
+            [this] { return !events_of("b").empty() || attachments() != "n1 attached"; }));
+        EXPECT_EQ(attachments(), "n1 attached");
+        co_await change<Node>(
+            "n1", [](auto* n) { n->mutable_status()->clear_volumesinuse(); }, true);
+        EXPECT_TRUE(co_await test::eventually([this] { return attachments() == "n2"; }));
+        co_await stop();
+    });
+}
+
 TEST_F(AttachDetachTest, AnIscsiVolumeIsReportedOnOneNodeBesideOtherPlugins) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         co_await begin(

@@ -231,6 +231,27 @@ TEST_F(RefusedDaemonSetTest, AFailedPodInBackOffDoesNotStallTheRollout) {
     });
 }
 
+TEST_F(DaemonSetTest, ReplacesAPodThatNamesAnOldVersionOfItsOwner) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        co_await begin();
+        EXPECT_TRUE(co_await test::eventually([this] { return has(3, "v1"); }));
+        const std::string name = pods("d").front()->metadata().name();
+        co_await change<api::core::Pod>("default/" + name, [](auto* p) {
+            p->mutable_metadata()->mutable_ownerreferences(0)->set_apiversion("extensions/v1beta1");
+        });
+        (void)co_await base::sleep_for(base::Millis(200));
+        api::DeleteOptions now;
+        now.grace_period_seconds = 0;
+        EXPECT_TRUE(co_await client_->remove<api::core::Pod>("default", name, std::move(now)));
+        const auto replaced = [this, &name] {
+            return find<api::core::Pod>("default/" + name) == nullptr && has(3, "v1");
+        };
+        // Before the controller would look again by itself.
+        EXPECT_TRUE(co_await test::eventually(replaced, base::Millis(15'000)));
+        co_await stop();
+    });
+}
+
 TEST_F(DaemonSetTest, RunsOnAllNodesRollsAndGoesBack) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         co_await begin();

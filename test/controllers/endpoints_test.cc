@@ -197,6 +197,25 @@ TEST_F(EndpointsTest, APodContributesItsAddressOfTheServicesFamily) {
               2);
 }
 
+TEST_F(EndpointsTest, AFailedWriteOfOneFamilyDoesNotHoldUpTheOther) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        auto dual = service();
+        dual->mutable_spec()->add_ipfamilies("IPv4");
+        dual->mutable_spec()->add_ipfamilies("IPv6");
+        server_->put(dual);
+        server_->reactor = [](const test::Call& call) -> std::optional<base::Error> {
+            if (call.verb != "create" || call.resource != "endpointslices" ||
+                api::as<EndpointSlice>(*call.object).addresstype() != "IPv4")
+                return std::nullopt;
+            return base::unavailable("injected failure");
+        };
+        co_await start(controllers::make_endpointslice(loop_, client_, *informers_, *events_));
+        EXPECT_TRUE(
+            co_await test::eventually([this] { return !server_->all<EndpointSlice>().empty(); }));
+        co_await stop();
+    });
+}
+
 TEST_F(EndpointsTest, SlicesOfATerminatingServiceFollowPodsAndNodes) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         auto held = service();

@@ -356,6 +356,39 @@ TEST_F(NodeLifecycleTest, TimeWithoutAControllerDoesNotUseUpAToleration) {
     });
 }
 
+TEST_F(NodeLifecycleTest, ALongerTolerationNeverBringsTheEvictionForward) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        const auto taint = [this](std::initializer_list<const char*> keys) {
+            auto n = node("n1");
+            for (const char* key : keys) {
+                auto* one = n->mutable_spec()->add_taints();
+                one->set_key(key);
+                one->set_effect("NoExecute");
+            }
+            server_->put(n);
+        };
+        auto p = pod("p", "n1");
+        for (const auto& [key, seconds] : {std::pair("a", 3600), {"b", 1}, {"c", 2}}) {
+            auto* toleration = p->mutable_spec()->add_tolerations();
+            toleration->set_key(key);
+            toleration->set_operator_("Exists");
+            toleration->set_tolerationseconds(seconds);
+        }
+        server_->put(p);
+        taint({"a"});
+        co_await start(controllers::make_taint_eviction(loop_, client_, *informers_, *events_));
+        (void)co_await base::sleep_for(base::Millis(2100));
+        const auto second_taint = std::chrono::steady_clock::now();
+        taint({"a", "b"});
+        (void)co_await base::sleep_for(base::Millis(100));
+        taint({"a", "c"});
+        auto evicted = [this] { return api::is_deleting(*server_->find<Pod>("default/p")); };
+        EXPECT_TRUE(co_await test::eventually(evicted));
+        EXPECT_GE(std::chrono::steady_clock::now() - second_taint, std::chrono::seconds(1));
+        co_await stop();
+    });
+}
+
 TEST_F(NodeLifecycleTest, ATolerationOfAUsersTaintEnds) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         auto n = node("n1");
