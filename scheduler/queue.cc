@@ -197,6 +197,15 @@ void Queue::failed(const std::string& key, Time now) {
     release(key, &it->second, now, kAttemptFailed);
 }
 
+void Queue::failed_later(const std::string& key, Time now) {
+    const auto it = pods_.find(key);
+    if (it == pods_.end() || it->second.place == Place::kUnderWay) return;
+    take_out(key, it->second);
+    it->second.errors = std::max(1, it->second.refusals);
+    it->second.failed_at = now;
+    release(key, &it->second, now, kAttemptFailed);
+}
+
 void Queue::retry(const std::string& key, Time now, const char* event) {
     const auto it = pods_.find(key);
     if (it == pods_.end() || it->second.place != Place::kUnschedulable) return;

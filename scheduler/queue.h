@@ -49,6 +49,9 @@ class Queue {
                  Attempt attempt = Attempt::kCounts);
     // Something went wrong: it comes again after its backoff.
     void failed(const std::string& key, Time now);
+    // What followed its last refusal went wrong: it comes again after a backoff that is not cut
+    // short, and that grows with its refusals.
+    void failed_later(const std::string& key, Time now);
     // It need not wait for a change any more.
     void retry(const std::string& key, Time now, const char* event = "ForceActivate");
     // Something changed that may make room.

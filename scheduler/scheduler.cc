@@ -279,7 +279,7 @@ class Term {
 
     void take_back(const std::vector<DeviceGrant>& devices) {
         for (const auto& grant : devices)
-            view_.forget_devices(api::key_of(*grant.claim));
+            if (grant.allocation) view_.forget_devices(api::key_of(*grant.claim));
     }
 
     // The same once in five minutes: where thousands wait, their events would be most of all
@@ -411,10 +411,6 @@ class Term {
         if (const auto* nominated = cluster.nominated_to(preemption.node))
             for (const auto& [key, other] : *nominated)
                 if (other->priority < pod->priority) ousted.push_back(other);
-        for (const auto& other : ousted) {
-            cluster.nominate(other, "");
-            queue_.retry(other->key, steady_now());
-        }
         if (cluster.nominated(pod->key) != preemption.node) view_.give_up_nomination(pod);
         cluster.nominate(pod, preemption.node);
         for (const auto& victim : preemption.victims) {
@@ -422,6 +418,10 @@ class Term {
             // A victim that waits for volumes or devices is not deleted: it gives up the node.
             if (in_pre_bind_.contains(victim->uid())) continue;
             if (!victim->shape->deleting) write("preempt", remove(victim, pod, preemption.node));
+        }
+        for (const auto& other : ousted) {
+            view_.give_up_nomination(other);
+            queue_.retry(other->key, steady_now());
         }
     }
 
@@ -442,8 +442,8 @@ class Term {
         LOG_DEBUG("scheduler", "failed to preempt pod {}: {}", victim->key,
                   removed.error().to_string());
         view_.cluster().set_preempted(*victim, false);
+        queue_.failed_later(pod->key, steady_now());
         view_.give_up_nomination(pod);
-        queue_.retry(pod->key, steady_now());
         wake();
     }
 

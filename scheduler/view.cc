@@ -138,6 +138,10 @@ void View::on_node(const api::ObjectPtr& before, const api::ObjectPtr& now) {
     cluster_.set_node(api::as<Node>(now), Trimmer::images_of(now));
     if (!queue_->listens()) return;
     if (before != nullptr && !is_more_than_heartbeat(*change.old_node, api::as<Node>(*now))) return;
+    // A pod need not wait for its victims on a node that will not do any more.
+    if (const auto* nominated = cluster_.nominated_to(api::meta_of(*now).name()))
+        for (const auto& [key, pod] : *nominated)
+            queue_->retry(key, steady_now());
     change.kind = before == nullptr ? Change::kNodeAdded : Change::kNodeChanged;
     change.node = cluster_.node(api::meta_of(*now).name());
     wake(change);
@@ -166,6 +170,10 @@ void View::forget(const PodInfo& pod) {
     const auto node = cluster_.node_of(pod.key);
     cluster_.forget(pod.key);
     on_removed(placed, node);
+    if (placed->shape->claims.empty()) return;
+    Change change;
+    change.kind = Change::kVolume;  // the PVs that were assumed for it
+    wake(change);
 }
 
 void View::forget_devices(const std::string& claim) {

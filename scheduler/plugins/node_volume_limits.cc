@@ -78,7 +78,8 @@ class NodeVolumeLimits final : public FilterPlugin {
             case Change::kPodRemoved:
                 return has_attachable(*change.pod);
             case Change::kVolume:
-                return brings_claim(change, pod);
+                // A claim may also bind to a PV of another driver than its class's.
+                return change.now<Claim>() != nullptr && uses_claim(pod, *change.now<Claim>());
             case Change::kAttachment:
                 // An attachment only makes room when it goes.
                 return change.now<VolumeAttachment>() == nullptr;

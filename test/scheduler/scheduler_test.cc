@@ -259,6 +259,33 @@ TEST_F(NominatedPodTest, PreemptsElsewhereWhenItsRoomIsTaken) {
     });
 }
 
+TEST_F(NominatedPodTest, PreemptsElsewhereWhenItsNodeIsCordoned) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        co_await start();
+        co_await add_full_node();
+        auto cordoned = node("n1", "1");
+        cordoned->mutable_spec()->set_unschedulable(true);
+        server->put(cordoned);
+        EXPECT_TRUE(co_await is_nominated_to("n2"));
+        co_await stop();
+    });
+}
+
+TEST_F(NominatedPodTest, NoLongerRepelsOthersOnceItIsOusted) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        co_await start();
+        server->put(avoiding("avoids-old", "old"));
+        EXPECT_TRUE(co_await test::eventually([this] {
+            return server->find<Pod>("default/avoids-old")->status().conditions_size() == 1;
+        }));
+        auto higher = pod("higher", "1");
+        higher->mutable_spec()->set_priority(20);
+        server->put(higher);
+        EXPECT_TRUE(co_await test::eventually([this] { return node_of("avoids-old") == "n1"; }));
+        co_await stop();
+    });
+}
+
 TEST_F(NominatedPodTest, RepelsOthersByItsCurrentLabels) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         co_await start();
@@ -285,9 +312,11 @@ TEST_F(SchedulerTest, TriesAgainWhenAVictimCannotBeDeleted) {
         low->mutable_spec()->set_terminationgraceperiodseconds(0);
         server->put(low);
         server->put(node("n1", "1"));
-        int failures = 2;
+        std::vector<std::chrono::steady_clock::time_point> tries;
         server->reactor = [&](const test::Call& a) -> std::optional<base::Error> {
-            if (a.verb == "delete" && failures-- > 0) return base::unavailable("no quorum");
+            if (a.verb != "delete") return std::nullopt;
+            tries.push_back(std::chrono::steady_clock::now());
+            if (tries.size() < 4) return base::unavailable("no quorum");
             return std::nullopt;
         };
         scheduler->start();
@@ -295,6 +324,7 @@ TEST_F(SchedulerTest, TriesAgainWhenAVictimCannotBeDeleted) {
         high->mutable_spec()->set_priority(10);
         (void)co_await client->create<Pod>(high);
         EXPECT_TRUE(co_await test::eventually([this] { return node_of("high") == "n1"; }));
+        EXPECT_GE(tries.at(3) - tries.at(0), base::Millis(20 + 40 + 50)) << "it backs off";
         co_await scheduler->stop();
     });
 }
