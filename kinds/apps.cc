@@ -149,7 +149,7 @@ Rows apps_kinds() {
           .defaults = {.constants = {{"apps.v1.ReplicaSetSpec", "replicas", "1"}}},
           .cells = typed<replica_set_cells>}},
         {"deployments",
-         {.facts = {.generation = true},
+         {.facts = {.generation = true, .status_keeps = "labels"},
           .prepare_update = typed<prepare_deployment_update>,
           .check = typed<check_deployment>,
           .check_update = typed<selector_stands<Deployment>>,

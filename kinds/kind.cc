@@ -31,6 +31,7 @@ void keep_server_meta(api::meta::ObjectMeta* m, const api::meta::ObjectMeta& bef
 }
 
 bool has_same_marks(const api::meta::ObjectMeta& a, const api::meta::ObjectMeta& b) {
+    if (a.generatename() != b.generatename()) return false;
     return std::ranges::all_of(api::codec::type_info(a), [&](const auto& field) {
         return (!field.map && !field.repeated) || field.name == "managedFields" ||
                api::codec::is_equal(a, b, field);
@@ -91,9 +92,9 @@ FieldErrors validate_update(const api::ResourceInfo& resource, const api::Messag
     FieldErrors errors;
     const Place at("", &errors);
     const KindRules& rules = rules_of(resource);
-    // Labels, finalizers and the like may come with a status, too.
+    // Labels, finalizers and the like may come with a subresource, too.
     if (subresource.empty() ||
-        (subresource == "status" && !has_same_marks(api::meta_of(object), api::meta_of(old)))) {
+        (subresource != "binding" && !has_same_marks(api::meta_of(object), api::meta_of(old)))) {
         check_meta(rules, api::meta_of(object), at / "metadata", &api::meta_of(old));
         check_meta_update(api::meta_of(object), api::meta_of(old), at / "metadata");
     }

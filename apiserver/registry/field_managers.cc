@@ -41,11 +41,22 @@ bool is_status_alone(const api::ResourceInfo& resource, std::string_view subreso
     return subresource == "status" && kinds::rules_of(resource).facts().status_alone;
 }
 
+const char* kept_metadata(const api::ResourceInfo& resource, std::string_view subresource) {
+    return subresource == "status" ? kinds::rules_of(resource).facts().status_keeps : nullptr;
+}
+
 void cut_unwritten(const api::ResourceInfo& resource, std::string_view subresource,
                    apply::FieldSet* fields) {
     if (fields->empty()) return;
     if (const char* name = not_written(resource, subresource, false)) fields->cut({.text = name});
-    if (is_status_alone(resource, subresource)) fields->cut({.text = "metadata"});
+    const apply::PathElement metadata{.text = "metadata"};
+    if (is_status_alone(resource, subresource)) fields->cut(metadata);
+    if (const char* name = kept_metadata(resource, subresource)) {
+        apply::FieldSet rest = fields->below(metadata);
+        rest.cut({.text = name});
+        fields->cut(metadata);
+        fields->add(metadata, false, std::move(rest));
+    }
 }
 
 api::TypeMeta type_meta(const api::ResourceInfo& resource) {
@@ -295,10 +306,14 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
     make_whole_numbers_integers(&request.config);
     request.left_out = not_written(asked, subresource, live == nullptr);
     if (auto* metadata = request.config.get_object().if_contains("metadata");
-        metadata != nullptr && metadata->is_object() && is_status_alone(asked, subresource))
-        for (const char* name :
-             {"labels", "annotations", "finalizers", "ownerReferences", "generateName"})
+        metadata != nullptr && metadata->is_object()) {
+        if (is_status_alone(asked, subresource))
+            for (const char* name :
+                 {"labels", "annotations", "finalizers", "ownerReferences", "generateName"})
+                metadata->get_object().erase(name);
+        if (const char* name = kept_metadata(asked, subresource))
             metadata->get_object().erase(name);
+    }
     request.empty = json_of(asked.prototype(), asked);
     if (live != nullptr) request.live = json_of(*live, asked);
     request.author = author_of(asked, configuration.manager, subresource);

@@ -91,6 +91,16 @@ void check_annotation_keys(const api::Labels& annotations, const Place& at) {
     if (size > kMost) at.too_long(kMost);
 }
 
+api::Labels changed_annotations(const api::meta::ObjectMeta& now,
+                                const api::meta::ObjectMeta& old) {
+    api::Labels out;
+    for (const auto& [key, value] : now.annotations())
+        if (const auto had = old.annotations().find(key);
+            had == old.annotations().end() || had->second != value)
+            out[key] = value;
+    return out;
+}
+
 void check_pod_annotations(const api::Labels& annotations, const core::PodSpec& pod,
                            const Place& at) {
     if (annotations.empty()) return;

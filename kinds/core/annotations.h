@@ -28,6 +28,8 @@ void check_pod_annotations(const api::Labels& annotations, const api::core::PodS
 // A profile that an annotation and a field name has to be the same. `spec`: the pod's.
 void check_profiles_agree(const api::Labels& annotations, const api::core::PodSpec& pod,
                           const Place& spec);
+// Those that are new, or have another value.
+api::Labels changed_annotations(const api::meta::ObjectMeta& now, const api::meta::ObjectMeta& old);
 // What of a pod's annotations may not change.
 void check_pod_annotations_update(const api::Labels& now, const api::Labels& old, const Place& at);
 

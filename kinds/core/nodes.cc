@@ -11,6 +11,7 @@
 #include "kinds/addresses.h"
 #include "kinds/cells.h"
 #include "kinds/core/amounts.h"
+#include "kinds/core/annotations.h"
 #include "kinds/core/core.h"
 #include "kinds/go_json.h"
 #include "kinds/shared.h"
@@ -41,12 +42,12 @@ void check_taints(const Taints& taints, const Place& at) {
     }
 }
 
-void check_annotations(const Node& node, const Place& at) {
+void check_annotations(const api::Labels& annotations, const Place& at) {
     for (const char* key : {"scheduler.alpha.kubernetes.io/taints",
                             "scheduler.alpha.kubernetes.io/preferAvoidPods"}) {
-        const auto text = api::annotation(node, key);
-        if (text.empty()) continue;
-        if (const auto value = api::parse_json(text); !value)
+        const auto found = annotations.find(key);
+        if (found == annotations.end() || found->second.empty()) continue;
+        if (const auto value = api::parse_json(found->second); !value)
             (std::string_view(key).ends_with("AvoidPods") ? at / "AvoidPods" : at)
                 .invalid(key, value.error().message);
     }
@@ -99,7 +100,7 @@ void check_networks(const core::NodeSpec& spec, const Place& at) {
 
 void check_node(const Node& node, const Place& at) {
     const Place meta = at / "metadata";
-    check_annotations(node, meta / "annotations");
+    check_annotations(node.metadata().annotations(), meta / "annotations");
     check_taints(node.spec().taints(), meta / "taints");
     check_status(node.status(), at / "status");
     check_networks(node.spec(), at / "spec" / "podCIDRs");
@@ -138,7 +139,9 @@ void check_node_update(const Node& now, const Node& old, const Place& at) {
         (spec / "externalID").forbidden("may not be updated");
 }
 
-void check_node_status(const Node& now, const Node& /*old*/, const Place& at) {
+void check_node_status(const Node& now, const Node& old, const Place& at) {
+    check_annotations(changed_annotations(now.metadata(), old.metadata()),
+                      at / "metadata" / "annotations");
     check_status(now.status(), at / "status");
     check_addresses(now.status(), at / "status" / "addresses");
 }

@@ -122,6 +122,8 @@ void check_pod_status(const core::Pod& pod, const core::Pod& old, const Place& r
     const Place at = root / "status";
     check_pod_annotations_update(pod.metadata().annotations(), old.metadata().annotations(),
                                  root / "metadata" / "annotations");
+    check_pod_annotations(changed_annotations(pod.metadata(), old.metadata()), pod.spec(),
+                          root / "metadata" / "annotations");
     check_conditions(status, at / "conditions");
     check_nominated_node(pod, old, at / "nominatedNodeName");
     if (status.observedgeneration() < 0)

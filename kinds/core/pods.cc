@@ -176,7 +176,7 @@ void check_subresource(const core::Pod& pod, const core::Pod& old, std::string_v
 BuiltIn pod_rules() {
     Defaults defaults = pod_defaults();
     defaults.completions.push_back({"core.v1.Pod", typed<complete_grace>});
-    return {.facts = {.generation = true},
+    return {.facts = {.generation = true, .status_keeps = "ownerReferences"},
             .prepare = typed<prepare_pod>,
             .prepare_update = typed<prepare_pod_update>,
             .check = typed<check_pod>,

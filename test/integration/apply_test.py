@@ -170,7 +170,25 @@ def helm_installs_upgrades_and_rolls_back():
     equal(c.kubectl_json("get", "cm", "shop")["data"], {"image": "nginx:1"})
     contains(helm("uninstall", "shop", "--wait", "--timeout=60s"), "uninstalled")
 
+def a_status_write_neither_takes_nor_skips_what_is_not_its_own():
+    def pod(**metadata):
+        return json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "owned", **metadata}, "spec": {"containers": [{"name": "c", "image": "i"}]}})
 
-main([what_is_not_there_is_created, the_same_again_changes_nothing, another_managers_value_is_a_conflict,
+    def patch_status(kind, name, **metadata):
+        return c.kubectl("patch", kind, name, "--subresource=status", "--type=merge", "-p", json.dumps({"metadata": metadata}), check=False)
+
+    default = c.kubectl_json("get", "namespace", "default")
+    apply(pod(ownerReferences=[{"apiVersion": "v1", "kind": "Namespace", "name": "default", "uid": default["metadata"]["uid"]}]))
+    equal(patch_status("pod", "owned", ownerReferences=None)[0], 0)
+    apply(pod())
+    equal(c.kubectl_json("get", "pod", "owned")["metadata"].get("ownerReferences"), None)
+    contains(patch_status("pod", "owned", generateName="B/%")[1], "metadata.generateName: Invalid value")
+    contains(patch_status("pod", "owned", annotations={"controller.kubernetes.io/pod-deletion-cost": "x"})[1], "must be a 32bit integer")
+    contains(patch_status("node", "hollow-node-0", annotations={"scheduler.alpha.kubernetes.io/preferAvoidPods": "{"})[1], "AvoidPods: Invalid value")
+    default["metadata"]["labels"]["a b"] = "c"
+    contains(c.kubectl("replace", "--raw", "/api/v1/namespaces/default/finalize", "-f", "-", stdin=json.dumps(default), check=False)[1], "metadata.labels: Invalid value")
+
+
+main([a_status_write_neither_takes_nor_skips_what_is_not_its_own, what_is_not_there_is_created, the_same_again_changes_nothing, another_managers_value_is_a_conflict,
       who_gives_a_field_up_removes_it_unless_it_is_shared, client_side_apply_turns_server_side_and_back, subresources_are_applied_on_their_own,
       what_is_asked_wrongly_is_refused, managed_fields_are_emptied_by_a_reset, controllers_own_what_they_write, helm_installs_upgrades_and_rolls_back])
