@@ -5,7 +5,6 @@
 
 #include "api/util.h"
 #include "base/clock.h"
-#include "base/later.h"
 #include "controllers/workloads/pods_to_delete.h"
 
 namespace controllers {

@@ -1,6 +1,8 @@
 // Which volumes are attached where: what is decided, and the whole on the real API, where the test
 // is the driver's attacher and the kubelet.
 
+#include <fmt/ranges.h>
+
 #include "controllers/storage/attachments.h"
 #include "controllers/storage/volumes.h"
 #include "test/controllers/live_cluster.h"
