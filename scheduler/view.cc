@@ -138,7 +138,7 @@ void View::on_node(const api::ObjectPtr& before, const api::ObjectPtr& now) {
     cluster_.set_node(api::as<Node>(now), Trimmer::images_of(now));
     if (!queue_->listens()) return;
     if (before != nullptr && !is_more_than_heartbeat(*change.old_node, api::as<Node>(*now))) return;
-    // A pod need not wait for its victims on a node that will not do any more.
+    // If the change rules out the node, its nominated pods must preempt elsewhere.
     if (const auto* nominated = cluster_.nominated_to(api::meta_of(*now).name()))
         for (const auto& [key, pod] : *nominated)
             queue_->retry(key, steady_now());

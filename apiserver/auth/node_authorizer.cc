@@ -99,10 +99,12 @@ std::optional<std::string> node_of(const User& user) {
     return user.name.substr(kNodePrefix.size());
 }
 
-bool NodeAuthorizer::any_pod(const std::string& node, std::string_view namespace_name,
+bool NodeAuthorizer::any_pod(const std::string& node, std::optional<std::string_view> in_namespace,
                              std::string_view object,
                              const std::function<bool(const Cached&)>& matches) const {
     constexpr std::size_t kHintsPerPod = 8;
+    if (in_namespace == "") return false;
+    const std::string_view namespace_name = in_namespace.value_or("");
     const auto& pods = api::resource_of<core::Pod>();
     const ObjectCache& cache = caches_.of(pods);
     std::vector<std::pair<const Cached*, std::size_t>> all;  // with their positions
@@ -147,17 +149,15 @@ api::Ptr<core::PersistentVolume> NodeAuthorizer::volume_of(const core::Pod& pod,
 // Whether one of the node's pods uses the object that is asked for.
 bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) const {
     const auto& name = object.name;
-    const auto by_pod = [&](std::string_view ns, auto matches) {
+    const auto by_pod = [&](std::optional<std::string_view> ns, auto matches) {
         return any_pod(node, ns, name, [&](const Cached& pod) {
             return matches(api::as<core::Pod>(*pod.object()));
         });
     };
     const auto claim = [&](const core::ObjectReference& ref) {
-        return !ref.namespace_().empty() && by_pod(ref.namespace_(), [&](const core::Pod& pod) {
-            return uses_claim(pod, ref.name());
-        });
+        return by_pod(ref.namespace_(),
+                      [&](const core::Pod& pod) { return uses_claim(pod, ref.name()); });
     };
-    if (object.resource.ends_with("claims") && object.namespace_name.empty()) return false;
     if (object.resource == "configmaps")
         return any_pod(node, object.namespace_name, name, [&](const Cached& pod) {
             return references_naming(pod, name).config_maps.contains(name);
@@ -182,7 +182,7 @@ bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) 
         }))
         return true;
     // A secret may also be needed to mount a volume.
-    return by_pod("", [&](const core::Pod& pod) {
+    return by_pod(std::nullopt, [&](const core::Pod& pod) {
         return std::any_of(pod.spec().volumes().begin(), pod.spec().volumes().end(),
                            [&](const auto& mounted) {
                                const auto volume = volume_of(pod, mounted);
@@ -232,7 +232,7 @@ AccessDecision NodeAuthorizer::account_token(const std::string& node,
         std::string buffer;
         return api::wire::find(pod.wire(&buffer), kAccount).value_or("") == request.name;
     });
-    if (runs && !request.namespace_name.empty()) return allowed();
+    if (runs) return allowed();
     return denied(fmt::format("no relationship found between node '{}' and this object", node));
 }
 

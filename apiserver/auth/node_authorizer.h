@@ -30,10 +30,10 @@ class NodeAuthorizer {
   private:
     api::Ptr<api::core::PersistentVolume> volume_of(const api::core::Pod& pod,
                                                     const api::core::Volume& mounted) const;
-    // Whether `matches` is true for one of the node's pods, mirror pods aside. Namespace "": any.
-    // The pod that last matched for the same `object` name is tried first.
-    bool any_pod(const std::string& node, std::string_view namespace_name, std::string_view object,
-                 const std::function<bool(const Cached&)>& matches) const;
+    // Whether `matches` is true for one of the node's pods in the namespace, or in any if that is
+    // nullopt. Mirror pods do not count. The pod that last matched for `object` is tried first.
+    bool any_pod(const std::string& node, std::optional<std::string_view> in_namespace,
+                 std::string_view object, const std::function<bool(const Cached&)>& matches) const;
     bool uses(const std::string& node, const AccessRequest& object) const;
     AccessDecision read_related(const std::string& node, const AccessRequest& request) const;
     AccessDecision account_token(const std::string& node, const AccessRequest& request) const;
@@ -44,8 +44,8 @@ class NodeAuthorizer {
     AccessDecision pods(const std::string& node, const AccessRequest& request) const;
 
     CacheSet& caches_;
-    // By the hash of any_pod()'s arguments: which of the pods matched, counted from 1. An entry that
-    // is stale or collides costs only time.
+    // By the hash of any_pod()'s arguments: which pod matched, counted from 1. A stale or
+    // colliding entry costs only time.
     mutable std::vector<std::uint8_t> hints_;
 };
 

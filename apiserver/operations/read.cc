@@ -46,7 +46,8 @@ struct ContinueToken {
 std::string encode_token(const ContinueToken& token) {
     boost::json::object json{
         {"v", "meta.k8s.io/v1"}, {"rv", token.revision}, {"start", token.start}};
-    // Earlier releases read only padded base64, and kube-apiserver only unpadded.
+    // With a length divisible by 3, base64 has no padding. Earlier releases reject a token whose
+    // padding is missing, and kube-apiserver one that has any.
     std::string text = boost::json::serialize(json);
     text.resize((text.size() + 2) / 3 * 3, ' ');
     return base::base64url_encode(text);
@@ -66,7 +67,7 @@ base::Result<ContinueToken> decode_token(const std::string& text) {
     const auto* start = json.as_object().if_contains("start");
     if (revision == nullptr || !revision->is_int64() || start == nullptr || !start->is_string())
         return bad();
-    // Keys are not paths, so nothing in it can lead out of the prefix.
+    // It is appended to the prefix as bytes, so ".." has no meaning.
     std::string_view key = start->as_string();
     if (key.starts_with('/')) key.remove_prefix(1);  // as kube-apiserver writes it
     return ContinueToken{revision->as_int64(), std::string(key)};

@@ -135,7 +135,7 @@ bool Selection::matches(const CachedPtr& object) const {
         if (!requirement.matches(found ? &value : nullptr)) return false;
     }
     if (fields_.empty()) return true;
-    // Also null if the CRD has got a conversion webhook meanwhile.
+    // in_version() returns null if the CRD gained a conversion webhook since parse().
     const auto defaulted = defaulted_as_ ? Cached::in_version(object, *defaulted_as_) : nullptr;
     return matches_fields(defaulted ? *defaulted : *object);
 }

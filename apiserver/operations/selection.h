@@ -32,7 +32,7 @@ class Selection {
     // Visits the objects that may match, in key order from `from` on, through the narrowest index.
     void for_each_candidate(const ObjectCache& cache, const ObjectCache::Visit& visit,
                             std::string_view from = {}) const;
-    // Of an object as it is stored.
+    // `object` is in its stored version.
     bool matches(const CachedPtr& object) const;
     // Where a webhook converts objects, only the version that is asked for has the fields to select
     // by. An object must then pass both matches() and, once converted, matches_shown().
@@ -50,7 +50,7 @@ class Selection {
     // For each of those terms, its field numbers; empty unless all are plain strings.
     std::vector<std::vector<int>> wire_paths_;
     api::FieldSelector shown_fields_;
-    // Of custom resources, whose fields are selected with the CRD's defaults applied.
+    // Set for a custom resource, whose fields are compared with its CRD's defaults applied.
     const api::ResourceInfo* defaulted_as_ = nullptr;
     bool spans_namespaces_ = false;
     bool in_namespace_ = false;

@@ -72,6 +72,7 @@ class ApiServices::Watch final : public ObjectCache::Subscriber {
     ~Watch() override { cache_.unsubscribe(this); }
     void on_event(const CacheEventPtr& event) override { owner_.on_change(event->shown()); }
     void on_reset() override {
+        if (&cache_ != &owner_.cache_) return;  // all caches are reset together
         ++owner_.generation_;
         owner_.enqueue_all();
     }

@@ -156,7 +156,9 @@ class NodeResourcesFit final : public FilterPlugin, public ScorePlugin {
         const bool may_preempt = std::ranges::any_of(change.node->pods(), is_victim) &&
                                  pod.pod->spec().preemptionpolicy() != "Never" &&
                                  cluster.nominated(pod.key).empty();
-        if (!may_preempt && !fits(*change.node)) return false;
+        const bool has_room = fits(*change.node);
+        if (has_room && change.node->nominated() == nullptr) return true;
+        if (!has_room && !may_preempt) return false;
         NodeInfo trial = *change.node;
         for (const auto& other : change.node->pods())
             if (may_preempt && is_victim(other)) trial.remove(*other);
