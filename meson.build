@@ -44,6 +44,20 @@ if cpp.get_id() == 'clang'
   add_project_arguments('-fsized-deallocation', '-fno-plt', language: 'cpp')
 endif
 
+# The OpenSSF Compiler Options Hardening Guide. docs/security.md states the cost.
+if not meson.is_subproject()
+  add_project_arguments('-D_GLIBCXX_ASSERTIONS', '-fstack-protector-strong', language: 'cpp')
+  add_project_arguments(cpp.get_supported_arguments(['-Wformat=2', '-Wimplicit-fallthrough', '-fstack-clash-protection']),
+    cpp.first_supported_argument(['-fcf-protection=full', '-mbranch-protection=standard']), language: 'cpp')
+  add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: 'cpp')
+  # These need the optimizer, or define the behavior that a sanitizer should report.
+  if get_option('optimization') not in ['0', 'plain'] and get_option('b_sanitize') == 'none'
+    add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', cpp.get_supported_arguments([
+      '-fstrict-flex-arrays=3', '-fno-delete-null-pointer-checks', '-fno-strict-overflow', '-fno-strict-aliasing',
+      '-ftrivial-auto-var-init=zero']), language: 'cpp')
+  endif
+endif
+
 pgo = get_option('pgo')
 assert(pgo == '' or cpp.get_id() == 'clang', '-Dpgo requires Clang')
 if pgo == 'generate'
