@@ -84,6 +84,8 @@ Answer format(const Arguments& a, const Surroundings&) {
         const json::value given = next < a.size() ? a[next++] : json::value();
         char part[512];
         const std::string as = "%" + flags;
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wformat-nonliteral"  // `flags` has only signs, digits and dots
         switch (pattern[end]) {
             case 'd':
             case 'x':
@@ -93,6 +95,7 @@ Answer format(const Arguments& a, const Surroundings&) {
                 break;
             case 'f':
                 std::snprintf(part, sizeof part, (as + "f").c_str(), number(given));
+#pragma GCC diagnostic pop
                 out += part;
                 break;
             case 'q':
