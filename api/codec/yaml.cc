@@ -10,7 +10,9 @@
 #include <optional>
 #include <set>
 
+#include "api/codec/depth.h"
 #include "api/codec/json.h"
+#include "api/codec/yaml_scalar.h"
 #include "base/bytes.h"
 
 namespace api {
@@ -191,6 +193,8 @@ class Builder {
         if (inside) throw Refused{"yaml: anchor '" + anchor + "' value contains itself"};
         const auto it = anchors_.find(anchor);
         if (it == anchors_.end()) throw Refused{"yaml: unknown anchor '" + anchor + "' referenced"};
+        if (std::ssize(open_) + depth_of(it->second) > kMaxJsonDepth)
+            throw Refused{"yaml: document contains excessive aliasing: exceeded max depth"};
         spend(count(it->second));
         done(it->second, "");
     }
@@ -342,6 +346,14 @@ base::Result<std::vector<json::value>> parse(std::string_view text, bool only_fi
 }
 
 }  // namespace
+
+bool codec::resolves_to_string(std::string_view text) {
+    try {
+        return plain_scalar(std::string(text)).is_string();
+    } catch (const Refused&) {
+        return false;
+    }
+}
 
 base::Result<json::value> parse_yaml(std::string_view text, JsonProblems* duplicates) {
     TRY(auto all, parse(text, true, duplicates));

@@ -8,6 +8,7 @@
 
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
+#include "api/codec/yaml_scalar.h"
 #include "base/check.h"
 
 namespace api {
@@ -22,6 +23,17 @@ bool looks_like_time(std::string_view text) {
     const std::size_t colon = text.rfind(':');
     return colon != text.npos && has_only(text.substr(0, colon), "0123456789_:+-") &&
            has_only(text.substr(colon), "0123456789_:.");
+}
+
+// Whether `text` needs no quotes. The emitter also quotes what it cannot print.
+bool may_be_plain(std::string_view text) {
+    constexpr std::string_view kIndicators = " ,[]{}#&*!|>'\"%@`";
+    if (!codec::resolves_to_string(text) || looks_like_time(text) || text == "<<") return false;
+    for (const std::string_view marker : {"-", "?", "---", "..."})
+        if (text.starts_with(marker) && (text == marker || text[marker.size()] == ' '))
+            return false;
+    return kIndicators.find(text.front()) == text.npos && !text.ends_with(' ') &&
+           !text.ends_with(':') && text.find(": ") == text.npos && text.find(" #") == text.npos;
 }
 
 namespace json = boost::json;
@@ -69,14 +81,10 @@ class Emitter {
         emit(&event);
     }
     void string(std::string_view text) {
-        // Plain only where it would be read as the same text.
-        const auto read = parse_yaml(text);
-        const bool plain =
-            read && read->is_string() && read->get_string() == text && !looks_like_time(text);
         const bool lines = text.find('\n') != text.npos;
-        scalar(text, lines   ? YAML_LITERAL_SCALAR_STYLE
-                     : plain ? YAML_PLAIN_SCALAR_STYLE
-                             : YAML_DOUBLE_QUOTED_SCALAR_STYLE);
+        scalar(text, lines                ? YAML_LITERAL_SCALAR_STYLE
+                     : may_be_plain(text) ? YAML_PLAIN_SCALAR_STYLE
+                                          : YAML_DOUBLE_QUOTED_SCALAR_STYLE);
     }
     void add(const json::value& value) {
         yaml_event_t event;

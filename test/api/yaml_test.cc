@@ -138,4 +138,39 @@ TEST(Yaml, AliasesDoNotBlowUp) {
     EXPECT_NE(value.error().message.find("excessive aliasing"), std::string::npos);
 }
 
+// Each line nests the previous one 500 levels deeper.
+std::string nested_aliases(int lines) {
+    std::string out = "a0: &a0 x\n";
+    for (int i = 1; i <= lines; ++i)
+        out += "a" + std::to_string(i) + ": &a" + std::to_string(i) + " " + std::string(500, '[') +
+               "*a" + std::to_string(i - 1) + std::string(500, ']') + "\n";
+    return out;
+}
+
+TEST(Yaml, AliasesCountTowardsTheDepth) {
+    EXPECT_TRUE(api::parse_yaml(nested_aliases(1)).has_value());
+    for (const int lines : {2, 200}) {
+        const auto value = api::parse_yaml(nested_aliases(lines));
+        ASSERT_FALSE(value.has_value());
+        EXPECT_NE(value.error().message.find("exceeded max depth"), std::string::npos);
+    }
+}
+
+TEST(Yaml, EveryStringReadsBackAsAKeyAndAsAValue) {
+    std::vector<std::string> texts{nested_aliases(200), "<<",  "---",    "--- a", "...", ".inf",
+                                   "\xC2\x85",          "0x1", "\uFEFFa"};
+    const std::string_view alphabet = "a1 \t\n-?:,[{#&*!|>'\"%@`~.<";
+    for (const char a : alphabet) {
+        texts.push_back({a});
+        for (const char b : alphabet)
+            texts.insert(texts.end(), {std::string{a, b}, {a, b, 'a'}, {'a', a, b}});
+    }
+    for (const std::string& text : texts) {
+        const boost::json::value value = boost::json::object{{text, text}};
+        const auto read = api::parse_yaml(api::to_yaml(value));
+        ASSERT_TRUE(read.has_value()) << text;
+        EXPECT_TRUE(*read == value) << text;
+    }
+}
+
 }  // namespace
