@@ -6,6 +6,7 @@
 #include <charconv>
 #include <optional>
 
+#include "api/codec/depth.h"
 #include "api/codec/json.h"
 #include "api/patch/patch.h"
 #include "api/status.h"
@@ -80,6 +81,11 @@ json::value* child(json::value* v, const std::string& token) {
         return at && *at < array->size() ? &(*array)[*at] : nullptr;
     }
     return nullptr;
+}
+
+base::Status check_depth(const Tokens& path, const json::value& value) {
+    if (std::ssize(path) + depth_of(value) <= kMaxJsonDepth) return {};
+    return bad_request(fmt::format("the JSON patch exceeded max depth of {}", kMaxJsonDepth));
 }
 
 class JsonPatcher {
@@ -189,6 +195,7 @@ base::Status JsonPatcher::apply(const json::value& operation) {
     if (op == "add" || op == "replace" || op == "test") {
         if (value == nullptr && op != "test")
             return no_patch(fmt::format("the operation \"{}\" has no value", op));
+        if (op != "test") TRY_VOID(check_depth(path, *value));
         if (op == "add") return add(path, *value);
         if (op == "replace") return replace(path, *value);
         return test(path, value == nullptr ? json::value() : *value);
@@ -203,13 +210,15 @@ base::Status JsonPatcher::apply(const json::value& operation) {
         if (parent != nullptr && parent->is_object()) return add(path, nullptr);
     }
     if (source == nullptr) return missing(op, from);
-    if (op == "copy") {
+    // A move to a deeper place has to inspect the whole value, so it counts as a copy.
+    if (op == "copy" || path.size() > from.size()) {
+        TRY_VOID(check_depth(path, *source));
         copied_ += json_text(*source).size();
         if (copied_ > kMaxCopied)
             return request_entity_too_large(
                 "the JSON patch's copy operations exceed the size limit");
-        return add(path, *source);
     }
+    if (op == "copy") return add(path, *source);
     json::value moved = std::move(*source);
     TRY_VOID(remove(from));
     return add(path, std::move(moved));

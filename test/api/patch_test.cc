@@ -106,4 +106,20 @@ TEST(Patch, ManyOperationsOnALongListEndSoon) {
     }
 }
 
+TEST(Patch, NoOperationNestsBeyondTheDepthLimit) {
+    const json::value nested = *api::parse_json(std::string(300, '[') + std::string(300, ']'));
+    const json::value document = json::object{{"a", nested}, {"b", nested}};
+    std::string innermost = "/b";
+    for (int i = 1; i < 300; ++i)
+        innermost += "/0";
+    for (const char* op : {"add", "replace", "copy", "move"}) {
+        json::object operation{{"op", op}, {"from", "/a"}, {"path", innermost}, {"value", nested}};
+        const auto result = api::json_patch(document, json::array{operation});
+        ASSERT_FALSE(result.has_value()) << op;
+        EXPECT_EQ(api::http_status(result.error()), 400);
+        operation["path"] = "/b/0";
+        EXPECT_TRUE(api::json_patch(document, json::array{operation}).has_value()) << op;
+    }
+}
+
 }  // namespace
