@@ -30,6 +30,7 @@ enum class PlantedBug {
     kReadBeforeApplied,         // reads are served before they are applied
     kUnfinishedStays,           // what a crash left of a deletion in slices stays
     kEmptiedVotes,              // a member that has lost everything votes as a new one does
+    kSameOrigin,                // the log of a cluster that was founded again matches the first
 };
 
 #ifdef COXSWAIN_PLANTED_BUGS
@@ -68,6 +69,7 @@ inline constexpr PlantedBugName kPlantedBugs[] = {
     {PlantedBug::kReadBeforeApplied, "read-before-applied"},
     {PlantedBug::kUnfinishedStays, "unfinished-stays"},
     {PlantedBug::kEmptiedVotes, "emptied-votes"},
+    {PlantedBug::kSameOrigin, "same-origin"},
 };
 
 }  // namespace base

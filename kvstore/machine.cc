@@ -242,7 +242,11 @@ ApplyResult Machine::apply(const ApplyContext& context, std::string_view payload
             return base::invalid_argument("cannot decode the command in a Raft log entry");
         operation = command.op_case();
         TRY_VOID(admits(command, context.term));
-        return run(command);
+        if (!command.has_hash_check()) return run(command);
+        // A view shows only what is committed, and members end their batches at different entries.
+        end_of_batch({context.index, context.term});
+        if (on_hash_check) on_hash_check();
+        return Response();
     };
     store_->wants_events = hub_->size() > 0;
     base::Result<Response> response = act();
@@ -319,6 +323,9 @@ base::Result<Response> Machine::run(const Command& command) {
             out.mutable_header()->set_revision(store_->revision());
             return Response(std::move(out));
         }
+        case Command::kHashReport:
+            if (on_hash_report) on_hash_report(command.hash_report());
+            return Response();
         default:
             return change(*store_, command);
     }

@@ -113,6 +113,11 @@ class Machine final : public StateMachine {
     // The store as it stands, to be read on one other thread, or later.
     std::shared_ptr<const StoreView> view() const;
 
+    // Called, if set, when these commands are applied. During the first, applied() and view() are
+    // exactly those of its log entry.
+    std::function<void()> on_hash_check;
+    std::function<void(const HashReport&)> on_hash_report;
+
     // What the disk of the database still holds.
     std::uint64_t free_bytes() const;
 

@@ -18,7 +18,7 @@ kv_backup_lib = static_library('kvstore_backup', joined ? run_command(join, sour
 kv_backup_dep = declare_dependency(link_with: kv_backup_lib, dependencies: [kv_core_dep, dep_openssl])
 
 sources = files(
-  'lanes.cc', 'local_client.cc', 'machine.cc', 'machine_auth.cc', 'member_token.cc', 'node.cc', 'node_auth.cc', 'node_cluster.cc', 'node_health.cc',
+  'hash_check.cc', 'lanes.cc', 'local_client.cc', 'machine.cc', 'machine_auth.cc', 'member_token.cc', 'node.cc', 'node_auth.cc', 'node_cluster.cc', 'node_health.cc',
   'node_leases.cc', 'node_maintenance.cc', 'operation_times.cc', 'timers.cc')
 kv_node_lib = static_library('kvstore_node', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/node_pch.h',
@@ -53,7 +53,7 @@ kv_restore_dep = declare_dependency(link_with: kv_restore_lib, dependencies: [kv
 
 sources = files(
   'admin/identity.cc', 'admin/import.cc', 'admin/member_id.cc', 'admin/snapshot_source.cc', 'admin/snapshots.cc', 'admin/store_call.cc',
-  'admin/find_identity.cc', 'admin/store_session.cc')
+  'admin/data_directory.cc', 'admin/find_identity.cc', 'admin/known_peers.cc', 'admin/self_repair.cc', 'admin/store_session.cc')
 kv_admin_lib = static_library('kvstore_admin', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: cold, dependencies: [kv_restore_dep, kv_password_dep, net_dep])
 kv_admin_dep = declare_dependency(link_with: kv_admin_lib, dependencies: [kv_restore_dep, kv_password_dep, net_dep])

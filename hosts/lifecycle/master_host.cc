@@ -21,6 +21,7 @@
 #include "hosts/lifecycle/settings.h"
 #include "hosts/lifecycle/shell.h"
 #include "hosts/lifecycle/systemd_unit.h"
+#include "kvstore/admin/known_peers.h"
 
 namespace tools {
 
@@ -351,7 +352,8 @@ base::Status MasterHost::write_drop_in() const {
     for (const auto& directory : directories)
         TRY_VOID(base::make_directories(directory, 0700));
     TRY_VOID(base::make_directories(unit_file() + ".d"));
-    return base::write_file_atomic(drop_in_file(), writable_paths_drop_in(directories));
+    return base::write_file_atomic(drop_in_file(),
+                                   paths_drop_in(config.text("data-dir"), directories));
 }
 
 // The server rejects a repeated key. Two kinds are not the operator's to fix: those that an earlier
@@ -432,7 +434,7 @@ base::Status MasterHost::forget() const {
             fs::remove(entry.path(), ignored);
     for (const char* name : {"config.yaml", "cluster.key", "keyring", "ca.crt", "users-ca.crt",
                              "master.pem", "kubelet-client.pem", "sa.key", "admin.kubeconfig",
-                             "revoked", "node.key", hosts::kMigrationFile}) {
+                             "revoked", "node.key", kKnownPeersFile, hosts::kMigrationFile}) {
         std::error_code ec;
         fs::remove(files_.path(name), ec);
         if (ec) return base::unavailable("remove " + files_.path(name) + ": " + ec.message());

@@ -67,7 +67,7 @@ class MasterHost {
     hosts::HostIdentity identity(const hosts::Keyring& keyring) const;
 
     // Makes the directory and all files in it; a certificate that is there stays while it is good.
-    // `how`: lines of config.yaml that say how the master begins: initial-cluster or join. They
+    // `how`: lines of config.yaml that say how the master begins: cluster-token or join. They
     // take precedence over the default addresses.
     base::Status write(const hosts::Keyring& keyring, const std::string& cluster_key,
                        const std::string& how) const;

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
+
 #include "hosts/lifecycle/http_call.h"
 #include "kvstore/drained.h"
 
@@ -12,6 +14,11 @@ std::string member_warning(const Target& member, const etcdserverpb::StatusRespo
     CHECK(member.endpoints.size() == 1);
     std::vector<std::string_view> warnings;
     if (kvstore::is_drained(status)) warnings.emplace_back(kvstore::kDrained);
+    const std::string diverged =
+        fmt::format("memberID:{} alarm:DIVERGED ", status.header().member_id());
+    if (std::ranges::count(status.errors(), diverged) > 0)
+        warnings.emplace_back(
+            "alarm DIVERGED: this member's data has differed from the others'; see its log");
     const auto metrics = http_call(fmt::format("{}://{}/metrics", member.tls ? "https" : "http",
                                                member.endpoints[0].to_string()),
                                    member.tls, member.timeout);

@@ -1,6 +1,6 @@
 #pragma once
-// What `coxctl status` warns of: a member that is running out of memory or disk. Blocks; main
-// thread.
+// What `coxctl status` warns of: a member that is running out of memory or disk, or whose data has
+// diverged. Blocks; main thread.
 
 #include <string>
 

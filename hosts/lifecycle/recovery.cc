@@ -202,8 +202,7 @@ base::Status restore(const RecoveryOptions& flags) {
     auto keyring = hosts::open_keyring(sealed, key);
     if (!keyring) return keyring.error().with_context("--cluster-key");
     TRY(const MasterHost host, MasterHost::plan(flags.host, keyring->settings, ""));
-    auto written = host.write(
-        *keyring, key, fmt::format("initial-cluster: {}={}\n", host.name(), host.peer_url()));
+    auto written = host.write(*keyring, key, "");
     if (written) written = make_data(host, flags.file);
     if (!written) {
         (void)host.forget();

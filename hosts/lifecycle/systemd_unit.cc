@@ -84,10 +84,12 @@ bool unit_runs(const std::string& unit, const std::string& program) {
     return unit.find("ExecStart=" + unit_word(program) + " ") != unit.npos;
 }
 
-std::string writable_paths_drop_in(const std::vector<std::string>& directories) {
-    std::string out =
-        "# Written by coxctl from config.yaml at each start and restart.\n[Service]\n";
-    for (const auto& directory : directories)
+std::string paths_drop_in(const std::string& data_dir, const std::vector<std::string>& writable) {
+    std::string out = fmt::format(
+        "# Written by coxctl from config.yaml at each start and restart.\n"
+        "[Unit]\nRequiresMountsFor={}\n[Service]\n",
+        unit_word(data_dir));
+    for (const auto& directory : writable)
         out += "ReadWritePaths=" + unit_word("-" + directory) + "\n";
     return out;
 }

@@ -13,7 +13,7 @@ namespace tools {
 std::string systemd_unit(const std::string& program, const std::string& config_file);
 // Whether `unit`, of any release, runs `program`.
 bool unit_runs(const std::string& unit, const std::string& program);
-// A drop-in that makes `directories` writable too.
-std::string writable_paths_drop_in(const std::vector<std::string>& directories);
+// A drop-in that waits for the mount of `data_dir`, and makes the directories `writable` too.
+std::string paths_drop_in(const std::string& data_dir, const std::vector<std::string>& writable);
 
 }  // namespace tools

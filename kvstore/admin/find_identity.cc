@@ -4,11 +4,12 @@
 
 #include <algorithm>
 #include <chrono>
-#include <filesystem>
 #include <thread>
 
 #include "base/file.h"
 #include "base/log.h"
+#include "kvstore/admin/data_directory.h"
+#include "kvstore/admin/known_peers.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/store_call.h"
 #include "kvstore/proto/rpc.pb.h"
@@ -87,41 +88,52 @@ Identity configured(const IdentityOptions& config) {
     return out;
 }
 
-// Of a member that began before identities were written down: names only, in the order given.
-Identity before_identities(const IdentityOptions& config) {
-    Identity out;
-    out.id = member_id(config.cluster_token, config.name);
-    std::vector<std::string> names;
-    for (const auto& m : config.initial_cluster)
-        names.push_back(m.substr(0, m.find('=')));
-    out.cluster = cluster_id(config.cluster_token, names);
-    return out;
+// At its first start, a host joins. At a later one, it has lost its data.
+base::Result<Identity> join_as_host(IdentityOptions config) {
+    const auto known = read_known_peers(config.peers_file);
+    if (!known && known.error().code != base::Code::kNotFound) return known.error();
+    const std::string empty = "the data directory " + config.data_dir + " is empty";
+    if (known ? known->client_urls.empty() : config.join.empty())
+        return base::Error(base::Code::kFailedPrecondition,
+                           empty +
+                               ", and this node knows no other member to fetch the data from. If "
+                               "the disk is not mounted, mount it. Otherwise, run coxctl leave "
+                               "--force, and then coxctl join --replace if other control-plane "
+                               "nodes have a quorum, or coxctl restore if not");
+    if (!known) return join(config);
+    LOG_WARN("store", "{}; fetching the data from the other members", empty);
+    config.join.insert(config.join.begin(), known->client_urls.begin(), known->client_urls.end());
+    auto identity = join(config);
+    if (!identity) return identity.error().with_context(empty);
+    if (identity->cluster == known->cluster) return identity;
+    return base::Error(
+        base::Code::kFailedPrecondition,
+        fmt::format("{}, and its former peers now belong to cluster {:x} instead of {:x}; run "
+                    "coxctl leave --force and coxctl join",
+                    empty, identity->cluster, known->cluster));
+}
+
+base::Result<Identity> first_identity(const IdentityOptions& config) {
+    if (!config.peers_file.empty()) return join_as_host(config);
+    if (!config.join.empty()) return join(config);
+    return configured(config);
 }
 
 }  // namespace
 
 base::Result<Identity> find_identity(const IdentityOptions& config) {
     TRY(std::shared_ptr<const base::PlaceInUse> place, base::PlaceInUse::claim(config.data_dir));
-    const std::string path = config.data_dir + "/identity";
-    std::error_code ignored;
-    if (std::filesystem::exists(path, ignored)) {
-        TRY(const std::string text, base::read_file(path));
-        auto identity = decode_identity(text);
-        if (!identity) return identity.error().with_context(path);
-        identity->place = std::move(place);
-        return identity;
+    TRY(std::optional<Identity> identity, open_data_directory(config.data_dir));
+    if (!identity) {
+        TRY(identity, first_identity(config));
+        TRY_VOID(create_data_directory(config.data_dir, *identity));
     }
-    Identity out;
-    if (std::filesystem::exists(config.data_dir + "/log", ignored)) {
-        out = before_identities(config);
-    } else if (config.join.empty()) {
-        out = configured(config);
-    } else {
-        TRY(out, join(config));
-    }
-    TRY_VOID(base::write_file_atomic(path, encode(out), 0600));
-    out.place = std::move(place);
-    return out;
+    identity->place = std::move(place);
+    return std::move(*identity);
+}
+
+base::Status found_cluster(const IdentityOptions& config) {
+    return create_data_directory(config.data_dir, configured(config));
 }
 
 }  // namespace tools

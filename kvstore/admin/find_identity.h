@@ -20,11 +20,17 @@ struct IdentityOptions {
     std::vector<std::string> join;
     std::string join_user;
     std::optional<net::ClientTls> join_tls;  // nullopt: plain text
+    // Set on a host that coxctl has set up: its KnownPeers. Such a member never founds a cluster.
+    std::string peers_file;
 };
 
 // Locks the data directory; Unavailable if another process holds it, even under an earlier name.
-// Takes the identity from the data directory, else from the cluster at --join (retrying for 30
-// seconds), else from --initial-cluster. The identity is durable when this returns.
+// Takes the identity from the data directory, else from the cluster at the known peers or --join
+// (retrying for 30 seconds), else from --initial-cluster. The identity is durable when this
+// returns.
 base::Result<Identity> find_identity(const IdentityOptions& config);
+
+// Prepares an empty data directory, so that the next start in it founds a cluster.
+base::Status found_cluster(const IdentityOptions& config);
 
 }  // namespace tools

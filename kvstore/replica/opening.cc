@@ -49,14 +49,16 @@ base::Status Replica::Impl::open() {
     }
     core_options.max_message_bytes = options.max_message_bytes;
     core_options.seed = options.seed;
+    core_options.origin = raft::Origin(base::Random(~options.seed).next() | 2U);
     const Position applied = machine.applied();
     applied_term = applied.term;
     if (options.takes_all) recovered.commit = recovered.log.last;
-    core = std::make_unique<raft::Core>(core_options,
-                                        raft::Recovered{recovered.hard, std::move(recovered.log),
-                                                        std::max(recovered.commit, applied.index),
-                                                        applied.index, recovered.damaged_in},
-                                        *wal);
+    core = std::make_unique<raft::Core>(
+        core_options,
+        raft::Recovered{recovered.hard, std::move(recovered.log),
+                        std::max(recovered.commit, applied.index), applied.index,
+                        recovered.damaged_in, recovered.origin},
+        *wal);
     env.disk->on_trouble([this](base::Status status) {
         storage_full = !status;
         for (const auto& f : storage_observers)

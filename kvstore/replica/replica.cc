@@ -25,6 +25,7 @@ constexpr std::size_t kMaxProposalBytes = 8U << 20U;
 constexpr base::Millis kReadRetry{250};
 constexpr base::Millis kHousekeeping{1000};
 constexpr base::Millis kLookForSpace{100};
+constexpr base::Millis kForeignWarningInterval{30'000};
 
 // Request numbers that no earlier run of this member has used.
 std::uint64_t first_number(std::uint64_t seed) {
@@ -84,6 +85,14 @@ void Replica::Impl::carry_out(raft::Effects effects) {
                   "this member ran before but its data is missing; it will not vote until it has "
                   "received all committed entries from its peers");
         wal->note_damage(*effects.damaged_in);
+    }
+    if (effects.origin) wal->note_origin(*effects.origin);
+    if (effects.diverged && !std::exchange(diverged, true)) {
+        LOG_ERROR("replica",
+                  "this member's history differs from the leader's, probably because it once "
+                  "started without its data and founded the cluster again");
+        for (const auto& f : divergence_observers)
+            f();
     }
     if (effects.repaired) {
         LOG_INFO("replica",
@@ -265,7 +274,16 @@ void Replica::Impl::on_message(raft::Message message) {
     // A snapshot counts only at the end of its own stream.
     if (!started || stopping || message.type == raft::MessageType::kSnapshot) return;
     tell_time();
+    const NodeId from = message.from;
+    const std::uint64_t foreign = core->counters().foreign;
     core->step(std::move(message));
+    if (core->counters().foreign != foreign && now() >= next_foreign_warning) {
+        next_foreign_warning = now() + kForeignWarningInterval;
+        LOG_WARN("replica",
+                 "ignoring member {:x}: it has this cluster's ID, but its Raft log has another "
+                 "origin, so the cluster was founded twice",
+                 from);
+    }
     pump();
 }
 
@@ -476,6 +494,9 @@ void Replica::on_members_change(std::function<void(const std::vector<Member>&)> 
 void Replica::on_storage_state(std::function<void(base::Status)> f) {
     impl_->storage_observers.push_back(std::move(f));
 }
+void Replica::on_diverged(std::function<void()> f) {
+    impl_->divergence_observers.push_back(std::move(f));
+}
 
 const ReplicaCounters& Replica::counters() const {
     return impl_->counters;
@@ -496,7 +517,7 @@ void Replica::stop(base::UniqueFunction<void()> stopped) {
         return impl_->later(std::move(finish));
     impl_->transfer_leadership(
         raft::kNobody, [impl = impl_.get(), finish = std::move(finish)](base::Status) mutable {
-            if (impl->stopping) return;
+            if (!impl->alive) return;
             impl->later(std::move(finish));
         });
 }

@@ -82,7 +82,7 @@ struct ReplicaOptions {
     // Everything in the log counts as committed: for one who is left alone with it, and is about to
     // make another cluster of it (kvstore/backup/salvage.h). Never in a group that goes on.
     bool takes_all = false;
-    std::uint64_t seed = 0;  // for election timeouts and request ids; fresh at each start
+    std::uint64_t seed = 0;  // for timeouts, request ids and the log's origin; fresh at each start
 
     std::size_t max_pending_requests = 50000;
     std::size_t max_pending_bytes = 256U << 20U;
@@ -155,8 +155,12 @@ class Replica {
     void on_members_change(std::function<void(const std::vector<Member>&)> f);
     // Trouble that the operator must see (disk full, …) and its end (OK).
     void on_storage_state(std::function<void(base::Status)> f);
+    // The leader has proven that what this member has committed is not the cluster's history. It
+    // follows again only after a start with an empty log and state, and without initial_members.
+    void on_diverged(std::function<void()> f);
 
-    // Hands leadership over if it has it, refuses new work, fails what is pending.
+    // Hands leadership over if it has it, refuses new work, fails what is pending. May be called
+    // again.
     void stop(base::UniqueFunction<void()> stopped);
 
     // The consensus core, to look at: metrics, tests.

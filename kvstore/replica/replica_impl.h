@@ -165,6 +165,9 @@ struct Replica::Impl final : raft::PeerHandler {
     std::vector<std::function<void(bool, raft::Term)>> role_observers;
     std::vector<std::function<void(const std::vector<Member>&)>> member_observers;
     std::vector<std::function<void(base::Status)>> storage_observers;
+    std::vector<std::function<void()>> divergence_observers;
+    bool diverged = false;
+    base::Millis next_foreign_warning{0};
     bool storage_full = false;  // the log cannot be written
     bool scarce = false;        // the state machine has no space but for what frees some
 };

@@ -29,6 +29,7 @@ void Replica::Impl::send_snapshot(raft::NodeId to) {
     head.term = core->term();
     head.index = position.index;
     head.log_term = position.term;
+    head.origin = core->origin();
     head.payload = std::make_shared<const std::string>(
         encode(raft::ConfigEntry{{}, core->log().config_at(position.index)}));
     LOG_INFO("replica", "sending a snapshot at index {} to {:x}", position.index, to);

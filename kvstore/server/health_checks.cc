@@ -105,6 +105,7 @@ base::Awaitable<std::string> health_problem(Node* node, std::string query) {
     pb::AlarmResponse alarms;
     node->machine().alarms().list(0, pb::NONE, &alarms);
     for (const auto& alarm : alarms.alarms()) {
+        if (alarm.alarm() == pb::DIVERGED) continue;  // it is for the operator, and blocks nothing
         const std::string& name = pb::AlarmType_Name(alarm.alarm());
         if (!contains(excluded, name)) co_return "ALARM " + name;
     }

@@ -141,6 +141,10 @@ void StoreMetrics::refresh() {
     v.size.set(size);
     v.in_use.set(std::min(node_.machine().in_use_bytes(), size));
     v.log_size.set(static_cast<std::int64_t>(replica.log_bytes()));
+    for (const auto alarm : {etcdserverpb::NOSPACE, etcdserverpb::CORRUPT, etcdserverpb::DIVERGED})
+        gauge("coxswain_alarm_active", "Whether any member has raised this datastore alarm.",
+              {{"alarm", etcdserverpb::AlarmType_Name(alarm)}})
+            .set(node_.machine().alarms().raised(alarm) ? 1 : 0);
     const MvccStore& store = node_.store();
     v.keys.set(store.keys());
     v.revision.set(store.revision());

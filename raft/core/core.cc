@@ -29,6 +29,7 @@ Core::Core(CoreOptions options, Recovered recovered, EntrySource& source)
     CHECK(recovered.applied >= log_.base().index && recovered.applied <= log_.last_index());
     log_.commit_to(std::max(std::min(recovered.commit, log_.last_index()), recovered.applied));
     if (hard_.term < log_.last_term()) hard_ = {log_.last_term(), kNobody};
+    recover_origin(recovered.origin);
     damaged_in_ = recovered.damaged_in;
     if (damaged_in_ && hard_.term <= *damaged_in_) hard_ = {*damaged_in_ + 1, kNobody};
     CHECK(!leases() || options_.promise_ms >= options_.lease_ms);
@@ -51,6 +52,7 @@ Message Core::make(MessageType type, NodeId to) const {
     m.term = hard_.term;
     const Peer* peer = config().find(to);
     m.has_run = peer != nullptr && peer->started;
+    m.origin = origin_;
     return m;
 }
 
@@ -96,7 +98,10 @@ bool Core::is_malformed(const Message& m) const {
 
 void Core::step(Message m) {
     if (is_malformed(m)) return malformed();
-    if (m.has_run && log_.last_index() <= Index(1) && !repairing() &&
+    if (drops_as_foreign(m)) return;
+    const bool lacks_history =
+        log_.last_index() <= Index(1) || (has_other_origin(m) && !has_committed_origin());
+    if (m.has_run && lacks_history && !repairing() &&
         !base::planted(base::PlantedBug::kEmptiedVotes))
         lost_everything(m.term);
     if (!handle_terms(m)) return;
@@ -237,7 +242,7 @@ bool Core::has_effects() const {
     return !messages_.empty() || !held_.empty() || !entries_.empty() || install_ ||
            hard_ != written_hard_ || !ready_reads_.empty() || !rejected_.empty() ||
            !snapshots_.empty() || config_changed_ || emitted_ < apply_limit() || damaged_ ||
-           repaired_ || told_ != Effects::Status{role_, leader_, hard_.term};
+           repaired_ || diverged_ || told_ != Effects::Status{role_, leader_, hard_.term};
 }
 
 Effects Core::take() {
@@ -247,6 +252,8 @@ Effects Core::take() {
     out.config_changed = std::exchange(config_changed_, false);
     if (std::exchange(damaged_, false)) out.damaged_in = damaged_in_;
     out.repaired = std::exchange(repaired_, false);
+    out.diverged = std::exchange(diverged_, false);
+    if (std::exchange(stored_origin_, origin_) != origin_) out.origin = origin_;
     out.reads = std::exchange(ready_reads_, {});
     out.rejected = std::exchange(rejected_, {});
     out.snapshots = std::exchange(snapshots_, {});

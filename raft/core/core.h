@@ -59,6 +59,8 @@ struct CoreOptions {
     // what the clocks may differ.
     std::uint64_t lease_ms = 0;
     std::uint64_t promise_ms = 0;
+    // A fresh random number: the log's origin, should this member be its first leader.
+    Origin origin;
 };
 
 struct Recovered {
@@ -69,6 +71,7 @@ struct Recovered {
     // The log lost entries that this member may have acknowledged in terms up to this one: see
     // Core::repairing().
     std::optional<Term> damaged_in = std::nullopt;
+    Origin origin = Origin();  // the last Effects::origin
 };
 
 struct Effects {
@@ -110,6 +113,11 @@ struct Effects {
     // anything else is written.
     std::optional<Term> damaged_in;
     bool repaired = false;  // repairing() is over
+    // origin() changed. To be stored for the next start, no later than the rest is written.
+    std::optional<Origin> origin;
+    // A leader has proven that this member's committed entries are not the cluster's. The member
+    // cannot follow it until its log and state have been discarded.
+    bool diverged = false;
 };
 
 // Events worth counting; the names are those of the metrics.
@@ -130,6 +138,7 @@ struct Counters {
     std::uint64_t space_transfers = 0;
     std::uint64_t repairs = 0;        // damage made good by the others
     std::uint64_t early_commits = 0;  // committed by others before the own disk had it
+    std::uint64_t foreign = 0;        // messages dropped for their origin
 };
 
 class Core {
@@ -194,6 +203,11 @@ class Core {
     // before, has lost everything: somebody emptied its directory.
     // After Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018).
     bool repairing() const { return damaged_in_.has_value(); }
+    // A member that starts without its data may found the cluster again, and write other entries
+    // with the same indexes and terms. So the first leader of a log puts a random origin into entry
+    // 2, every message carries it, and beyond entry 1 logs of different origins never match. Once
+    // that entry is committed here, leaders and candidates of another origin are ignored.
+    Origin origin() const { return origin_; }
     // This member is low on space, and a leader has recently seen a quorum that is not.
     bool dispensable() const { return low_space_ && now_ < dispensable_until_; }
     // The leader's first entry of its own term.
@@ -329,6 +343,18 @@ class Core {
     void round_sent();
     void renew_lease();
 
+    // origin.cc
+    void recover_origin(Origin stored);
+    void note_origin(const std::vector<Entry>& appended);
+    // From a leader whose log this member continues at m.index, unless it knows better.
+    void adopt_origin(const Message& m);
+    void append_first_of_term();
+    bool has_committed_origin() const;
+    bool has_other_origin(const Message& m) const;
+    // Whether this log has the same entry at `position` as the log of m's sender.
+    bool matches(Position position, const Message& m) const;
+    bool drops_as_foreign(const Message& m);
+
     // priority.cc
     void begin_priority();
     void check_priority();
@@ -375,6 +401,10 @@ class Core {
     bool repaired_ = false;     // likewise
     bool leader_lost_ = false;  // its connection broke: its lease no longer counts
     std::map<NodeId, bool> votes_;
+
+    Origin origin_;
+    Origin stored_origin_;
+    bool diverged_ = false;  // just now
 
     // What outlives a leadership: see priority.cc.
     std::uint64_t patience_ = 0;

@@ -125,7 +125,7 @@ void Core::become_leader() {
     lead_.term_start = log_.last_index() + 1;
     begin_priority();
     config_in_force();
-    append_own(EntryType::kData, nullptr);
+    append_first_of_term();
     broadcast_append();
 }
 
@@ -143,10 +143,7 @@ bool Core::handle_terms(Message& m) {
         }
         if (m.type == MessageType::kPreVote) return true;  // promises nothing, changes nothing
         if (m.type == MessageType::kPreVoteResponse && !m.reject) return true;
-        const bool from_leader = m.type == MessageType::kAppend ||
-                                 m.type == MessageType::kHeartbeat ||
-                                 m.type == MessageType::kCommit || m.type == MessageType::kSnapshot;
-        become_follower(m.term, from_leader ? m.from : kNobody);
+        become_follower(m.term, is_from_leader(m.type) ? m.from : kNobody);
         return true;
     }
     if (m.term == hard_.term) return true;

@@ -41,6 +41,11 @@ enum class MessageType : std::uint8_t {
 };
 inline constexpr MessageType kLastMessageType = MessageType::kSnapshot;
 std::string_view message_type_name(MessageType type);
+// Whether the message tells its receiver that the sender leads.
+constexpr bool is_from_leader(MessageType type) {
+    return type == MessageType::kAppend || type == MessageType::kHeartbeat ||
+           type == MessageType::kCommit || type == MessageType::kSnapshot;
+}
 
 struct Message {
     MessageType type = MessageType::kHeartbeat;
@@ -62,6 +67,7 @@ struct Message {
     Reject reason = Reject::kNone;
     std::vector<Entry> entries;
     Payload payload;
+    Origin origin;  // of the sender's log
 
     // About what it takes in memory and on the wire, in bytes.
     std::size_t cost() const;

@@ -194,7 +194,7 @@ void Core::handle_append(Message& m) {
         answer.index = log_.commit();
         return send_after_write(std::move(answer));
     }
-    if (!log_.matches({m.index, m.log_term})) {
+    if (!matches({m.index, m.log_term}, m)) {
         ++counters_.append_rejected;
         answer.reject = true;
         answer.index = m.index;
@@ -202,20 +202,25 @@ void Core::handle_append(Message& m) {
         answer.log_term = log_.term(answer.hint).value_or(Term(0));
         return send(std::move(answer));
     }
+    if (origin_ == Origin()) adopt_origin(m);
     const Index last = m.index + m.entries.size();
     std::size_t known = 0;
     while (known < m.entries.size() &&
-           log_.matches({m.entries[known].index, m.entries[known].term}))
+           matches({m.entries[known].index, m.entries[known].term}, m))
         ++known;
     if (known < m.entries.size()) {
         const Index from = m.entries[known].index;
-        if (from <= log_.commit()) return malformed();  // contradicts what is committed
+        if (from <= log_.commit()) {  // contradicts what is committed
+            diverged_ = diverged_ || m.has_run;
+            return malformed();
+        }
         m.entries.erase(m.entries.begin(), m.entries.begin() + static_cast<std::ptrdiff_t>(known));
         if (from <= log_.last_index()) ++counters_.truncations;
         while (!entries_.empty() && entries_.back().index >= from)
             entries_.pop_back();
         const Index config_before = log_.config_index();
         log_.append(m.entries);
+        note_origin(m.entries);
         if (log_.config_index() != config_before || from <= config_before) config_in_force();
         entries_.insert(entries_.end(), m.entries.begin(), m.entries.end());
     }
@@ -255,11 +260,12 @@ void Core::handle_snapshot(const Message& m) {
     const Position position{m.index, m.log_term};
     if (position.index <= log_.commit()) {
         answer.index = log_.commit();
-    } else if (log_.matches(position)) {
+    } else if (matches(position, m)) {
         log_.commit_to(position.index);
         answer.index = position.index;
     } else {
         ++counters_.snapshots_installed;
+        adopt_origin(m);
         log_.restore(position, meta->config);
         entries_.clear();
         install_ = Effects::Install{position, std::move(meta->config)};

@@ -18,8 +18,12 @@ using Term = base::Strong<struct TermTag>;
 using Index = base::Strong<struct IndexTag>;
 // 0 is "nobody".
 using NodeId = base::Strong<struct NodeIdTag>;
+// Names the founding that a log goes back to (Core::origin). 0 is "unknown".
+using Origin = base::Strong<struct OriginTag>;
 
 inline constexpr NodeId kNobody{0};
+// Of every log whose first leader named none.
+inline constexpr Origin kUnnamedOrigin{1};
 
 // Shared by the log, the disk queue and every message that carries the entry; never changed.
 using Payload = std::shared_ptr<const std::string>;

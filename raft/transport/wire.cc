@@ -107,9 +107,10 @@ bool decode_entry(std::string_view in, Entry* out) {
 }
 
 bool set_field(const Field& f, Message* m) {
-    const bool fixed = f.number == 2 || f.number == 3 || f.number == 9 || f.number == 10;
+    const bool fixed =
+        f.number == 2 || f.number == 3 || f.number == 9 || f.number == 10 || f.number == 20;
     const bool bytes = f.number == 14 || f.number == 15;
-    if (f.number > 19) return true;  // a newer member's
+    if (f.number > 20) return true;  // a newer member's
     if (f.wire != (fixed ? kFixed64 : bytes ? kBytes : kVarint)) return false;
     const std::uint64_t v = f.number_value;
     switch (f.number) {
@@ -172,6 +173,9 @@ bool set_field(const Field& f, Message* m) {
         case 19:
             m->low_space = v != 0;
             break;
+        case 20:
+            m->origin = Origin(v);
+            break;
         default:
             break;
     }
@@ -210,6 +214,7 @@ void append_message(std::string* out, const Message& m) {
     put_varint(out, 17, m.priority);
     put_varint(out, 18, m.has_run ? 1 : 0);
     put_varint(out, 19, m.low_space ? 1 : 0);
+    put_fixed(out, 20, m.origin.value());
 }
 
 std::string encode_message(const Message& message) {

@@ -9,6 +9,7 @@
 namespace raft::wal {
 namespace {
 constexpr std::string_view kDamageMagic = "CXLOST\x01\n";
+constexpr std::string_view kOriginMagic = "CXORIG\x01\n";
 
 constexpr std::string_view kMagic = "CXWAL\x02\n";
 constexpr std::string_view kMagicOfFormat1 = "CXWAL\x01\n";
@@ -115,19 +116,38 @@ std::optional<ParsedHeader> parse_header(std::string_view bytes, std::uint64_t s
     return out;
 }
 
-std::string encode_damage(Term term) {
-    std::string out(kDamageMagic);
-    base::append_le(&out, term.value());
+namespace {
+
+std::string encode_note(std::string_view magic, std::uint64_t value) {
+    std::string out(magic);
+    base::append_le(&out, value);
     base::append_le(&out, base::crc32c(out));
     return out;
 }
 
+std::optional<std::uint64_t> parse_note(std::string_view magic, std::string_view bytes) {
+    if (bytes.size() < magic.size() + 8) return std::nullopt;
+    const auto value = base::load_le<std::uint64_t>(&bytes[magic.size()]);
+    return bytes.starts_with(encode_note(magic, value)) ? std::optional(value) : std::nullopt;
+}
+
+}  // namespace
+
+std::string encode_damage(Term term) {
+    return encode_note(kDamageMagic, term.value());
+}
+
 std::optional<Term> parse_damage(std::string_view bytes) {
-    constexpr std::size_t kSize = kDamageMagic.size() + 8 + 4;
-    if (bytes.size() < kSize || !bytes.starts_with(kDamageMagic)) return std::nullopt;
-    if (base::load_le<std::uint32_t>(&bytes[kSize - 4]) != base::crc32c(bytes.substr(0, kSize - 4)))
-        return std::nullopt;
-    return Term(base::load_le<std::uint64_t>(&bytes[kDamageMagic.size()]));
+    const auto term = parse_note(kDamageMagic, bytes);
+    return term ? std::optional(Term(*term)) : std::nullopt;
+}
+
+std::string encode_origin(Origin origin) {
+    return encode_note(kOriginMagic, origin.value());
+}
+
+Origin parse_origin(std::string_view bytes) {
+    return Origin(parse_note(kOriginMagic, bytes).value_or(0));
 }
 
 std::string entry_head(const Entry& entry) {

@@ -84,6 +84,12 @@ std::string encode_damage(Term term);
 // Nothing when it cannot be read.
 std::optional<Term> parse_damage(std::string_view bytes);
 
+// The log's origin (Core::origin), which outlasts the entry that names it. Same layout.
+inline constexpr const char* kOriginFile = "origin";
+std::string encode_origin(Origin origin);
+// Unknown if the bytes are corrupt.
+Origin parse_origin(std::string_view bytes);
+
 std::string entry_head(const Entry& entry);
 std::optional<Entry> decode_entry(std::string_view body, bool with_payload);
 std::string encode_commit(Index index);

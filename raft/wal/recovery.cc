@@ -201,6 +201,14 @@ base::Status WalRecovery::read_damage_note() {
     return {};
 }
 
+base::Status WalRecovery::read_origin() {
+    const auto bytes = disk_.read(wal::kOriginFile, 0, 64);
+    if (!bytes && bytes.error().code == base::Code::kNotFound) return {};
+    if (!bytes) return bytes.error();
+    out_->origin = wal::parse_origin(*bytes);
+    return {};
+}
+
 base::Status WalRecovery::replay_record(std::size_t i, std::size_t offset,
                                         const wal::Record& record) {
     const File& file = files_[i];
@@ -305,6 +313,7 @@ base::Status WalRecovery::run(Wal* wal, WalRecovered* out, std::vector<std::stri
     TRY_VOID(read_files());
     TRY_VOID(read_votes(wal, out));
     TRY_VOID(read_damage_note());
+    TRY_VOID(read_origin());
     *next_sequence = files_.empty() ? 1 : files_.back().sequence + 1;
     drop_void(&removes_);
     for (std::size_t i = 0; i < files_.size() && !was_cut_; ++i) {

@@ -39,6 +39,7 @@ class WalRecovery {
     base::Status lose(std::size_t i, std::size_t offset, std::string_view what);
     base::Status give_up(std::size_t from, std::string_view what);
     base::Status read_damage_note();
+    base::Status read_origin();
     const Config& known_config(std::size_t from) const;
     base::Status load(std::size_t i);
     base::Result<bool> proof_after(std::size_t i, std::size_t offset, std::uint64_t lsn);

@@ -125,6 +125,12 @@ void Wal::note_damage(Term term) {
     disk_.submit(std::move(batch), nullptr);
 }
 
+void Wal::note_origin(Origin origin) {
+    DiskBatch batch;
+    batch.writes.push_back({wal::kOriginFile, 0, wal::encode_origin(origin)});
+    disk_.submit(std::move(batch), nullptr);
+}
+
 void Wal::forget_damage() {
     DiskBatch batch;
     batch.removes.push_back(wal::kDamageFile);

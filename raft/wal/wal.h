@@ -51,6 +51,7 @@ struct WalRecovered {
     // in.
     std::string damage;
     std::optional<Term> damaged_in;
+    Origin origin = kUnnamedOrigin;  // as last noted
 };
 
 class Wal final : public EntrySource {
@@ -74,6 +75,8 @@ class Wal final : public EntrySource {
     // Before anything durable is given up: from the next start on, WalRecovered::damaged_in says
     // so.
     void note_damage(Term term);
+    // For WalRecovered::origin. Durable no later than what is submitted after it.
+    void note_origin(Origin origin);
     // The peers have made it good.
     void forget_damage();
     // Drops whole segments of entries ≤ `limit`, which are committed. Returns the new base's index

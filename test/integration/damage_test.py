@@ -140,7 +140,7 @@ def the_log_alone():
     c.cluster("stop-member", name)
     shutil.rmtree(f"{c.dir}/{name}/data/log")
     c.cluster("start-member", name)
-    eventually("it says why it does not start", lambda: "the Raft log is missing, although the database exists" in open(f"{c.dir}/{name}/log").read())
+    eventually("it says why it does not start", lambda: "is incomplete: the Raft log is missing" in open(f"{c.dir}/{name}/log").read())
     # As it says: without either it gets both from the others.
     shutil.rmtree(f"{c.dir}/{name}/data")
     is_made_good(name, "its data is missing")

@@ -323,7 +323,7 @@ void Cluster::client_range(Host& host, bool serializable) {
 
 void Cluster::final_writes() {
     for (auto& [id, host] : hosts_) {
-        if (!host->up() || host->replica().is_learner() ||
+        if (!host->serves() || host->replica().is_learner() ||
             host->replica().core().config().find(id) == nullptr)
             continue;
         ++final_pending_;

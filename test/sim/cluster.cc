@@ -29,7 +29,9 @@ Cluster::Cluster(World& world, std::size_t members)
     value_bytes_ = world_.random.chance(1, 3) ? 4000 : 400;
     with_damage_ = members >= 3 && world_.random.chance(1, 3);
     net_.damages_snapshots = with_damage_;
-    for (std::size_t i = 0; i < members; ++i) {
+    size_ = members;
+    const bool grows = members >= 3 && world_.random.chance(1, with_damage_ ? 2 : 6);
+    for (std::size_t i = 0; i < (grows ? 1 : members); ++i) {
         const raft::NodeId id(++last_id_);
         initial_.push_back({id, fmt::format("m{}", last_id_), {}, {}, false});
     }
@@ -117,13 +119,13 @@ void Cluster::collect(Host& host) {
 Host* Cluster::pick(bool up) {
     std::vector<Host*> some;
     for (auto& [id, host] : hosts_)
-        if (host->up() == up && !host->removed) some.push_back(host.get());
+        if ((up ? host->serves() : !host->up()) && !host->removed) some.push_back(host.get());
     return some.empty() ? nullptr : some[world_.random.below(some.size())];
 }
 
 Host* Cluster::leader() {
     for (auto& [id, host] : hosts_)
-        if (host->up() && host->replica().is_leader()) return host.get();
+        if (host->serves() && host->replica().is_leader()) return host.get();
     return nullptr;
 }
 
@@ -148,7 +150,10 @@ std::optional<std::string> Cluster::run(Micros duration) {
     client_loop();
     lease_loop();
     watchers_.begin(1 + world_.random.below(4));
-    fault_loop();
+    if (initial_.size() < size_)
+        grow();
+    else
+        fault_loop();
     if (!run_until(duration)) return failure_;
     heal();
     if (!run_until(world_.now() + 4 * kSecond)) return failure_;
@@ -228,7 +233,7 @@ bool Cluster::converged() {
     for (const kvstore::Member& member : lead->replica().members()) {
         Host& host = *hosts_.at(member.id);
         if (host.removed) continue;
-        if (!host.up() || host.applied() != lead->applied() || host.dying()) return false;
+        if (!host.serves() || host.applied() != lead->applied() || host.dying()) return false;
     }
     if (answered_ > lead->applied().index) {
         fail("an acknowledged write is lost");

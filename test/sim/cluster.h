@@ -120,6 +120,7 @@ class Cluster {
     void disk_fault();
     void partition();
     void change_members();
+    void grow();
     void transfer();
     void damage();
     void empty(Host& host);
@@ -138,6 +139,7 @@ class Cluster {
     Storms storms_{*this};
     std::map<raft::NodeId, std::unique_ptr<Host>> hosts_;
     std::vector<kvstore::Member> initial_;
+    std::size_t size_ = 0;  // more than initial_: the cluster grows to it
     std::uint64_t last_id_ = 0;
     bool faults_ = true;
     std::size_t max_load_ = 1;

@@ -196,16 +196,16 @@ bool Cluster::all_know(const Host& host) const {
 void Cluster::empty(Host& host) {
     World::cover("machines emptied");
     host.was_damaged = host.damaged = true;
-    host.disk().files().clear();
-    host.fs().remove("/db");
+    host.lose_disk();
 }
 
 // What was durable goes bad.
 void Cluster::damage() {
     base::Random& random = world_.random;
-    Host* host = pick(true);
-    if (host == nullptr || !may_damage(*host)) return;
-    const std::uint64_t what = random.below(all_know(*host) ? 8 : 7);
+    const bool hits_founder = initial_.size() == 1 && random.chance(1, 2);
+    Host* host = hits_founder ? hosts_.at(initial_.front().id).get() : pick(true);
+    if (host == nullptr || !may_damage(*host) || (hits_founder && !all_know(*host))) return;
+    const std::uint64_t what = hits_founder ? 7 : random.below(all_know(*host) ? 8 : 7);
     host->was_damaged = true;
     // A running member may find it while it runs, or never.
     if (what != 4 || random.chance(1, 2)) crash(*host, random.chance(1, 2));
@@ -238,6 +238,28 @@ void Cluster::damage() {
                 }))
                 World::cover("tables or logs of databases damaged");
     }
+}
+
+// As coxctl init and join do. The faults begin when all members vote.
+void Cluster::grow() {
+    Host* lead = leader();
+    const std::size_t voters = lead == nullptr ? 0 : lead->replica().core().config().voters();
+    if (voters == size_) {
+        World::cover("clusters grown from one member");
+        return fault_loop();
+    }
+    if (voters == hosts_.size()) {
+        ever_changed_ = true;
+        Host& added = add_host(raft::NodeId(++last_id_), {});
+        start(added);
+        lead->replica().change_membership(
+            {kvstore::MembershipChange::Kind::kAddVoter,
+             {added.id(), fmt::format("m{}", last_id_), {}, {}, false}},
+            [](const auto&) {});
+    }
+    world_.after(50 * kMilli, [this] {
+        if (faults_) grow();
+    });
 }
 
 void Cluster::transfer() {

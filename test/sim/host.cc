@@ -162,7 +162,7 @@ kvstore::ReplicaOptions Host::replica_options() {
     kvstore::ReplicaOptions options;
     options.id = id();
     options.cluster_id = 7;
-    options.initial_members = options_.initial_members;
+    if (!has_discarded_) options.initial_members = options_.initial_members;
     options.lease_reads = options_.lease_reads;
     options.max_message_bytes = options_.message_bytes;
     options.leader_priority = static_cast<std::uint32_t>(id().value() % 3);
@@ -189,8 +189,41 @@ void Host::publish() {
     });
 }
 
+void Host::lose_disk() {
+    disk_.files().clear();
+    fs_.remove("/db");
+    must_discard_ = has_discarded_ = false;
+    astray_ = options_.initial_members.size() == 1;
+}
+
+void Host::watch_history() {
+    const auto diverged = [this] {
+        if (!astray_) journal_.fail(fmt::format("member {} takes itself for diverged", id()));
+        World::cover("founders that discarded a second cluster");
+        must_discard_ = true;
+        crash(false);
+    };
+    SimTimers timers(*this);
+    hash_check_ = std::make_unique<kvstore::HashCheck>(
+        timers, *machine_, *replica_, kvstore::HashCheck::Options{base::Millis(3000), diverged});
+    replica_->on_diverged(diverged);
+    if (!astray_) return;
+    etcdserverpb::PutRequest put;
+    put.set_key("astray");
+    node_->put(std::move(put), [](const auto&) {});
+    replica_->on_leader_change([this](raft::NodeId leader, raft::Term) {
+        if (leader == raft::kNobody || leader == id() || !std::exchange(astray_, false)) return;
+        journal_.check_content(*machine_, fmt::format("member {}, which was founded twice,", id()));
+    });
+}
+
 base::Status Host::start() {
     CHECK(!up());
+    if (must_discard_) {
+        lose_disk();
+        has_discarded_ = true;
+        astray_ = false;
+    }
     ++process_;
     paused_until = 0;
     must_end_.reset();
@@ -214,11 +247,12 @@ base::Status Host::start() {
                 journal_.fail(
                     fmt::format("member {} sets aside a database that nobody damaged", id()));
         }
-        journal_.check_content(*machine_, fmt::format("member {} at its start", id()));
+        if (!astray_)
+            journal_.check_content(*machine_, fmt::format("member {} at its start", id()));
         clock_ = std::make_unique<SimClock>(*this);
         endpoint_ = std::make_unique<SimNet::Endpoint>(net_, id());
         journalled_ = std::make_unique<JournalledMachine>(journal_, *machine_,
-                                                          fmt::format("member {}", id()));
+                                                          fmt::format("member {}", id()), astray_);
         auto replica = kvstore::Replica::open(replica_options(), *journalled_,
                                               {clock_.get(), &disk_, endpoint_.get()});
         if (!replica) {
@@ -246,6 +280,7 @@ base::Status Host::start() {
             pump();
         };
         publish();
+        watch_history();
     };
     call(begin);
     if (outcome.has_value() && !up()) return base::unavailable("the process ended while it began");
@@ -279,6 +314,8 @@ void Host::end_process() {
     net_.process_gone(id());
     // What is pending fails, while the node that waits for it is still there.
     replica_.reset();
+    if (hash_check_) World::cover("hash checks agreed", hash_check_->agreed());
+    hash_check_.reset();
     node_.reset();
     journalled_.reset();
     machine_.reset();

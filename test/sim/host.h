@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "kvstore/hash_check.h"
 #include "kvstore/node.h"
 #include "kvstore/replica/replica.h"
 #include "test/sim/journal.h"
@@ -52,6 +53,13 @@ class Host {
     // Ends it, with or without the power of its machine.
     void crash(bool power);
 
+    // Of a host that is down: it loses its disk, and keeps its flags.
+    void lose_disk();
+    // It has founded a cluster of its own on an empty disk, and has not followed a leader of the
+    // real one since. No client uses it, and no rule applies to it.
+    bool astray() const { return astray_; }
+    bool serves() const { return up() && !astray_; }
+
     // The power will fail in the middle of something: at the n-th change of a file from now on.
     void fail_power_after(std::uint64_t changes);
     // It has ended already; nobody has noticed yet.
@@ -90,6 +98,7 @@ class Host {
     kvstore::ReplicaOptions replica_options();
     base::Result<std::unique_ptr<kvstore::Machine>> open_machine();
     void publish();
+    void watch_history();
     void call(base::UniqueFunction<void()>& f);
     void end_process();
     void ask_leader(const kvstore::Member& leader, const std::string& path, std::string message,
@@ -101,6 +110,9 @@ class Host {
     Options options_;
     SimDisk disk_;
     SimFs fs_;
+    bool astray_ = false;
+    bool must_discard_ = false;  // as kvstore/admin/data_directory.h has it
+    bool has_discarded_ = false;
 
     // The process.
     std::uint64_t process_ = 0;
@@ -116,6 +128,7 @@ class Host {
     std::unique_ptr<JournalledMachine> journalled_;
     std::unique_ptr<kvstore::Replica> replica_;
     std::unique_ptr<kvstore::Node> node_;
+    std::unique_ptr<kvstore::HashCheck> hash_check_;
 };
 
 }  // namespace sim

@@ -98,7 +98,7 @@ Reference::Answer answer_of(const kvstore::ApplyResult& result) {
     return std::visit(
         [](const auto& message) -> Reference::Answer {
             if constexpr (std::is_same_v<std::decay_t<decltype(message)>, std::monostate>)
-                return {"an empty answer", {}};
+                return {};
             else
                 return {{}, message.SerializeAsString()};
         },
@@ -109,6 +109,7 @@ Reference::Answer answer_of(const kvstore::ApplyResult& result) {
 
 kvstore::ApplyResult JournalledMachine::apply(const kvstore::ApplyContext& context,
                                               std::string_view payload) {
+    if (astray_) return machine_.apply(context, payload);
     if (entry_ != context.index) {
         if (entry_) journal_.ended(*entry_, count_);
         entry_ = context.index;
@@ -147,7 +148,7 @@ void JournalledMachine::end_of_batch(raft::Position upto) {
     if (entry_) journal_.ended(*entry_, count_);
     entry_.reset();
     machine_.end_of_batch(upto);
-    journal_.check_revisions(machine_, name_);
+    if (!astray_) journal_.check_revisions(machine_, name_);
 }
 
 class JournalledMachine::Writer final : public kvstore::SnapshotWriter {

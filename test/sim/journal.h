@@ -69,8 +69,10 @@ class Journal {
 
 class JournalledMachine final : public kvstore::StateMachine {
   public:
-    JournalledMachine(Journal& journal, kvstore::Machine& machine, std::string name)
-        : journal_(journal), machine_(machine), name_(std::move(name)) {}
+    // Nothing is checked while `astray` (Host::astray) is true.
+    JournalledMachine(Journal& journal, kvstore::Machine& machine, std::string name,
+                      const bool& astray)
+        : journal_(journal), machine_(machine), astray_(astray), name_(std::move(name)) {}
 
     kvstore::ApplyResult apply(const kvstore::ApplyContext& context,
                                std::string_view payload) override;
@@ -108,6 +110,7 @@ class JournalledMachine final : public kvstore::StateMachine {
                const Reference::Answer& want) const;
     Journal& journal_;
     kvstore::Machine& machine_;
+    const bool& astray_;
     int asked_ = 0;
     std::string name_;
     std::optional<raft::Index> entry_;  // being applied

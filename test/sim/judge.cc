@@ -9,14 +9,14 @@ namespace sim {
 
 void Cluster::judge() {
     for (auto& [id, host] : hosts_) {
-        if (!host->up()) continue;
+        if (!host->serves()) continue;
         const raft::Core& core = host->replica().core();
         // What was emptied has a new log until somebody tells it that it has run before.
         host->damaged =
             core.repairing() || (host->was_damaged && core.log().last_index() <= raft::Index(1));
         if (core.repairing() && !host->was_damaged) {
-            // Others may hear that it runs before the first entry lasts here.
-            if (core.log().last_index() > raft::Index(1))
+            // Others may hear that it runs before the log's origin is committed here.
+            if (core.log().commit() > raft::Index(1))
                 fail(fmt::format("member {} gives up its vote although nothing was damaged", id));
             World::cover("new members taken for emptied ones");
             host->was_damaged = true;
@@ -53,7 +53,7 @@ void Cluster::judge_leader(const Host& host) {
 void Cluster::judge_matching() {
     for (auto& [a, left] : hosts_) {
         for (auto& [b, right] : hosts_) {
-            if (!left->up() || !right->up() || !(a < b)) continue;
+            if (!left->serves() || !right->serves() || !(a < b)) continue;
             const raft::Log& x = left->replica().core().log();
             const raft::Log& y = right->replica().core().log();
             bool agreed = false;

@@ -249,6 +249,9 @@ Reference::Answer Reference::apply(const kvstore::Command& c, std::uint64_t term
         case kvstore::Command::kLeaseCheckpoint:
             // How much time is left is no part of the content; lease_clients.cc looks at it.
             return answer(pb::LeaseCheckpointResponse(), revision_);
+        case kvstore::Command::kHashCheck:
+        case kvstore::Command::kHashReport:
+            return {};
         default:
             return refuse("the simulator's clients do not ask for this");
     }

@@ -303,7 +303,7 @@ void add_admin_commands(CLI::App& app, int* exit_code) {
                   "Defragment the database of every member to release unused disk space.",
                   defragment);
     auto* alarm =
-        app.add_subcommand("alarm", "List and disarm datastore alarms, which block writes.");
+        app.add_subcommand("alarm", "List and disarm datastore alarms.");
     alarm->require_subcommand(1);
     store_command(*alarm, exit_code, "list", "List the active alarms.",
                   [] { return alarms(false); });

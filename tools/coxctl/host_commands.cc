@@ -20,6 +20,7 @@
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/recovery.h"
 #include "hosts/lifecycle/shell.h"
+#include "kvstore/admin/find_identity.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"
 
@@ -92,11 +93,14 @@ base::Result<hosts::Keyring> first_keyring(const MasterHost& host) {
 }
 
 base::Status write_first_host(const MasterHost& host, const hosts::Keyring& keyring) {
-    TRY_VOID(host.write(
-        keyring, base::random_bytes(base::kSealKeyBytes),
-        fmt::format("cluster-token: \"{}\"\ninitial-cluster: {}={}\n",
-                    base::hex_encode(base::random_bytes(8)), host.name(), host.peer_url())));
-    return keyring.is_adopted ? restore_data(host, flags.snapshot) : base::Status();
+    const std::string token = base::hex_encode(base::random_bytes(8));
+    TRY_VOID(host.write(keyring, base::random_bytes(base::kSealKeyBytes),
+                        fmt::format("cluster-token: \"{}\"\n", token)));
+    if (keyring.is_adopted) return restore_data(host, flags.snapshot);
+    return found_cluster({.name = host.name(),
+                          .data_dir = host.data_dir(),
+                          .cluster_token = token,
+                          .advertise_peer = host.peer_url()});
 }
 
 base::Status init() {

@@ -13,8 +13,10 @@
 #include "base/metrics.h"
 #include "base/sync.h"
 #include "hosts/lifecycle/own_address.h"
+#include "hosts/lifecycle/self_restart.h"
 #include "kvstore/admin/find_identity.h"
 #include "kvstore/admin/member_id.h"
+#include "kvstore/admin/self_repair.h"
 #include "kvstore/backup/snapshot_series.h"
 #include "kvstore/lanes.h"
 #include "kvstore/local_client.h"
@@ -39,6 +41,10 @@ std::string advertised_peer(const Config& c) {
     return (c.insecure ? "http://" : "https://") + c.store.listen_peer;
 }
 
+std::string peers_file(const Config& c) {
+    return c.host_dir.empty() ? "" : host_files(c).path(kKnownPeersFile);
+}
+
 IdentityOptions identity_options(const Config& c) {
     return {c.name,
             c.store.data_dir,
@@ -47,7 +53,8 @@ IdentityOptions identity_options(const Config& c) {
             c.store.initial_cluster,
             c.store.join,
             c.store.join_user,
-            c.insecure ? std::nullopt : std::optional(c.tls.client())};
+            c.insecure ? std::nullopt : std::optional(c.tls.client()),
+            peers_file(c)};
 }
 
 constexpr base::Millis kDrain{2000};
@@ -174,6 +181,8 @@ struct StoreRole::Impl {
         check_own_url();
         node = std::make_unique<kvstore::Node>(loop, *machine, host->replica(),
                                                std::move(node_options));
+        repair.emplace(loop, *node,
+                       SelfRepair::Options{config.store.data_dir, peers_file(config), restart_self});
         return listen();
     }
 
@@ -332,6 +341,7 @@ struct StoreRole::Impl {
         gateway.reset();
         service.reset();
         metrics.reset();
+        repair.reset();
         node.reset();
         leader_calls.reset();
         host.reset();
@@ -351,6 +361,7 @@ struct StoreRole::Impl {
     std::vector<std::unique_ptr<net::Server>> servers;
     std::optional<kvstore::LeaderCalls> leader_calls;
     std::optional<kvstore::MembershipWatch> membership;
+    std::optional<SelfRepair> repair;
     std::optional<base::Timer> snapshots;
     std::stop_source stopping;
     Times times;

@@ -1,0 +1,120 @@
+#include "kvstore/admin/data_directory.h"
+
+#include <fmt/format.h>
+
+#include <cstdio>
+#include <filesystem>
+
+#include "base/file.h"
+
+namespace tools {
+
+namespace fs = std::filesystem;
+
+namespace {
+
+constexpr const char* kIdentity = "/identity";
+constexpr const char* kNewIdentity = "/identity.new";
+constexpr const char* kRepairIdentity = "/identity.repair";
+
+// Unlike fs::exists, it does not take a path that cannot be examined for a missing one.
+base::Result<bool> is_present(const std::string& path) {
+    std::error_code ec;
+    const bool found = fs::exists(path, ec);
+    if (ec) return base::errno_error(ec.value(), "stat " + path);
+    return found;
+}
+
+base::Result<bool> has_log(const std::string& directory) {
+    std::error_code ec;
+    for (fs::directory_iterator it(directory + "/log", ec), end; !ec && it != end; it.increment(ec))
+        if (it->path().extension() == ".wal" || it->path().stem() == "vote") return true;
+    if (ec && ec != std::errc::no_such_file_or_directory)
+        return base::errno_error(ec.value(), "list " + directory + "/log");
+    return false;
+}
+
+// Does nothing if `from` does not exist.
+base::Status rename_identity(const std::string& directory, const char* from, const char* to) {
+    if (std::rename((directory + from).c_str(), (directory + to).c_str()) == 0)
+        return base::sync_directory(directory);
+    return errno == ENOENT ? base::Status()
+                           : base::errno_error(errno, "rename " + directory + from);
+}
+
+base::Status discard_if_requested(const std::string& directory) {
+    TRY(const bool is_requested, is_present(directory + kRepairIdentity));
+    if (!is_requested) return {};
+    for (const char* name : {"/log", "/db", kIdentity}) {
+        std::error_code ec;
+        fs::remove_all(directory + name, ec);
+        if (ec) return base::errno_error(ec.value(), "remove " + directory + name);
+    }
+    TRY_VOID(base::sync_directory(directory));
+    return rename_identity(directory, kRepairIdentity, kNewIdentity);
+}
+
+base::Result<std::optional<Identity>> read_identity(const std::string& path) {
+    const auto text = base::read_file(path);
+    if (!text && text.error().code == base::Code::kNotFound) return std::optional<Identity>();
+    if (!text) return text.error();
+    auto identity = decode_identity(*text);
+    if (!identity) return identity.error().with_context(path);
+    return std::optional(std::move(*identity));
+}
+
+base::Error incomplete(const std::string& directory, const char* missing) {
+    return {base::Code::kFailedPrecondition,
+            fmt::format("the data directory {} is incomplete: {} is missing. If the other members "
+                        "have a quorum, move the directory away and start again to fetch their "
+                        "data. Otherwise, restore a snapshot with coxctl restore, or with coxctl "
+                        "snapshot restore if coxctl init did not create the cluster",
+                        directory, missing)};
+}
+
+base::Status check_holds_no_data(const std::string& directory) {
+    TRY(const bool has_database, is_present(directory + "/db"));
+    TRY(const bool has_entries, has_log(directory));
+    if (has_database || has_entries) return incomplete(directory, "the identity file");
+    TRY(const bool is_etcd, is_present(directory + "/member"));
+    if (!is_etcd) return {};
+    return base::Error(
+        base::Code::kFailedPrecondition,
+        fmt::format(
+            "the data directory {0} holds etcd's files, which Coxswain cannot run on. "
+            "Convert a snapshot with coxctl snapshot restore FILE --data-dir NEW-DIRECTORY. "
+            "If etcdutl snapshot restore created the directory, FILE can be "
+            "{0}/member/snap/db, with --skip-hash-check",
+            directory));
+}
+
+}  // namespace
+
+base::Result<std::optional<Identity>> open_data_directory(const std::string& directory) {
+    TRY_VOID(discard_if_requested(directory));
+    TRY(auto identity, read_identity(directory + kIdentity));
+    if (identity) {
+        TRY(const bool is_complete, has_log(directory));
+        if (!is_complete) return incomplete(directory, "the Raft log");
+        return identity;
+    }
+    TRY(identity, read_identity(directory + kNewIdentity));
+    if (!identity) TRY_VOID(check_holds_no_data(directory));
+    return identity;
+}
+
+base::Status create_data_directory(const std::string& directory, const Identity& identity) {
+    TRY_VOID(base::make_directories(directory, 0700));
+    return base::write_file_atomic(directory + kNewIdentity, encode(identity), 0600);
+}
+
+base::Status confirm_data_directory(const std::string& directory) {
+    return rename_identity(directory, kNewIdentity, kIdentity);
+}
+
+base::Status discard_at_next_start(const std::string& directory, Identity identity) {
+    identity.joined = true;
+    return base::write_file_atomic(directory + kRepairIdentity, encode(identity), 0600);
+}
+
+}  // namespace tools

@@ -1,0 +1,32 @@
+#pragma once
+// What a member's data directory holds, and the steps between its states. The name of the identity
+// file is the state, so each step is atomic:
+//
+//   identity.new     the member is about to start for the first time, and may have no log yet
+//   identity         the member has run, so it must have a log
+//   identity.repair  the log and the database are to be discarded, and fetched from the peers
+//
+// Blocking. The caller holds the directory's base::PlaceInUse.
+
+#include <optional>
+#include <string>
+
+#include "kvstore/admin/identity.h"
+
+namespace tools {
+
+// Returns the member's identity, or nullopt if the directory holds no datastore. Completes a step
+// that discard_at_next_start() began. FailedPrecondition, with the command to use, if the directory
+// holds etcd's data, or only a part of a member's.
+base::Result<std::optional<Identity>> open_data_directory(const std::string& directory);
+
+// Prepares a member's first start. Unless `identity.joined`, that start founds a cluster.
+base::Status create_data_directory(const std::string& directory, const Identity& identity);
+
+// Ends the first start. Call it once the log is durable. Does nothing after later starts.
+base::Status confirm_data_directory(const std::string& directory);
+
+// The next start deletes the log and the database, and joins `identity.others`.
+base::Status discard_at_next_start(const std::string& directory, Identity identity);
+
+}  // namespace tools

@@ -1,0 +1,204 @@
+#!/usr/bin/env python3
+"""No empty, partial or foreign data directory splits a cluster, and a member whose data differs repairs itself."""
+
+import pathlib
+import re
+import shutil
+import threading
+
+from harness import COXCTL, contains, equal, eventually, free_port, kubectl, main, run
+from stores import Etcd, Store, coxctl, endpoints, hashes, initial_cluster, root
+
+PORTS = [word for name in ("api", "client", "peer") for word in (f"--{name}-port", free_port())]
+
+
+class Host:
+    def __init__(self, name, number):
+        self.name, self.address, self.dir = name, f"127.0.0.{number}", pathlib.Path(root, name)
+        self.data = self.dir / "state/data"
+
+    def coxctl(self, *args, **kw):
+        return run(COXCTL, *args, env={"COXSWAIN_HOST_DIR": str(self.dir)}, **kw)
+
+    def set_up(self, *words):
+        return self.coxctl(*words, "--name", self.name, "--address", self.address, *PORTS)
+
+    def kubectl(self, *args, **kw):
+        return kubectl("--request-timeout=5s", *args, config=str(self.dir / "admin.kubeconfig"), **kw)
+
+    def lose_disk(self):
+        self.coxctl("stop")
+        shutil.rmtree(self.data)
+
+    def log(self):
+        return (self.dir / "state/log").read_text()
+
+
+def a_single_node_without_its_data_stops():
+    host = Host("single", 21)
+    try:
+        host.set_up("init", "--set", "shutdown-delay-duration: 0s")
+        host.coxctl("stop")
+        # As earlier releases wrote it.
+        with (host.dir / "config.yaml").open("a") as config:
+            config.write(f"initial-cluster: single=https://{host.address}:{PORTS[-1]}\n")
+        kept = host.data.rename(host.dir / "unmounted")
+        contains(host.coxctl("start", check=False)[1], "is empty, and this node knows no other member")
+        (host.dir / "peers").unlink()
+        contains(host.coxctl("start", check=False)[1], "is empty, and this node knows no other member")
+        kept.replace(host.data)
+        host.coxctl("start")
+    finally:
+        host.coxctl("stop", check=False)
+
+
+def each_host_in_turn_loses_its_disk_and_no_write_is_lost():
+    hosts = [Host(f"host{i}", 10 + i) for i in (1, 2, 3)]
+    acknowledged, done = set(), threading.Event()
+
+    def write():
+        for i in range(1_000_000):
+            if done.wait(0.05):
+                return
+            if hosts[i % 3].kubectl("create", "configmap", f"write-{i}", check=False)[0] == 0:
+                acknowledged.add(f"configmap/write-{i}")
+
+    writer = threading.Thread(target=write)
+    try:
+        told = hosts[0].set_up("init", "--set", "shutdown-delay-duration: 0s")
+        for host in hosts[1:]:
+            host.set_up(*re.search(r"^coxctl (join .*)$", told, re.M).group(1).split())
+        writer.start()
+        for host in hosts:
+            before = len(acknowledged)
+            eventually("writes", lambda before=before: len(acknowledged) > before + 3)
+            host.lose_disk()
+            host.coxctl("start")
+            eventually("the repair", lambda host=host: "repair complete" in host.log())
+        done.set()
+        writer.join()
+        for host in hosts:
+            equal(acknowledged - set(host.kubectl("get", "configmaps", "-o", "name").split()), set(), host.name)
+        equal(hosts[0].coxctl("alarm", "list"), "")
+    finally:
+        done.set()
+        for host in hosts:
+            host.coxctl("stop", check=False)
+
+
+def is_refused(store, *texts):
+    equal(store.start().process.wait(30), 1)
+    for text in texts:
+        contains(store.said().splitlines()[-1], text)
+
+
+def a_directory_of_etcd_is_refused_with_the_command_that_converts_it():
+    etcd = Etcd("etcd").start()
+    etcd.ready()
+    etcd.etcdctl("put", "key", "value")
+    etcd.etcdctl("snapshot", "save", f"{root}/etcd.db")
+    etcd.stop()
+    store, converted = Store("on-etcd"), Store("converted")
+    etcd.etcdctl("snapshot", "restore", f"{root}/etcd.db", "--data-dir", store.directory)
+    file = f"{store.directory}/member/snap/db"
+    is_refused(store, "holds etcd's files", "coxctl snapshot restore", file)
+    equal([entry.name for entry in pathlib.Path(store.directory).iterdir()], ["member"])
+    restore = ("--data-dir", converted.directory, "--name", converted.name, "--skip-hash-check")
+    coxctl("snapshot", "restore", file, *restore, "--initial-cluster", initial_cluster([converted]))
+    converted.start().ready()
+    contains(converted.etcdctl("get", "key"), "value")
+    converted.stop()
+
+
+def a_part_of_a_directory_is_refused():
+    whole = Store("whole").start()
+    whole.ready()
+    whole.stop()
+    for kept, missing in (
+        (["identity"], "the Raft log"),
+        (["identity", "db"], "the Raft log"),
+        (["db", "log"], "the identity file"),
+        (["db"], "the identity file"),
+    ):
+        part = Store("-".join(kept))
+        ignored = {"identity", "db", "log"} - set(kept)
+        shutil.copytree(whole.directory, part.directory, ignore=shutil.ignore_patterns(*ignored))
+        is_refused(part, f"{missing} is missing")
+
+
+def has_repaired_itself(member, members, lost):
+    """It holds the cluster's data again, and `lost` is in the file that it kept."""
+    all_of = ("--endpoints", endpoints(members))
+    eventually("the alarm", lambda: "DIVERGED" in coxctl("alarm", "list", *all_of, check=False)[1], seconds=60)
+    eventually("the repair", lambda: "repair complete" in member.said())
+    member.etcdctl("put", "after", "the repair")
+    eventually("equal hashes", lambda: len(hashes(members)) == 1)
+    contains(coxctl("status", *all_of), "DIVERGED")
+    eventually("the metric", lambda: 'coxswain_alarm_active{alarm="DIVERGED"} 1' in member.http("/metrics")[1])
+    equal(member.http("/health")[0], 200)
+    (file,) = pathlib.Path(member.directory).glob("diverged-*.db")
+    reader = Store(member.name + "-reader")
+    restore = ("--data-dir", reader.directory, "--name", reader.name)
+    coxctl("snapshot", "restore", file, *restore, "--initial-cluster", initial_cluster([reader]))
+    reader.start().ready()
+    contains(reader.etcdctl("get", "key"), lost)
+    equal(lost in member.etcdctl("get", "key"), False)
+    for store in (reader, *members):
+        store.kill()
+
+
+def a_founder_with_its_own_flags_gives_up_its_second_cluster():
+    members = [Store(f"grown{i}") for i in range(3)]
+    founder = members[0].start()
+    founder.ready()
+    for member in members[1:]:
+        at_founder = ("--endpoints", endpoints([founder]))
+        coxctl("member", "add", "--peer-urls", f"http://{member.peer}", *at_founder)
+        member.start("--join", endpoints([founder])).ready()
+    founder.etcdctl("put", "key", "real")
+    for member in members:
+        member.stop()
+    shutil.rmtree(founder.directory)
+    founder.start().ready()
+    founder.etcdctl("put", "key", "astray")
+    for member in members[1:]:
+        member.start()
+    has_repaired_itself(founder, members, "astray")
+
+
+def a_member_with_other_data_is_found_by_its_hash():
+    # Two sources with the same revisions, and another value.
+    for value in ("common", "differs"):
+        source = Store(f"source-{value}").start()
+        source.ready()
+        source.etcdctl("put", "key", value)
+        coxctl("snapshot", "save", f"{root}/{value}.db", "--endpoints", endpoints([source]))
+        source.stop()
+    members = [Store(f"hashed{i}") for i in range(3)]
+
+    def restore(value, member, directory):
+        flags = ("--data-dir", directory, "--name", member.name, "--initial-cluster", initial_cluster(members))
+        coxctl("snapshot", "restore", f"{root}/{value}.db", *flags)
+
+    for member in members:
+        restore("common", member, member.directory)
+    odd = members[1]
+    restore("differs", odd, f"{root}/odd")
+    shutil.rmtree(f"{odd.directory}/db")
+    shutil.move(f"{root}/odd/db", odd.directory)
+    for member in members:
+        member.start()
+    has_repaired_itself(odd, members, "differs")
+    equal([m.name for m in members if "differs from that of a quorum" in m.said()], [odd.name])
+
+
+main(
+    [
+        a_single_node_without_its_data_stops,
+        each_host_in_turn_loses_its_disk_and_no_write_is_lost,
+        a_directory_of_etcd_is_refused_with_the_command_that_converts_it,
+        a_part_of_a_directory_is_refused,
+        a_founder_with_its_own_flags_gives_up_its_second_cluster,
+        a_member_with_other_data_is_found_by_its_hash,
+    ]
+)

@@ -1,0 +1,130 @@
+// Logs of different origins, at one member. The simulator runs whole clusters through the same.
+
+#include <gtest/gtest.h>
+
+#include "raft/core/core.h"
+
+namespace raft {
+namespace {
+
+constexpr Origin kOurs{100};
+constexpr Origin kTheirs{200};
+
+Config members_up_to(std::uint64_t last) {
+    Config config;
+    for (std::uint64_t id = 1; id <= last; ++id)
+        config.peers.push_back({NodeId(id)});
+    return config;
+}
+
+Entry origin_entry(Origin origin) {
+    const ConfigEntry entry{{kNobody, origin.value()}, members_up_to(3)};
+    return {Term(2), Index(2), EntryType::kConfig,
+            std::make_shared<const std::string>(encode(entry))};
+}
+
+// Member 1, whose log is at first compacted up to `base`.
+struct OriginMember final : EntrySource {
+    explicit OriginMember(std::uint64_t voters, Position base = {Index(1), Term(1)},
+                          Origin stored = kUnnamedOrigin)
+        : core(CoreOptions{.id = NodeId(1), .origin = kOurs},
+               Recovered{.hard = {base.term, kNobody},
+                         .log = {base, members_up_to(voters), base.index, {}, {}},
+                         .commit = base.index,
+                         .applied = base.index,
+                         .origin = stored},
+               *this) {}
+    std::vector<Entry> read(Index, Index, std::size_t) override { return {}; }
+
+    // Completes all writes, and returns the sum of the effects that the tests look at.
+    Effects settle() {
+        Effects all;
+        while (core.has_effects()) {
+            const Effects effects = core.take();
+            all.messages.insert(all.messages.end(), effects.messages.begin(),
+                                effects.messages.end());
+            all.diverged = all.diverged || effects.diverged;
+            if (effects.origin) all.origin = effects.origin;
+            core.storage_done(effects.ticket);
+        }
+        return all;
+    }
+    Effects hear(Message m) {
+        m.from = NodeId(2);
+        m.to = NodeId(1);
+        m.term = Term(5);
+        core.step(std::move(m));
+        return settle();
+    }
+
+    Core core;
+};
+
+Message append_after(Position previous, Origin origin, std::vector<Entry> entries = {}) {
+    return {.type = MessageType::kAppend,
+            .index = previous.index,
+            .log_term = previous.term,
+            .entries = std::move(entries),
+            .origin = origin};
+}
+
+TEST(Origin, AFounderThatStartedEmptyDoesNotContinueTheRealLog) {
+    OriginMember founder(1);
+    founder.core.tick();
+    EXPECT_EQ(founder.settle().origin, kOurs);
+    Message append = append_after(founder.core.log().last(), kTheirs);
+    append.has_run = true;
+    const Effects effects = founder.hear(append);
+    EXPECT_TRUE(effects.diverged);
+    EXPECT_TRUE(effects.messages.empty());
+}
+
+TEST(Origin, OnlyALeaderThatHasSeenTheMemberRunMakesItDiscardItsData) {
+    for (const auto type : {MessageType::kPreVote, MessageType::kVote, MessageType::kHeartbeat}) {
+        OriginMember survivor(3, {Index(50), Term(2)}, kOurs);
+        const Effects effects = survivor.hear({.type = type,
+                                               .index = Index(90),
+                                               .log_term = Term(4),
+                                               .has_run = type != MessageType::kHeartbeat,
+                                               .origin = kTheirs});
+        EXPECT_FALSE(effects.diverged);
+        EXPECT_TRUE(effects.messages.empty());
+        EXPECT_EQ(survivor.core.term(), Term(2));
+    }
+}
+
+TEST(Origin, AnUncommittedOriginIsReplacedEvenAtTheSameIndexAndTerm) {
+    OriginMember member(3);
+    const Position first{Index(1), Term(1)};
+    EXPECT_EQ(member.hear(append_after(first, kOurs, {origin_entry(kOurs)})).origin, kOurs);
+    EXPECT_TRUE(member.hear(append_after({Index(2), Term(2)}, kTheirs)).messages.at(0).reject);
+    EXPECT_EQ(member.hear(append_after(first, kTheirs, {origin_entry(kTheirs)})).origin, kTheirs);
+}
+
+TEST(Origin, ALeaderOfAnEarlierReleaseIsFollowed) {
+    const Position base{Index(50), Term(2)};
+    OriginMember member(3, base, kOurs);
+    EXPECT_FALSE(member.hear(append_after(base, Origin())).messages.at(0).reject);
+    EXPECT_EQ(member.core.origin(), kOurs);
+}
+
+TEST(Origin, AnUnknownOriginIsLearnedFromTheLeader) {
+    const Position base{Index(50), Term(2)};
+    OriginMember member(3, base, Origin());
+    EXPECT_EQ(member.hear(append_after(base, kTheirs)).origin, kTheirs);
+}
+
+// Both logs are from an earlier release, so only their terms tell them apart.
+TEST(Origin, ALeaderThatContradictsCommittedEntriesProvesDivergence) {
+    OriginMember member(3);
+    const Position first{Index(1), Term(1)};
+    Message append = append_after(first, kUnnamedOrigin, {{Term(2), Index(2)}});
+    append.commit = Index(2);
+    EXPECT_FALSE(member.hear(append).diverged);
+    append.entries[0].term = Term(3);
+    append.has_run = true;
+    EXPECT_TRUE(member.hear(append).diverged);
+}
+
+}  // namespace
+}  // namespace raft
