@@ -3,60 +3,85 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstdlib>
 
 namespace base {
 namespace {
 
-thread_local ActivityRecord* t_record = nullptr;
-thread_local const char* t_failpoint = nullptr;
+thread_local ActivityRecord t_own_record;
+thread_local ActivityRecord* t_shared_record = nullptr;
+std::atomic<void (*)(ActivityRecord*)> g_describe_account = nullptr;
 
-void set_activity(std::initializer_list<std::string_view> parts) {
-    std::size_t size = 0;
-    for (const auto part : parts)
-        size += part.copy(t_record->bytes + size, sizeof t_record->bytes - size);
-    t_record->size = static_cast<std::uint32_t>(size);
+ActivityRecord& thread_record() {
+    return t_shared_record != nullptr ? *t_shared_record : t_own_record;
 }
 
-void trip_failpoint() {
-    const std::string all = std::string(";") + t_failpoint + ";";
-    const auto has = [&](const char* action) {
-        return all.find(action + t_record->text() + ";") != all.npos;
-    };
-    if (has(";abort:")) std::abort();
-    while (has(";hang:"))
-        ::pause();
+// The volatile accesses keep the compiler from turning it into a loop.
+[[gnu::noinline]] void overflow_stack(const volatile bool* goes_on) {
+    volatile bool next = *goes_on;
+    if (next) overflow_stack(&next);
+    next = false;
 }
 
 }  // namespace
 
-std::string ActivityRecord::text() const {
+std::string_view ActivityRecord::text() const {
     return {bytes, std::min<std::size_t>(size, sizeof bytes)};
 }
 
+void ActivityRecord::assign(std::initializer_list<std::string_view> parts) {
+    std::size_t used = 0;
+    for (const auto part : parts)
+        used += part.copy(bytes + used, sizeof bytes - used);
+    size = static_cast<std::uint32_t>(used);
+}
+
 void record_activity_in(ActivityRecord* record) {
-    t_record = record;
-    t_failpoint = std::getenv("COXSWAIN_FAILPOINT");
+    t_shared_record = record;
+}
+
+void describe_accounts_with(void (*describe)(ActivityRecord*)) {
+    g_describe_account = describe;
+}
+
+ActivityRecord current_activity() {
+    ActivityRecord out = thread_record();
+    if (auto* const describe = g_describe_account.load(); describe != nullptr && out.size == 0)
+        describe(&out);
+    return out;
+}
+
+void check_failpoint() {
+    static const char* const failpoints = std::getenv("COXSWAIN_FAILPOINT");
+    if (failpoints == nullptr) return;
+    const std::string all = std::string(";") + failpoints + ";";
+    const std::string activity(current_activity().text());
+    const auto has = [&](const char* action) {
+        return all.find(action + activity + ";") != all.npos;
+    };
+    if (has(";abort:")) std::abort();
+    const bool overflows = has(";overflow:");
+    overflow_stack(&overflows);
+    while (has(";hang:"))
+        ::pause();
 }
 
 void Activity::begin(std::initializer_list<std::string_view> parts) {
-    if (t_record == nullptr) return;
-    set_activity(parts);
-    if (t_failpoint != nullptr) trip_failpoint();
+    thread_record().assign(parts);
+    check_failpoint();
 }
 
 Activity::~Activity() {
-    if (t_record != nullptr) t_record->size = 0;
+    thread_record().size = 0;
 }
 
-ActivityPause::ActivityPause() {
-    if (t_record == nullptr) return;
-    paused_ = t_record->text();
-    t_record->size = 0;
+ActivityPause::ActivityPause() : paused_(thread_record().text()) {
+    thread_record().size = 0;
 }
 
 ActivityPause::~ActivityPause() {
-    if (t_record != nullptr) set_activity({paused_});
+    thread_record().assign({paused_});
 }
 
 }  // namespace base

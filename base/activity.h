@@ -1,7 +1,6 @@
 #pragma once
-// What a thread is working on, recorded in memory that a supervising process can read after this
-// process has crashed or hung. A thread records nothing, at the cost of one branch, until it calls
-// record_activity_in().
+// What a thread is working on. A crash report names it (base/crash.h), and so does the supervisor
+// of a process that has crashed or hung.
 
 #include <cstdint>
 #include <initializer_list>
@@ -16,14 +15,26 @@ struct ActivityRecord {
     char bytes[508] = {};
 
     // Safe on a record that the crashed writer has corrupted.
-    std::string text() const;
+    std::string_view text() const;
+    // Replaces the text with the concatenated `parts`, as far as they fit.
+    void assign(std::initializer_list<std::string_view> parts);
 };
 
 // Makes the calling thread record into `record`, which outlives the thread's work.
-//
-// For tests, COXSWAIN_FAILPOINT=abort:TEXT or hang:TEXT in the environment makes the thread abort
-// or hang when it begins the activity TEXT; semicolons separate several.
 void record_activity_in(ActivityRecord* record);
+
+// Outside of an Activity, a thread works for its current account (base/account.h), which changes
+// too often to be recorded. `describe` names that account's work when current_activity() needs it.
+// It must neither allocate nor lock, and must leave out credentials. One for the process.
+void describe_accounts_with(void (*describe)(ActivityRecord* out));
+
+// Of the calling thread; empty if it is not known. Async-signal-safe.
+ActivityRecord current_activity();
+
+// For tests: with COXSWAIN_FAILPOINT=ACTION:TEXT in the environment, the thread fails here if its
+// activity is TEXT. The actions are abort, hang and overflow (of the stack). Semicolons separate
+// several. Each Activity begins with this call.
+void check_failpoint();
 
 // Sets the thread's activity to the concatenated `parts` until the scope ends. In a coroutine,
 // other work replaces it at each suspension unless an ActivityPause covers that suspension.

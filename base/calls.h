@@ -5,6 +5,7 @@
 #include <list>
 #include <memory>
 
+#include "base/activity.h"
 #include "base/coro.h"
 
 namespace base {
@@ -22,6 +23,7 @@ class Calls {
             start(UniqueFunction<void(Result<T>)>(
                 [call](Result<T> result) { call->answer(std::move(result)); }));
         };
+        const ActivityPause pause;
         const auto entry = calls_.insert(calls_.end(), call.get());
         auto result = co_await suspend<Result<T>>(std::move(begin));
         calls_.erase(entry);

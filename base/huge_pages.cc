@@ -2,7 +2,6 @@
 
 #include <dlfcn.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -16,6 +15,7 @@
 #include "base/account.h"
 #include "base/file.h"
 #include "base/memory.h"
+#include "base/thread.h"
 
 namespace base {
 namespace {
@@ -41,7 +41,7 @@ void collapse_heap_and_code() {
 [[noreturn]] void collapse_while_busy() {
     constexpr double kBusyCores = 0.1;
     constexpr double kOwnShare = 0.02;
-    pthread_setname_np(pthread_self(), "huge-pages");
+    init_thread("huge-pages");
     std::size_t heap_then = 0;
     for (double before = 0;;) {
         std::this_thread::sleep_for(std::chrono::seconds(1));

@@ -2,6 +2,7 @@
 
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -16,14 +17,10 @@ namespace {
 
 std::atomic<LogLevel> g_level{LogLevel::kInfo};
 std::atomic<LogFormat> g_format{LogFormat::kText};
+std::string_view g_name;
 std::atomic<int> g_writers{0};
 // When the first of the current writers began, or a line was last written.
 std::atomic<std::chrono::steady_clock::time_point> g_progress{};
-
-std::string& log_name() {
-    static auto* name = new std::string;
-    return *name;
-}
 
 spdlog::logger& logger() {
     static spdlog::logger instance = [] {
@@ -68,69 +65,79 @@ std::size_t utf8_length(std::string_view text) {
     return length;
 }
 
+// Large enough that a line needs no allocation.
+using Line = fmt::basic_memory_buffer<char, 8192>;
+
 // `character` is one valid character, or one byte of a malformed one.
-void append_escaped(std::string_view character, LogFormat format, std::string* out) {
+void append_escaped(std::string_view character, LogFormat format, Line* out) {
     const auto last = static_cast<unsigned char>(character.back());
     const bool is_json = format == LogFormat::kJson;
     const bool is_malformed = character.size() == 1 && last >= 0x80;
     const bool is_control =
         character.size() == 1 ? last < 0x20 || last == 0x7F : character[0] == '\xC2' && last < 0xA0;
+    const fmt::appender end(*out);
     if (last == '\n')
-        *out += "\\n";
+        fmt::format_to(end, "\\n");
     else if (is_json && (last == '"' || last == '\\'))
-        out->append("\\").append(character);
+        fmt::format_to(end, "\\{}", character);
     else if (is_json && (is_malformed || is_control))
-        *out += fmt::format("\\u{:04x}", is_malformed ? 0xFFFDU : last);
+        fmt::format_to(end, "\\u{:04x}", is_malformed ? 0xFFFDU : last);
     else if (is_malformed || (is_control && last != '\t'))
-        *out += fmt::format("\\x{:02x}", last);
+        fmt::format_to(end, "\\x{:02x}", last);
     else
-        *out += character;
+        out->append(character);
 }
 
 // One message is one line of bounded length, whatever a client put into it.
-std::string one_line(std::string_view text, LogFormat format) {
+void append_text(std::string_view text, LogFormat format, Line* out) {
     constexpr std::size_t kMaxBytes = 3500;
-    std::string out;
-    while (!text.empty()) {
-        if (out.size() >= kMaxBytes) return fmt::format("{}... ({} more bytes)", out, text.size());
+    for (const std::size_t end = out->size() + kMaxBytes; !text.empty() && out->size() < end;) {
         const std::size_t length = std::max<std::size_t>(1, utf8_length(text));
-        append_escaped(text.substr(0, length), format, &out);
+        append_escaped(text.substr(0, length), format, out);
         text.remove_prefix(length);
     }
-    return out;
+    if (!text.empty()) fmt::format_to(fmt::appender(*out), "... ({} more bytes)", text.size());
 }
 
-std::string json_line(spdlog::level::level_enum level, std::string_view component,
-                      std::string_view message) {
+// All of a JSON line, or what follows the time, the level and the name in a text line.
+void append_message(spdlog::level::level_enum level, std::string_view component,
+                    std::string_view message, Line* out) {
+    const fmt::appender end(*out);
+    if (g_format == LogFormat::kText) {
+        fmt::format_to(end, "{}: ", component);
+        return append_text(message, LogFormat::kText, out);
+    }
     const std::chrono::duration<double, std::milli> now =
         std::chrono::system_clock::now().time_since_epoch();
     const char* const verbosity = level >= spdlog::level::err     ? ""
                                   : level == spdlog::level::debug ? R"(,"v":4)"
                                                                   : R"(,"v":0)";
-    return fmt::format(
-        R"({{"ts":{:.3f},"logger":"{}","msg":"{}"{},"level":"{}","member":"{}"}})", now.count(),
-        one_line(component, LogFormat::kJson), one_line(message, LogFormat::kJson), verbosity,
-        spdlog::level::to_string_view(level), one_line(log_name(), LogFormat::kJson));
+    fmt::format_to(end, R"({{"ts":{:.3f},"logger":")", now.count());
+    append_text(component, LogFormat::kJson, out);
+    fmt::format_to(end, R"(","msg":")");
+    append_text(message, LogFormat::kJson, out);
+    fmt::format_to(end, R"("{},"level":"{}","member":")", verbosity,
+                   spdlog::level::to_string_view(level));
+    append_text(g_name, LogFormat::kJson, out);
+    fmt::format_to(end, R"("}})");
 }
 
 void write_line(spdlog::level::level_enum level, std::string_view component,
                 std::string_view message) {
-    const std::string line =
-        g_format == LogFormat::kJson
-            ? json_line(level, component, message)
-            : fmt::format("{}: {}", component, one_line(message, LogFormat::kText));
+    Line line;
+    append_message(level, component, message, &line);
     if (g_writers == 0) g_progress = std::chrono::steady_clock::now();
     ++g_writers;
-    logger().log(level, "{}", line);
+    logger().log(level, "{}", std::string_view(line.data(), line.size()));
     g_progress = std::chrono::steady_clock::now();
     --g_writers;
 }
 
 void set_pattern() {
-    logger().set_pattern(g_format == LogFormat::kJson
-                             ? "%v"
-                             : fmt::format("%Y-%m-%dT%H:%M:%S.%f %L {}{}%v", log_name(),
-                                           log_name().empty() ? "" : " "));
+    logger().set_pattern(
+        g_format == LogFormat::kJson
+            ? "%v"
+            : fmt::format("%Y-%m-%dT%H:%M:%S.%f %L {}{}%v", g_name, g_name.empty() ? "" : " "));
 }
 
 }  // namespace
@@ -158,7 +165,9 @@ bool parse_log_level(std::string_view text, LogLevel* out) {
 }
 
 void set_log_name(std::string_view name) {
-    log_name() = name;
+    // Never destroyed, because other threads may log during exit.
+    static auto* kept = new std::string;
+    g_name = kept->assign(name);
     set_pattern();
 }
 
@@ -175,6 +184,26 @@ std::chrono::nanoseconds log_stall_time() {
 void log_write(LogLevel level, std::string_view component, fmt::string_view format,
                fmt::format_args args) {
     write_line(to_spdlog(level), component, fmt::vformat(format, args));
+}
+
+void log_in_signal_handler(std::string_view component, std::string_view message) {
+    Line line;
+    if (g_format == LogFormat::kText) {
+        // The local time needs a lock.
+        const auto now = std::chrono::system_clock::now();
+        const auto midnight = std::chrono::floor<std::chrono::days>(now);
+        const std::chrono::year_month_day date(midnight);
+        const std::chrono::hh_mm_ss time(
+            std::chrono::floor<std::chrono::microseconds>(now - midnight));
+        fmt::format_to(fmt::appender(line), "{}-{:02}-{:02}T{:02}:{:02}:{:02}.{:06}Z C {}{}",
+                       static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
+                       static_cast<unsigned>(date.day()), time.hours().count(),
+                       time.minutes().count(), time.seconds().count(), time.subseconds().count(),
+                       g_name, g_name.empty() ? "" : " ");
+    }
+    append_message(spdlog::level::critical, component, message, &line);
+    line.push_back('\n');
+    [[maybe_unused]] const auto written = ::write(STDERR_FILENO, line.data(), line.size());
 }
 
 void check_failed(const char* file, int line, const char* condition, std::string_view message) {

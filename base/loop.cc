@@ -1,6 +1,5 @@
 #include "base/loop.h"
 
-#include <pthread.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -20,10 +19,12 @@
 #include <vector>
 
 #include "base/account.h"
+#include "base/activity.h"
 #include "base/clock.h"
 #include "base/later.h"
 #include "base/load_meter.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "base/virtual_time.h"
 
 namespace base {
@@ -153,10 +154,13 @@ asio::io_context& Loop::context() {
 }
 
 void Loop::start() {
-    CHECK(!impl_->thread.joinable() && !in_virtual_time());
+    CHECK(!impl_->thread.joinable() && impl_->posted.has_value());
     impl_->thread = std::thread([this] {
-        pthread_setname_np(pthread_self(), impl_->name.substr(0, 15).c_str());
-        run();
+        init_thread(impl_->name);
+        running = this;
+        // No exception is caught, so that a crash report shows where it was thrown.
+        impl_->run_in_real_time();
+        running = nullptr;
     });
 }
 
@@ -298,22 +302,28 @@ void Timer::cancel() {
 }
 
 struct WorkerPool::Impl {
-    explicit Impl(unsigned threads) : pool(threads) {}
+    Impl(std::string n, unsigned threads) : name(std::move(n)), pool(threads) {}
+    const std::string name;
     asio::thread_pool pool;
 };
 
 WorkerPool::WorkerPool(const std::string& name, unsigned threads) {
     if (in_virtual_time()) return;
-    impl_ = std::make_unique<Impl>(threads);
+    impl_ = std::make_unique<Impl>(name, threads);
     for (unsigned i = 0; i < threads; ++i)
-        submit([name] { pthread_setname_np(pthread_self(), name.substr(0, 15).c_str()); });
+        submit([] {});  // names the thread
 }
 WorkerPool::~WorkerPool() {
     if (impl_) impl_->pool.join();
 }
 void WorkerPool::submit(UniqueFunction<void()> work) {
     if (!impl_) return VirtualTime::current()->loop().post(std::move(work));
-    asio::post(impl_->pool, std::move(work));
+    asio::post(impl_->pool, [impl = impl_.get(), run = std::move(work),
+                             submitter = std::string(current_activity().text())]() mutable {
+        init_thread(impl->name);
+        const Activity activity(submitter);
+        run();
+    });
 }
 
 }  // namespace base

@@ -13,7 +13,7 @@ sources = files(
   'coxswain/envtest_programs.cc', 'coxswain/host_role.cc', 'coxswain/role_listener.cc',
   'coxswain/simulate_command.cc', 'coxswain/store_role.cc')
 coxswain_exe = executable('coxswain', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  install: true, link_with: [flags_lib, describe_lib],
+  install: true, link_with: [flags_lib, describe_lib, crash_lib],
   # Aligned, so that the code can be in huge pages (base/huge_pages.h).
   link_args: '-Wl,-z,max-page-size=0x200000',
   dependencies: [dep_jemalloc, dep_cli, lifecycle_dep, kv_server_dep, kv_host_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])

@@ -82,7 +82,7 @@ struct RoleSupervisor::Impl {
         }
         std::string failure = hung ? fmt::format("hung for {} s and was killed", hang_timeout / 1s)
                                    : *s->process->poll();
-        if (const std::string activity = s->channel->activity().text(); !activity.empty())
+        if (const auto activity = s->channel->activity().text(); !activity.empty())
             failure += fmt::format(" during \"{}\"", activity);
         if (s->role.name == std::string_view(kSchedulerRole.name)) base::metrics().set_appendix("");
         s->process.reset();

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/thread.h"
 #include "kvstore/mvcc/catalogue.h"
 #include "kvstore/mvcc/system_env.h"
 
@@ -153,6 +154,7 @@ void TablesEnv::Schedule(void (*function)(void*), void* argument) {
 }
 
 void TablesEnv::run(void* env) {
+    base::init_thread("");
     static_cast<TablesEnv*>(env)->run_or_hold();
 }
 

@@ -12,6 +12,7 @@
 #include <fstream>
 
 #include "base/abandon.h"
+#include "base/crash.h"
 #include "base/huge_pages.h"
 #include "base/log.h"
 #include "hosts/lifecycle/role_supervisor.h"
@@ -268,6 +269,7 @@ int main(int argc, char** argv) {
     // Few arenas: memory that one loop frees is there for the others, and an idle member stays
     // small.
     mallopt(M_ARENA_MAX, 2);
+    base::install_crash_handler(argv[0]);
     if (tools::is_envtest_program(argv[0])) return tools::run_envtest_program(argc, argv);
     const std::string_view first = argc > 1 ? argv[1] : "";
     if (first == "--version") return fmt::print("{}\n", kVersion), 0;
