@@ -245,7 +245,8 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
     base::Task<api::ObjectPtr> review(const api::ResourceInfo* r,
                                       std::shared_ptr<api::Message> object) {
         Authenticate authenticate = [this](std::string token, std::vector<std::string> audiences) {
-            return server_.authenticate_token(std::move(token), std::move(audiences));
+            return server_.authenticate_token(std::move(token), std::move(audiences),
+                                              Waiter::of_user(user_.name, {}));
         };
         return answer_review(server_.authorizer(), std::move(authenticate), r, user_,
                              std::move(object));

@@ -31,14 +31,19 @@ class Mailbox {
     struct Content {
         Events events;
         std::optional<base::Status> end;  // behind them
+        std::size_t bytes = 0;
+
+        bool is_full() const { return events.size() >= kEventsAhead || bytes >= kBytesAhead; }
     };
 
     bool is_full() {
         const std::lock_guard lock(mutex_);
-        return content_.events.size() >= kEventsAhead;
+        return content_.is_full();
     }
-    void put(api::WatchEvent event) {
+    void put(const WatchItem& item, const Filter& filter) {
+        api::WatchEvent event = to_event(item, filter);
         std::unique_lock lock(mutex_);
+        if (item.object) content_.bytes += item.object->size();
         content_.events.push_back(std::move(event));
         wake(std::move(lock));
     }
@@ -50,7 +55,8 @@ class Mailbox {
     }
     Content take() {
         std::unique_lock lock(mutex_);
-        Content out{std::exchange(content_.events, {}), content_.end};
+        Content out{std::exchange(content_.events, {}), content_.end,
+                    std::exchange(content_.bytes, 0)};
         wake(std::move(lock));
         return out;
     }
@@ -58,8 +64,8 @@ class Mailbox {
     base::Awaitable<int> wait_while(bool full) {
         return base::suspend<int>([this, full](base::UniqueFunction<void(int)> resolve) {
             const std::lock_guard lock(mutex_);
-            const std::size_t size = content_.events.size();
-            if (content_.end || (full ? size < kEventsAhead : size > 0)) return resolve(0);
+            if (content_.end || !(full ? content_.is_full() : content_.events.empty()))
+                return resolve(0);
             waiting_ = std::move(resolve);
         });
     }
@@ -81,14 +87,14 @@ base::Awaitable<void> fill(std::shared_ptr<Mailbox> box, std::shared_ptr<CacheWa
                            Filter filter) {
     watch->offer_to([box, filter](const WatchItem& item) {
         if (box->is_full()) return false;
-        box->put(to_event(item, filter));
+        box->put(item, filter);
         return true;
     });
     for (;;) {
         const auto item = co_await watch->next();
         if (!item) break;
         if (box->is_full()) co_await box->wait_while(true);
-        box->put(to_event(*item, filter));
+        box->put(*item, filter);
     }
     box->close(watch->ended());
 }

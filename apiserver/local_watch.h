@@ -11,6 +11,7 @@ namespace apiserver {
 // Events that are brought to a reader before it asks for them, so that it need not wake the API
 // loop for each. Further ones wait in the CacheWatch, which cuts off who is too slow.
 inline constexpr std::size_t kEventsAhead = 256;
+inline constexpr std::size_t kBytesAhead = 4 << 20;  // of their objects, as stored
 
 // The object without the fields that `filter` removes, which are usually not even decoded. `filter`
 // may be null.

@@ -20,6 +20,7 @@
 #include "apiserver/operations/reviews.h"
 #include "apiserver/operations/watch.h"
 #include "apiserver/proxy/api_services.h"
+#include "base/activity.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/virtual_time.h"
@@ -334,12 +335,14 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
     // Who asks for errors in protobuf gets them so, even if nothing else is acceptable.
     if (auto accepted = negotiate(context->exchange->header("accept")))
         context->accepted = std::move(*accepted);
+    const bool was_ready = caches_.ready();
     // A health check must not wait.
-    if (caches_.ready() && caches_.lags() && !is_health_check(context->info))
-        co_await caches_.catch_up();
+    if (was_ready && caches_.lags() && !is_health_check(context->info))
+        CO_TRY_VOID(co_await caches_.catch_up());
     const base::Status has_deadline = context->ticket->set_deadline();
     CO_TRY_VOID(co_await identify(context));
     CO_TRY_VOID(has_deadline);
+    base::check_failpoint();
     // It costs less than a rejection, and must not wait behind a flood of other probes.
     if (!is_balancer_check(context->info)) {
         const api::ResourceInfo* const resource = resource_named(context->info);
@@ -347,13 +350,16 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
         CO_TRY_VOID(co_await context->ticket->admit(std::move(qualified)));
     }
     if (HeartbeatBatcher::is_heartbeat(context->info)) co_await heartbeats_.wait_for_group();
-    // What a load balancer asks must be answered before there are any roles.
+    // The load balancer's check needs no permission, and no check does while there are no roles.
     const std::string& path = context->info.path;
-    if (is_health_check(context->info) || path == "/version" || path == "/version/") {
+    const bool is_probe =
+        is_health_check(context->info) || path == "/version" || path == "/version/";
+    if (is_balancer_check(context->info) ||
+        (is_probe && !(caches_.ready() && all_bootstrapped()))) {
         const bool served = co_await serve_health(*this, context);
         if (served) co_return base::Status();
     }
-    if (!caches_.ready()) CO_TRY_VOID(co_await wait_for_caches());
+    if (!is_probe && !(was_ready && caches_.ready())) CO_TRY_VOID(co_await wait_for_caches());
     {
         const AccessRequest request = access_request(context->info);
         auto decision = authorizer().decide(context->user, request);
@@ -396,7 +402,7 @@ base::Task<void> ApiServer::wait_for_caches() {
     if (auto loaded = co_await caches_.wait_for(1, base::Millis(10'000)); !loaded)
         co_return api::service_unavailable(
             "the API server is not ready: its caches have not been loaded from the datastore");
-    co_return base::Status();
+    co_return co_await caches_.catch_up();
 }
 
 const api::ResourceInfo* ApiServer::resource_named(const RequestInfo& info) {

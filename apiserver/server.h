@@ -19,6 +19,7 @@
 #include "apiserver/auth/options.h"
 #include "apiserver/auth/service_account_tokens.h"
 #include "apiserver/auth/user.h"
+#include "apiserver/auth/waiter.h"
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/custom/definitions.h"
 #include "apiserver/discovery/documents.h"
@@ -34,6 +35,8 @@
 #include "apiserver/registry/master_endpoints.h"
 #include "apiserver/registry/registry.h"
 #include "base/coro.h"
+#include "base/fair_limit.h"
+#include "base/lru_cache.h"
 #include "client/client.h"
 #include "kvstore/client.h"
 #include "net/server.h"
@@ -109,7 +112,7 @@ class ApiServer {
     WatchSet& watches() { return watches_; }
     SharedPieces& shared_pieces() { return shared_pieces_; }
     flow::FlowControl& flow() { return *flow_; }
-    // ServiceUnavailable if they are not loaded within ten seconds.
+    // Returns once they are loaded and have caught up. ServiceUnavailable after ten seconds.
     base::Task<void> wait_for_caches();
     // Those of this process that serve connections: the workers, or else the sequencer.
     std::vector<ApiServer*> serving_loops();
@@ -129,7 +132,7 @@ class ApiServer {
     // Who a bearer token belongs to, and for which of `audiences` it is; none: those of this API.
     // Unauthenticated when nobody.
     base::Task<Authenticated> authenticate_token(std::string token,
-                                                 std::vector<std::string> audiences);
+                                                 std::vector<std::string> audiences, Waiter waiter);
 
     // For health checks: name → what is wrong ("" nothing).
     using HealthCheck = std::pair<std::string, std::function<std::string()>>;
@@ -157,11 +160,13 @@ class ApiServer {
     base::Task<User> authenticate(std::shared_ptr<net::Exchange> exchange, std::string_view path);
     // A static, bootstrap or service account token.
     base::Task<Authenticated> authenticate_own_token(std::string token,
-                                                     std::vector<std::string> audiences);
+                                                     std::vector<std::string> audiences,
+                                                     Waiter waiter);
     base::Task<Authenticated> authenticate_service_account(std::string token,
-                                                           std::vector<std::string> audiences);
+                                                           std::vector<std::string> audiences,
+                                                           Waiter waiter);
     // Waits until the caches are fresh. Anybody can cause this, so only some may wait at a time.
-    base::Task<void> refresh_for_unknown_token();
+    base::Task<void> refresh_for_unknown_token(Waiter waiter);
     void note_legacy_token(const api::TokenClaims& claims);
     base::Task<void> serve_other(std::shared_ptr<RequestContext> context);
     base::Awaitable<void> bootstrap();
@@ -185,16 +190,15 @@ class ApiServer {
     std::atomic<bool> bootstrapped_ = false;
     Authenticator authenticator_;
     ServiceAccountTokens tokens_;
-    // Secrets whose tokens were used today, and labelled so.
-    std::set<std::string> noted_;
-    std::string noted_day_;
-    int unknown_tokens_ = 0;  // that wait for the caches
+    // The Secrets that have been labeled as used, by day and key.
+    base::LruCache<bool> noted_{1 << 20};
+    base::FairLimit unknown_tokens_{kWaitingBytes};  // requests that wait for the caches
     CacheSet caches_;
     std::unique_ptr<flow::FlowControl> flow_;
     Registry registry_;
     std::unique_ptr<ExternalTokens> external_tokens_;
     std::unique_ptr<ReloadedFile> authorization_file_;
-    std::map<std::string, int> impersonating_;  // by user: requests that wait for a webhook
+    base::FairLimit impersonating_{kWaitingBytes};  // requests that wait for a webhook
     std::unique_ptr<MasterEndpoints> endpoints_;
     Definitions definitions_;
     Documents documents_;

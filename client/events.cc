@@ -11,6 +11,19 @@
 #include "client/batch.h"
 
 namespace api {
+namespace {
+
+// A message may quote any part of an object.
+constexpr std::size_t kMaxMessageBytes = 4 << 10;
+
+std::string cut_message(const std::string& message) {
+    std::size_t end = kMaxMessageBytes;
+    while (end > 0 && (message[end] & 0xC0) == 0x80)  // within a UTF-8 character
+        --end;
+    return message.substr(0, end) + "...";
+}
+
+}  // namespace
 
 EventRecorder::EventRecorder(base::Loop& loop, std::shared_ptr<Client> client,
                              EventRecorderOptions options)
@@ -44,8 +57,12 @@ bool EventRecorder::admits(const std::string& uid) {
     constexpr double kBurst = 25;
     constexpr std::chrono::duration<double> kRefill{300};
     const auto now = base::steady_now();
-    if (budgets_.size() > options_.max_remembered) budgets_.clear();
-    Budget& budget = budgets_.try_emplace(uid, Budget{kBurst, now}).first->second;
+    Budget* const known = budgets_.find(uid);
+    if (known == nullptr) {
+        budgets_.put(uid, {kBurst - 1, now}, 0);
+        return true;
+    }
+    Budget& budget = *known;
     budget.left = std::min(kBurst, budget.left + (now - budget.at) / kRefill);
     budget.at = now;
     if (budget.left < 1) return false;
@@ -56,16 +73,15 @@ bool EventRecorder::admits(const std::string& uid) {
 bool EventRecorder::combines(const std::string& subject, const std::string& message) {
     constexpr std::size_t kMaxDifferent = 9;
     constexpr std::chrono::minutes kForgetAfter{10};
-    const auto now = base::steady_now();
-    if (similar_.size() > options_.max_remembered) similar_.clear();
-    Similar& similar = similar_[subject];
-    auto& hashes = similar.message_hashes;
-    if (now - std::exchange(similar.at, now) > kForgetAfter) hashes.clear();
+    std::vector<std::size_t> hashes;
+    if (auto* known = similar_.find(subject)) hashes = std::move(*known);
     const std::size_t hash = std::hash<std::string>()(message);
     if (std::ranges::find(hashes, hash) == hashes.end()) hashes.push_back(hash);
-    if (hashes.size() <= kMaxDifferent) return false;
-    hashes.erase(hashes.begin());
-    return true;
+    const bool is_combined = hashes.size() > kMaxDifferent;
+    if (is_combined) hashes.erase(hashes.begin());
+    const std::size_t bytes = hashes.capacity() * sizeof hash;
+    similar_.put(subject, std::move(hashes), bytes, kForgetAfter);
+    return is_combined;
 }
 
 void EventRecorder::record(const Message& about, const ResourceInfo* resource,
@@ -76,6 +92,7 @@ void EventRecorder::record(const Message& about, const ResourceInfo* resource,
         ++dropped_;
         return;
     }
+    if (message.size() > kMaxMessageBytes) message = cut_message(message);
     const auto& info = resource != nullptr ? *resource : resource_of(about.GetDescriptor());
     const auto now = wall_now();
     std::string key = fmt::format("{}\n{}\n{}\n{}\n{}", m.uid(), info.kind, m.name(), type, reason);
@@ -144,12 +161,11 @@ base::Awaitable<void> EventRecorder::run() {
 }
 
 base::Task<void> EventRecorder::write(std::string key, std::shared_ptr<core::Event> event) {
-    const auto known = remembered_.find(key);
-    if (known != remembered_.end()) {
+    if (const Remembered* known = remembered_.find(key)) {
         auto next = copy(*event);
-        next->mutable_metadata()->set_name(known->second.name);
-        next->mutable_firsttimestamp()->set_seconds(known->second.first_seconds);
-        next->set_count(known->second.count + event->count());
+        next->mutable_metadata()->set_name(known->name);
+        next->mutable_firsttimestamp()->set_seconds(known->first_seconds);
+        next->set_count(known->count + event->count());
         auto counted = co_await client_->update<core::Event>(std::move(next));
         if (counted) {
             remember(key, **counted);
@@ -164,16 +180,8 @@ base::Task<void> EventRecorder::write(std::string key, std::shared_ptr<core::Eve
 }
 
 void EventRecorder::remember(const std::string& key, const core::Event& event) {
-    auto [it, fresh] = remembered_.try_emplace(key);
-    if (!fresh) by_use_.erase(it->second.used);
-    it->second.name = event.metadata().name();
-    it->second.first_seconds = event.firsttimestamp().seconds();
-    it->second.count = event.count();
-    it->second.used = by_use_.insert(by_use_.end(), &it->first);
-    if (remembered_.size() > options_.max_remembered) {
-        remembered_.erase(remembered_.find(*by_use_.front()));
-        by_use_.pop_front();
-    }
+    const std::string& name = event.metadata().name();
+    remembered_.put(key, {name, event.firsttimestamp().seconds(), event.count()}, name.size());
 }
 
 }  // namespace api

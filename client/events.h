@@ -5,7 +5,6 @@
 // tell: 25, then one in five minutes (as upstream's recorders). Used on its loop.
 
 #include <deque>
-#include <list>
 #include <map>
 #include <memory>
 #include <string>
@@ -13,6 +12,7 @@
 #include <vector>
 
 #include "api/proto/core_v1_event.pb.h"
+#include "base/lru_cache.h"
 #include "client/client.h"
 
 namespace api {
@@ -21,8 +21,6 @@ struct EventRecorderOptions {
     std::string component;  // "replicaset-controller"
     std::string host;
     std::size_t max_queue = 1000;
-    // Distinct events that are remembered so that their repeats can be counted.
-    std::size_t max_remembered = 4096;
     // As client-go's core/v1 recorder: from the tenth different message with one object and reason
     // on, all share one Event, until there has been none for ten minutes.
     bool combine_similar = false;
@@ -37,7 +35,7 @@ class EventRecorder {
     // Writes no more; what waits is dropped.
     base::Awaitable<void> stop();
 
-    // `resource`: the object's; of a custom one it must be said.
+    // `resource`: the object's; of a custom one it must be said. `message` is cut at 4 KiB.
     void normal(const Message& about, std::string_view reason, std::string message,
                 const ResourceInfo* resource = nullptr);
     void warning(const Message& about, std::string_view reason, std::string message,
@@ -45,11 +43,12 @@ class EventRecorder {
     std::size_t dropped() const { return dropped_; }
 
   private:
+    static constexpr std::size_t kCacheBytes = 2 << 20;
+
     struct Remembered {
         std::string name;
         std::int64_t first_seconds = 0;
         std::int32_t count = 0;
-        std::list<const std::string*>::iterator used;
     };
     void record(const Message& about, const ResourceInfo* resource, std::string_view type,
                 std::string_view reason, std::string message);
@@ -69,18 +68,14 @@ class EventRecorder {
     using Waiting = std::map<std::string, std::shared_ptr<core::Event>>;
     Waiting waiting_;
     std::deque<Waiting::iterator> queue_;  // all of waiting_, the oldest first
-    struct Similar {
-        std::vector<std::size_t> message_hashes;  // the oldest first
-        base::SteadyTime at{};
-    };
-    std::map<std::string, Similar> similar_;  // by subject
-    std::map<std::string, Remembered> remembered_;
-    std::list<const std::string*> by_use_;  // keys of remembered_, the least recently used first
+    // By subject: the hashes of its recent messages, the oldest first.
+    base::LruCache<std::vector<std::size_t>> similar_{kCacheBytes};
+    base::LruCache<Remembered> remembered_{kCacheBytes};  // so that repeats can be counted
     struct Budget {
         double left = 0;
         base::SteadyTime at{};
     };
-    std::map<std::string, Budget> budgets_;  // by uid
+    base::LruCache<Budget> budgets_{kCacheBytes};  // by uid
     base::UniqueFunction<void(bool)> waiter_;
     bool stopped_ = false;
     std::size_t dropped_ = 0;

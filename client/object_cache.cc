@@ -4,6 +4,17 @@
 #include "client/field_filter.h"
 
 namespace api {
+namespace {
+
+std::uint32_t decoded_size(const Message& object) {
+    // SpaceUsedLong() is several times slower. An arena holds all but the contents of strings.
+    const auto* const arena = object.GetArena();
+    return static_cast<std::uint32_t>(arena != nullptr
+                                          ? arena->SpaceAllocated() + object.ByteSizeLong()
+                                          : object.SpaceUsedLong());
+}
+
+}  // namespace
 
 ObjectPtr ObjectCache::put(std::string key, ObjectPtr object) {
     if (prototype_ == nullptr) prototype_.reset(object->New());
@@ -14,6 +25,7 @@ ObjectPtr ObjectCache::put(std::string key, ObjectPtr object) {
     entry.epoch = epoch_;
     entry.object = std::move(object);
     entry.packed.reset();
+    unlink(&entry);
     for (auto& [name, one] : indexes_)
         reindex(&one, &entry, before.get(), entry.object.get());
     use(&entry);
@@ -27,7 +39,7 @@ ObjectPtr ObjectCache::erase(std::string_view key) {
     ObjectPtr before = peek(entry);
     for (auto& [name, one] : indexes_)
         reindex(&one, &entry, before.get(), nullptr);
-    if (entry.is_linked()) decoded_.erase(decoded_.iterator_to(entry));
+    unlink(&entry);
     entries_.erase(it);
     return before;
 }
@@ -74,10 +86,20 @@ ObjectPtr ObjectCache::use(Entry* entry) const {
     if (max_decoded_ == 0) return entry->object;
     entry->object = peek(*entry);
     entry->used = true;
-    if (entry->is_linked()) decoded_.erase(decoded_.iterator_to(*entry));
+    if (!entry->is_linked()) entry->decoded_bytes = decoded_size(*entry->object);
+    unlink(entry);
     decoded_.push_back(*entry);
-    if (decoded_.size() > max_decoded_) pack_oldest();
-    return entry->object;
+    decoded_bytes_ += entry->decoded_bytes;
+    ObjectPtr out = entry->object;
+    while (decoded_.size() > max_decoded_ || decoded_bytes_ > kMaxDecodedBytes)
+        pack_oldest();
+    return out;
+}
+
+void ObjectCache::unlink(Entry* entry) const {
+    if (!entry->is_linked()) return;
+    decoded_.erase(decoded_.iterator_to(*entry));
+    decoded_bytes_ -= entry->decoded_bytes;
 }
 
 void ObjectCache::pack_oldest() const {
@@ -86,7 +108,7 @@ void ObjectCache::pack_oldest() const {
         entry.packed = packer_.pack(entry.object->GetDescriptor()->name(),
                                     entry.object->SerializePartialAsString());
     entry.object.reset();
-    decoded_.pop_front();
+    unlink(&entry);
 }
 
 void ObjectCache::pack_idle() {

@@ -26,7 +26,9 @@ class ObjectCache {
     using IndexFunction = std::function<std::vector<std::string>(const Message&)>;
     using Visitor = std::function<void(const ObjectPtr&)>;
 
-    // `max_decoded` 0: nothing is ever serialized.
+    static constexpr std::size_t kMaxDecodedBytes = 64 << 20;
+
+    // `max_decoded` 0: nothing is ever serialized. Otherwise kMaxDecodedBytes applies too.
     explicit ObjectCache(std::size_t max_decoded) : max_decoded_(max_decoded) {}
 
     // Returns the object that was under `key`, or null.
@@ -64,6 +66,7 @@ class ObjectCache {
         std::string_view key;
         ObjectPtr object;
         std::optional<PackedBytes> packed;
+        std::uint32_t decoded_bytes = 0;  // while it is in decoded_
         std::uint32_t epoch = 0;
         bool used = false;
     };
@@ -78,6 +81,7 @@ class ObjectCache {
 
     ObjectPtr peek(const Entry& entry) const;
     ObjectPtr use(Entry* entry) const;
+    void unlink(Entry* entry) const;
     void pack_oldest() const;
     const Index& index(std::string_view name) const;
     const Bucket& bucket(std::string_view name, const std::string& value) const;
@@ -88,6 +92,7 @@ class ObjectCache {
     mutable Packer packer_;
     mutable std::map<std::string, Entry, std::less<>> entries_;
     mutable boost::intrusive::list<Entry> decoded_;  // the least recently used first
+    mutable std::size_t decoded_bytes_ = 0;
     std::map<std::string, Index, std::less<>> indexes_;
     std::uint32_t epoch_ = 0;
 };

@@ -16,7 +16,15 @@ namespace pb = etcdserverpb;
 namespace {
 
 // Events that a watcher may hold, on its way or waiting, before the store stops giving it more.
-constexpr std::int64_t kMaxQueuedEvents = 8192;
+constexpr std::int64_t kMaxQueuedBytes = 32 << 20;
+
+std::int64_t queued_bytes(const WatchUpdate& update) {
+    constexpr std::int64_t kEventBytes = 512;
+    std::int64_t out = 0;
+    for (const auto& event : update.events)
+        out += kEventBytes + std::ssize(event->record);
+    return out;
+}
 
 // One watch: a sink on the store's loop, a queue on the client's.
 class LocalWatcher final : public Watcher, public std::enable_shared_from_this<LocalWatcher> {
@@ -29,13 +37,13 @@ class LocalWatcher final : public Watcher, public std::enable_shared_from_this<L
       public:
         explicit Sink(const std::shared_ptr<LocalWatcher>& owner)
             : owner_(owner), home_(owner->home_), queued_(owner->queued_) {}
-        bool ready() const override { return *queued_ < kMaxQueuedEvents; }
+        bool ready() const override { return *queued_ < kMaxQueuedBytes; }
         void deliver(std::int64_t, const WatchBatchPtr& batch) override {
             WatchUpdate update;
             update.revision = batch->revision;
             for (const auto& entry : batch->events)
                 update.events.push_back(entry.event);
-            *queued_ += static_cast<std::int64_t>(update.events.size());
+            *queued_ += queued_bytes(update);
             send(std::move(update));
         }
         void compacted(std::int64_t, std::int64_t at) override {
@@ -79,10 +87,10 @@ class LocalWatcher final : public Watcher, public std::enable_shared_from_this<L
         if (queue_.empty()) co_return base::cancelled("the watch was cancelled");
         WatchUpdate update = std::move(queue_.front());
         queue_.pop_front();
-        const auto n = static_cast<std::int64_t>(update.events.size());
+        const auto n = queued_bytes(update);
         const auto before = queued_->fetch_sub(n);
         // It was over the limit and is below half of it now: the store may go on.
-        if (before >= kMaxQueuedEvents / 2 && before - n < kMaxQueuedEvents / 2)
+        if (before >= kMaxQueuedBytes / 2 && before - n < kMaxQueuedBytes / 2)
             store_.post([&node = node_] { node.pump(); });
         if (update.compacted) co_return errors::compacted();
         co_return update;

@@ -61,6 +61,7 @@ struct PeerIdentity {
     bool verified = false;                   // its chain leads to our client CA
     std::int64_t not_after = 0;              // when it expires, as Unix time in seconds
     bool is_front_proxy = false;             // its chain leads to ServerTls::front_proxy_ca
+    std::vector<std::string> uids;           // subject attribute 1.3.6.1.4.1.57683.2
 };
 
 // "a=b&c=%20d" → {{"a","b"},{"c"," d"}}, in order; '+' is a space. A bad escape stays as it is.

@@ -12,9 +12,9 @@
 namespace net {
 namespace {
 
-std::vector<std::string> name_entries(X509_NAME* name, int nid) {
+std::vector<std::string> name_entries(X509_NAME* name, const ASN1_OBJECT* type) {
     std::vector<std::string> out;
-    for (int at = -1; (at = X509_NAME_get_index_by_NID(name, nid, at)) >= 0;) {
+    for (int at = -1; (at = X509_NAME_get_index_by_OBJ(name, type, at)) >= 0;) {
         unsigned char* text = nullptr;
         const int n =
             ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)));
@@ -52,9 +52,11 @@ base::Error tls_error(std::string_view what) {
 PeerIdentity identity_of(X509* certificate) {
     PeerIdentity id;
     X509_NAME* subject = X509_get_subject_name(certificate);
-    auto names = name_entries(subject, NID_commonName);
+    auto names = name_entries(subject, OBJ_nid2obj(NID_commonName));
     if (!names.empty()) id.common_name = std::move(names.back());
-    id.organizations = name_entries(subject, NID_organizationName);
+    id.organizations = name_entries(subject, OBJ_nid2obj(NID_organizationName));
+    static const ASN1_OBJECT* const kubernetes_uid = OBJ_txt2obj("1.3.6.1.4.1.57683.2", 1);
+    id.uids = name_entries(subject, kubernetes_uid);
     std::unique_ptr<GENERAL_NAMES, Free<GENERAL_NAMES_free>> alternatives(
         static_cast<GENERAL_NAMES*>(
             X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));

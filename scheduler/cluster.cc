@@ -10,10 +10,6 @@
 namespace scheduler {
 namespace {
 
-// Labels that somebody asked for and nobody will again are forgotten with all others.
-constexpr std::size_t kMostLabels = 256;
-constexpr std::size_t kMaxMemos = 256;
-
 std::string zone_of(const NodeInfo& node) {
     std::string out;
     for (const auto& [name, old_name] :
@@ -262,9 +258,7 @@ const api::Labels& Cluster::namespace_labels(const std::string& name) const {
 }
 
 std::shared_ptr<const Domains> Cluster::domains(const std::string& label) const {
-    if (domains_.size() > kMostLabels) domains_.clear();
-    auto& out = domains_[label];
-    if (out != nullptr) return out;
+    if (const auto* known = domains_.find(label)) return *known;
     auto made = std::make_shared<Domains>();
     made->of.assign(by_slot_.size(), -1);
     std::unordered_map<std::string_view, int> values;
@@ -278,7 +272,8 @@ std::shared_ptr<const Domains> Cluster::domains(const std::string& label) const 
             values.emplace(it->second, static_cast<int>(values.size())).first->second;
     }
     made->count = values.size();
-    return out = made;
+    domains_.put(label, made, sizeof(Domains) + made->of.size() * sizeof(int));
+    return made;
 }
 
 std::shared_ptr<const CountBySlot> Cluster::count(const PodQuery& query) const {
@@ -286,9 +281,9 @@ std::shared_ptr<const CountBySlot> Cluster::count(const PodQuery& query) const {
 }
 
 std::shared_ptr<NodeMemo> Cluster::memo(const std::string& id) const {
-    if (memos_.size() > kMaxMemos) memos_.clear();
-    auto& out = memos_[id];
-    if (out == nullptr) out = std::make_shared<NodeMemo>();
+    if (const auto* known = memos_.find(id)) return *known;
+    auto out = std::make_shared<NodeMemo>();
+    memos_.put(id, out, sizeof(NodeMemo) + by_slot_.size() * sizeof(std::int64_t));
     return out;
 }
 

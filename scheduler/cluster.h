@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/lru_cache.h"
 #include "scheduler/devices/inventory.h"
 #include "scheduler/images.h"
 #include "scheduler/node_info.h"
@@ -132,8 +133,8 @@ class Cluster {
     PodTerms terms_;
     ImageIndex images_;
     mutable Nodes in_order_;  // empty: to be made
-    mutable std::map<std::string, std::shared_ptr<const Domains>> domains_;
-    mutable std::map<std::string, std::shared_ptr<NodeMemo>> memos_;
+    mutable base::LruCache<std::shared_ptr<const Domains>> domains_{8 << 20};
+    mutable base::LruCache<std::shared_ptr<NodeMemo>> memos_{16 << 20};
     mutable PodCounts counts_;
 };
 

@@ -7,8 +7,16 @@
 namespace scheduler {
 namespace {
 
-// Each costs a match for every pod of its namespace that comes or goes.
-constexpr std::size_t kMostAnswers = 256;
+constexpr std::size_t kMaxAnswerBytes = 16 << 20;
+
+std::size_t answer_bytes(const PodQuery& query) {
+    // The counts of a large cluster. This also allows only 256 answers, each of which costs a match
+    // for every pod of its namespace that comes or goes.
+    constexpr std::size_t kCountBytes = 64 << 10;
+    // The ID spells out the selectors, which are larger when parsed.
+    constexpr std::size_t kBytesPerIdByte = 16;
+    return kCountBytes + kBytesPerIdByte * query.id.size();
+}
 
 void change_count(SparseCounts* counts, std::size_t slot, int sign) {
     const auto it = counts->try_emplace(static_cast<std::uint32_t>(slot), 0).first;
@@ -69,26 +77,27 @@ void PodCounts::forget_oldest() {
                 from = all;
                 oldest = it;
             }
+    bytes_ -= answer_bytes(oldest->second.query);
     from->second.erase(oldest);
     if (from->second.empty()) by_namespace_.erase(from);
-    --size_;
 }
 
 void PodCounts::clear() {
     by_namespace_.clear();
-    size_ = 0;
+    bytes_ = 0;
 }
 
 std::shared_ptr<const CountBySlot> PodCounts::of(const PodQuery& query) {
     Answer& answer = by_namespace_[query.namespace_name][query.id];
     answer.asked = ++asked_;
-    const bool is_new = answer.counts == nullptr;
-    if (is_new) {
+    if (answer.counts == nullptr) {
+        bytes_ += answer_bytes(query);
         answer.query = query;
         answer.counts = std::make_shared<CountBySlot>(count(query));
     }
     const auto out = answer.counts;
-    if (is_new && ++size_ > kMostAnswers) forget_oldest();
+    while (bytes_ > kMaxAnswerBytes)
+        forget_oldest();
     return out;
 }
 

@@ -60,7 +60,7 @@ class PodCounts {
 
     std::unordered_map<std::string, ByShape> pods_;  // by namespace; no entry is empty
     std::map<std::string, Answers> by_namespace_;
-    std::size_t size_ = 0;
+    std::size_t bytes_ = 0;  // of the answers
     std::uint64_t asked_ = 0;
 };
 

@@ -25,8 +25,11 @@ std::string event_limit_key(const std::string& type, const Admitting& write) {
 
 EventRateLimiter::EventRateLimiter(const files::EventRateLimitConfiguration& config) {
     constexpr int kDefaultCacheSize = 4096;
+    constexpr std::size_t kDigestBytes = 32;
     for (const auto& limit : config.limits())
-        limits_.emplace_back(limit, limit.cachesize() > 0 ? limit.cachesize() : kDefaultCacheSize);
+        limits_.emplace_back(limit,
+                             (limit.cachesize() > 0 ? limit.cachesize() : kDefaultCacheSize) *
+                                 base::LruCache<TokenBucket>::entry_bytes(kDigestBytes));
 }
 
 base::Status EventRateLimiter::admit(const Admitting& write) {
@@ -35,11 +38,9 @@ base::Status EventRateLimiter::admit(const Admitting& write) {
         const std::string key = event_limit_key(limit.type(), write);
         const std::string digest = base::sha256(key);  // the client chooses the key's length
         const std::lock_guard lock(mutex_);
-        TokenBucket* bucket = buckets.find(digest);
-        if (bucket == nullptr)
-            bucket =
-                buckets.put(digest, TokenBucket(limit.qps(), limit.burst()), std::chrono::years(1));
-        if (!bucket->take(base::steady_now()))
+        if (buckets.find(digest) == nullptr)
+            buckets.put(digest, TokenBucket(limit.qps(), limit.burst()), 0);
+        if (!buckets.find(digest)->take(base::steady_now()))
             out = api::too_many_requests(
                 fmt::format("Too many requests: limit reached on type {} for key {}", limit.type(),
                             key),

@@ -6,8 +6,8 @@
 #include <mutex>
 
 #include "apiserver/config/files.pb.h"
-#include "apiserver/external/lru_cache.h"
 #include "apiserver/external/token_bucket.h"
+#include "base/lru_cache.h"
 #include "base/result.h"
 
 namespace apiserver {
@@ -23,7 +23,7 @@ class EventRateLimiter {
 
   private:
     std::mutex mutex_;
-    std::list<std::pair<files::EventLimit, LruCache<TokenBucket>>> limits_;
+    std::list<std::pair<files::EventLimit, base::LruCache<TokenBucket>>> limits_;
 };
 
 }  // namespace apiserver

@@ -10,7 +10,8 @@ namespace apiserver {
 
 namespace {
 
-constexpr std::size_t kMostClients = 256;
+// A TLS context and an idle connection.
+constexpr std::size_t kClientBytes = 64 << 10;
 
 // As upstream's client has it, which joins the parts of a path anew. Tests that give "//path"
 // (those of controller-runtime do) would be sent elsewhere by Go's servers.
@@ -65,9 +66,7 @@ std::shared_ptr<net::HttpClient> WebhookCalls::client_of(const WebhookServer& se
     const std::string key = target.endpoint.to_string() + "\n" + target.server_name + "\n" +
                             target.user.certificate.file + target.user.certificate.pem + "\n" +
                             server.ca_bundle;
-    if (const auto it = clients_.find(key); it != clients_.end()) return it->second;
-    // Those that are gone, and whose pods have moved, need not be told apart.
-    if (clients_.size() >= kMostClients) clients_.clear();
+    if (const auto* known = clients_.find(key)) return *known;
     net::ClientOptions options;
     options.endpoint = target.endpoint;
     options.proxy = server.url.empty() ? egress_.cluster : egress_.control_plane;
@@ -78,9 +77,9 @@ std::shared_ptr<net::HttpClient> WebhookCalls::client_of(const WebhookServer& se
     options.tls->key = target.user.key;
     options.user_agent = user_agent_;
     options.max_response_bytes = std::size_t{16} << 20;
-    return clients_
-        .emplace(key, std::make_shared<net::HttpClient>(caches_.loop(), std::move(options)))
-        .first->second;
+    auto client = std::make_shared<net::HttpClient>(caches_.loop(), std::move(options));
+    clients_.put(key, client, kClientBytes + server.ca_bundle.size());
+    return client;
 }
 
 base::Task<std::string> WebhookCalls::post(WebhookServer server, std::string body,

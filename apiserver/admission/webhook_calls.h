@@ -8,6 +8,7 @@
 
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/external/egress.h"
+#include "base/lru_cache.h"
 #include "client/kubeconfig.h"
 #include "net/client.h"
 
@@ -64,7 +65,7 @@ class WebhookCalls {
     const std::string user_agent_;
     Egress egress_;
     // By address, name and authority.
-    std::map<std::string, std::shared_ptr<net::HttpClient>> clients_;
+    base::LruCache<std::shared_ptr<net::HttpClient>> clients_{16 << 20};
 };
 
 }  // namespace apiserver

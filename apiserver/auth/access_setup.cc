@@ -1,7 +1,5 @@
 // ApiServer's setup of authentication and authorization, and its impersonation step.
 
-#include <absl/cleanup/cleanup.h>
-
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/webhooks.h"
 #include "apiserver/audit/trail.h"
@@ -48,14 +46,9 @@ void ApiServer::close_access() {
 base::Task<void> ApiServer::apply_impersonation(std::shared_ptr<RequestContext> context) {
     CO_TRY_VOID(co_await wait_for_caches());
     // The request has no seat yet, so nothing else bounds its calls to authorization webhooks.
-    constexpr int kMaxWaitingPerUser = 64;
-    const auto waiting = impersonating_.try_emplace(context->user.name).first;
-    if (waiting->second >= kMaxWaitingPerUser)
-        co_return api::too_many_requests("too many impersonations are being authorized", 1);
-    ++waiting->second;
-    const absl::Cleanup leave = [this, waiting] {
-        if (--waiting->second == 0) impersonating_.erase(waiting);
-    };
+    const Waiter waiter = Waiter::of_user(context->user.name, context->exchange->request());
+    const auto permit = impersonating_.acquire(waiter.holder, waiter.bytes);
+    if (!permit) co_return too_many_waiting();
     AccessChecks checks(authorizer());
     const auto attempt = [&] {
         return impersonate(checks, context->user, access_request(context->info),

@@ -91,26 +91,21 @@ void ApiServer::note_legacy_token(const api::TokenClaims& claims) {
     const auto last = api::label(*held, api::kLastUsedLabel);
     // Another server's clock may be ahead.
     if (last == today || last == day(1)) return;
-    if (noted_day_ != today) noted_.clear();
-    noted_day_ = today;
-    if (!noted_.insert(key).second) return;
+    if (noted_.find(today + key) != nullptr) return;
+    noted_.put(today + key, true, 0);
     tasks_.spawn("use of a legacy token",
                  label_as_used(&registry_, claims.namespace_name, claims.secret->name, today));
 }
 
-base::Task<void> ApiServer::refresh_for_unknown_token() {
-    constexpr int kMaxAtOnce = 256;
-    if (unknown_tokens_ >= kMaxAtOnce)
-        co_return api::too_many_requests("too many requests with unknown tokens", 1);
-    ++unknown_tokens_;
-    const auto fresh = co_await caches_.wait_fresh();
-    --unknown_tokens_;
-    if (!fresh) co_return fresh.error();
+base::Task<void> ApiServer::refresh_for_unknown_token(Waiter waiter) {
+    const auto permit = unknown_tokens_.acquire(waiter.holder, waiter.bytes);
+    if (!permit) co_return too_many_waiting();
+    CO_TRY_VOID(co_await caches_.wait_fresh());
     co_return base::Status();
 }
 
 base::Task<Authenticated> ApiServer::authenticate_service_account(
-    std::string token, std::vector<std::string> audiences) {
+    std::string token, std::vector<std::string> audiences, Waiter waiter) {
     const auto& own = tokens_.settings().audiences;
     if (audiences.empty()) audiences = own;
     CO_TRY(const auto claims, tokens_.read(token));
@@ -129,7 +124,7 @@ base::Task<Authenticated> ApiServer::authenticate_service_account(
     auto user = account_of(*claims, token, seconds_now(), find);
     if (!user && user.error().code == base::Code::kNotFound) {
         // What it names may have been made on another API server a moment ago.
-        CO_TRY_VOID(co_await refresh_for_unknown_token());
+        CO_TRY_VOID(co_await refresh_for_unknown_token(std::move(waiter)));
         user = account_of(*claims, token, seconds_now(), find);
     }
     if (!user) co_return user.error();
@@ -139,28 +134,32 @@ base::Task<Authenticated> ApiServer::authenticate_service_account(
 }
 
 base::Task<Authenticated> ApiServer::authenticate_token(std::string token,
-                                                        std::vector<std::string> audiences) {
+                                                        std::vector<std::string> audiences,
+                                                        Waiter waiter) {
     if (!external_tokens_->is_enabled())
-        co_return co_await authenticate_own_token(std::move(token), std::move(audiences));
-    auto own = co_await authenticate_own_token(token, audiences);
+        co_return co_await authenticate_own_token(std::move(token), std::move(audiences),
+                                                  std::move(waiter));
+    auto own = co_await authenticate_own_token(token, audiences, waiter);
     // A token that could not be checked may be valid, and must not reach a webhook.
     if (own || is_inconclusive(own.error())) co_return own;
     co_return co_await external_tokens_->authenticate(std::move(token), std::move(audiences),
-                                                      own.error());
+                                                      std::move(waiter), own.error());
 }
 
 base::Task<Authenticated> ApiServer::authenticate_own_token(std::string token,
-                                                            std::vector<std::string> audiences) {
+                                                            std::vector<std::string> audiences,
+                                                            Waiter waiter) {
     auto known = authenticator_.authenticate(nullptr, "Bearer " + token);
     if (!known &&
         (!options_.authentication.bootstrap_tokens || api::bootstrap_secret_name(token).empty()))
-        co_return co_await authenticate_service_account(std::move(token), audiences);
+        co_return co_await authenticate_service_account(std::move(token), audiences,
+                                                        std::move(waiter));
     if (!known) {
         // The token may have been created or deleted on another API server a moment ago.
         if (bootstrapper(caches_, token)) {
             CO_TRY_VOID(co_await caches_.wait_fresh());
         } else {
-            CO_TRY_VOID(co_await refresh_for_unknown_token());
+            CO_TRY_VOID(co_await refresh_for_unknown_token(std::move(waiter)));
         }
         CO_TRY(known, bootstrapper(caches_, token));
     }
@@ -194,7 +193,8 @@ base::Task<User> ApiServer::authenticate(std::shared_ptr<net::Exchange> exchange
     const std::string token(bearer_token(authorization));
     if (known || token.empty()) co_return known;
     std::vector<std::string> own;
-    auto found = co_await authenticate_token(token, std::move(own));
+    Waiter waiter = Waiter::unauthenticated(exchange->request());
+    auto found = co_await authenticate_token(token, std::move(own), std::move(waiter));
     if (found) co_return std::move(found->user);
     if (is_inconclusive(found.error())) co_return found.error();
     LOG_DEBUG("apiserver", "rejected a bearer token: {}", found.error().message);

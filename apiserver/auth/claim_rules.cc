@@ -74,13 +74,14 @@ base::Result<std::string> claim_string(const Value& value, std::string_view what
         value.is_error() ? value.error_message() : "the value is missing or is not a string"));
 }
 
-// From null, a string or a list of strings. Empty strings are dropped.
+// From null, a string or a list of strings. Empty strings and nulls are dropped.
 base::Result<std::vector<std::string>> claim_strings(const Value& value, std::string_view what,
                                                      const std::string& prefix = {}) {
     std::vector<std::string> out;
     if (value.is_null()) return out;
     const auto* list = value.list();
     for (std::size_t i = 0; i < (list ? list->size() : 1); ++i) {
+        if (list && list->at(i).is_null()) continue;
         TRY(const auto text, claim_string(list ? list->at(i) : value, what));
         if (!text.empty()) out.push_back(prefix + text);
     }

@@ -1,6 +1,7 @@
 #include "apiserver/auth/external_tokens.h"
 
 #include <boost/json.hpp>
+#include <cmath>
 
 #include "api/proto/authentication_v1.pb.h"
 #include "api/util.h"
@@ -19,25 +20,49 @@ constexpr double kNotBeforeSkewSeconds = 60;
 constexpr std::chrono::seconds kTokenReviewTimeout{30};
 constexpr const char* kWrongAudience = "the token is not valid for any of the target audiences";
 
-// Checks aud, exp and nbf. Returns how long the result may be cached.
-base::Result<base::Millis> check_registered_claims(const json::object& claims,
-                                                   const files::Issuer& issuer) {
+// Seconds since 1970, which upstream also accepts in a string. 0 if the claim is missing or null.
+base::Result<double> time_claim(const json::object& claims, const std::string& name) {
+    const auto* claim = claims.if_contains(name);
+    if (claim == nullptr || claim->is_null()) return 0.0;
+    const auto number = claim->is_string() ? api::parse_json(claim->get_string())
+                                           : base::Result<json::value>(*claim);
+    if (!number || !number->is_number() || std::abs(number->to_number<double>()) >= 0x1p63)
+        return unauthenticated("the claim " + name + " is not a time");
+    return number->to_number<double>();
+}
+
+bool has_audience(const json::value& aud, const files::Issuer& issuer) {
     const auto is_ours = [&](const json::value& one) {
         return one.is_string() &&
                std::ranges::count(issuer.audiences(), std::string(one.get_string())) > 0;
     };
-    const auto* aud = claims.if_contains("aud");
-    if (!aud || !(aud->is_array() ? std::ranges::any_of(aud->get_array(), is_ours) : is_ours(*aud)))
+    const auto is_valid = [](const json::value& one) { return one.is_string() || one.is_null(); };
+    if (!aud.is_array()) return is_ours(aud);
+    return std::ranges::all_of(aud.get_array(), is_valid) &&
+           std::ranges::any_of(aud.get_array(), is_ours);
+}
+
+// Checks aud, exp, nbf and iat. Returns how long the result may be cached.
+base::Result<base::Millis> check_registered_claims(const json::object& claims,
+                                                   const files::Issuer& issuer) {
+    if (const auto* aud = claims.if_contains("aud"); !aud || !has_audience(*aud, issuer))
         return unauthenticated("the token has none of the issuer's configured audiences");
     const double now = std::chrono::duration<double>(api::wall_now().time_since_epoch()).count();
-    const auto* exp = claims.if_contains("exp");
-    if (!exp || !exp->is_number() || exp->to_number<double>() <= now)
-        return unauthenticated("token is expired");
-    const auto* nbf = claims.if_contains("nbf");
-    if (nbf && (!nbf->is_number() || nbf->to_number<double>() > now + kNotBeforeSkewSeconds))
+    TRY(const double expires, time_claim(claims, "exp"));
+    TRY(const double not_before, time_claim(claims, "nbf"));
+    TRY_VOID(time_claim(claims, "iat"));
+    if (expires <= now) return unauthenticated("token is expired");
+    if (not_before > now + kNotBeforeSkewSeconds)
         return unauthenticated("the token is not valid yet");
-    return base::Millis(
-        static_cast<int>(1000 * std::min(exp->to_number<double>() - now, kJwtCacheSeconds)));
+    return base::Millis(static_cast<int>(1000 * std::min(expires - now, kJwtCacheSeconds)));
+}
+
+std::size_t identity_bytes(const User& user) {
+    constexpr std::size_t kMapNodeBytes = 96;
+    std::size_t out = user.name.size() + user.uid.size() + base::heap_bytes(user.groups);
+    for (const auto& [key, values] : user.extra)
+        out += kMapNodeBytes + key.size() + base::heap_bytes(values);
+    return out;
 }
 
 // The identity is sent to aggregated API servers in headers, where a line break would add others.
@@ -75,7 +100,8 @@ base::Result<Authenticated> read_token_status(const api::authentication::TokenRe
 }
 
 base::Awaitable<void> refresh_in_background(std::shared_ptr<IssuerKeys> keys) {
-    (void)co_await keys->refresh();  // it logs its failures
+    Waiter self{"system:apiserver", 1};
+    (void)co_await keys->refresh(std::move(self));  // it logs its failures
 }
 
 }  // namespace
@@ -167,7 +193,7 @@ bool ExternalTokens::allows_anonymous(std::string_view path) const {
             std::ranges::any_of(conditions, [&](const auto& one) { return one.path() == path; }));
 }
 
-base::Task<User> ExternalTokens::verify_jwt(std::string token) {
+base::Task<User> ExternalTokens::verify_jwt(std::string token, Waiter waiter) {
     const std::string digest = base::sha256(token);
     if (const User* known = verified_.find(digest)) co_return *known;
     const auto jws = base::split_jws(token);
@@ -182,17 +208,20 @@ base::Task<User> ExternalTokens::verify_jwt(std::string token) {
     const std::string algorithm = string_member(header, "alg");
     if (std::ranges::count(algorithms_, algorithm) == 0 || header.get_object().contains("crit"))
         co_return unauthenticated("unsupported signing algorithm or critical header");
+    if (const auto* id = header.get_object().if_contains("kid");
+        id != nullptr && !id->is_string() && !id->is_null())
+        co_return unauthenticated("the key ID is not a string");
     CO_TRY(auto ttl, check_registered_claims(claims->get_object(), issuer->rules.issuer()));
     if (const auto id = string_member(header, "kid");
         !issuer->keys->verifies(*jws, algorithm, id)) {
-        CO_TRY_VOID(co_await issuer->keys->refresh());
+        CO_TRY_VOID(co_await issuer->keys->refresh(std::move(waiter)));
         if (!issuer->keys->verifies(*jws, algorithm, id))
             co_return unauthenticated("invalid signature");
         CO_TRY(ttl, check_registered_claims(claims->get_object(), issuer->rules.issuer()));
     }
     CO_TRY(User user, issuer->rules.user_of(claims->get_object()));
     CO_TRY(user, accept_identity(std::move(user)));
-    if (generation == generation_) verified_.put(digest, user, ttl);
+    if (generation == generation_) verified_.put(digest, user, identity_bytes(user), ttl);
     co_return user;
 }
 
@@ -209,18 +238,21 @@ base::Task<Authenticated> ExternalTokens::review_token(std::string token,
     if (!sent) co_return unauthenticated("cannot call the token webhook: " + sent.error().message);
     auto result = read_token_status(review.status(), audiences, own_.audiences);
     if (result)
-        accepted_.put(cache_key, *result, options_.webhook_cache_ttl);
+        accepted_.put(cache_key, *result,
+                      identity_bytes(result->user) + base::heap_bytes(result->audiences),
+                      options_.webhook_cache_ttl);
     else if (review.status().error().empty())
-        rejected_.put(cache_key, result.error(), options_.webhook_cache_ttl);
+        rejected_.put(cache_key, result.error(), result.error().message.size(),
+                      options_.webhook_cache_ttl);
     co_return result;
 }
 
 base::Task<Authenticated> ExternalTokens::authenticate(std::string token,
                                                        std::vector<std::string> audiences,
-                                                       base::Error otherwise) {
+                                                       Waiter waiter, base::Error otherwise) {
     if (token.size() > kMaxExternalTokenBytes) co_return unauthenticated("the token is too long");
     if (audiences.empty()) audiences = own_.audiences;
-    auto user = co_await verify_jwt(token);
+    auto user = co_await verify_jwt(token, waiter);
     if (user) {
         Authenticated out{std::move(*user), common_audiences(own_.audiences, audiences)};
         if (!out.audiences.empty() || audiences.empty()) co_return out;
@@ -234,7 +266,8 @@ base::Task<Authenticated> ExternalTokens::authenticate(std::string token,
     const std::string key = base::sha256(json::serialize(json::value_from(audiences)) + token);
     if (const auto* known = accepted_.find(key)) co_return *known;
     if (const auto* known = rejected_.find(key)) co_return *known;
-    co_return co_await reviews_.run(key, review_token(std::move(token), std::move(audiences), key));
+    co_return co_await reviews_.run(key, std::move(waiter),
+                                    review_token(std::move(token), std::move(audiences), key));
 }
 
 }  // namespace apiserver

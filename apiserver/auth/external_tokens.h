@@ -8,9 +8,9 @@
 
 #include "apiserver/auth/authentication_config.h"
 #include "apiserver/auth/service_account_tokens.h"
-#include "apiserver/external/lru_cache.h"
 #include "apiserver/external/single_flight.h"
 #include "apiserver/external/webhook_client.h"
+#include "base/lru_cache.h"
 
 namespace apiserver {
 
@@ -33,18 +33,18 @@ class ExternalTokens {
     bool allows_anonymous(std::string_view path) const;
 
     // Empty `audiences` are the API's. Returns `otherwise` if no authenticator is responsible.
-    // TooManyRequests if too many requests wait for the same server, and else Unauthenticated.
+    // TooManyRequests if the waiter would exceed its share, and else Unauthenticated.
     base::Task<Authenticated> authenticate(std::string token, std::vector<std::string> audiences,
-                                           base::Error otherwise);
+                                           Waiter waiter, base::Error otherwise);
 
   private:
     struct Issuer;
-    static constexpr std::size_t kCachedTokens = 8192;
+    static constexpr std::size_t kCacheBytes = 4 << 20;
 
     base::Status apply(AuthenticationConfig config);
     void refresh_keys();
     // NotFound unless the token names a configured issuer.
-    base::Task<User> verify_jwt(std::string token);
+    base::Task<User> verify_jwt(std::string token, Waiter waiter);
     base::Task<Authenticated> review_token(std::string token, std::vector<std::string> audiences,
                                            std::string cache_key);
 
@@ -60,9 +60,9 @@ class ExternalTokens {
     SingleFlight<Authenticated> reviews_;
     bool webhook_is_failing_ = false;
     // By digest. Rejections are kept apart, so that a flood of them evicts no valid token.
-    LruCache<User> verified_{kCachedTokens};
-    LruCache<Authenticated> accepted_{kCachedTokens};
-    LruCache<base::Error> rejected_{kCachedTokens};
+    base::LruCache<User> verified_{kCacheBytes};
+    base::LruCache<Authenticated> accepted_{kCacheBytes};
+    base::LruCache<base::Error> rejected_{kCacheBytes};
     ReloadedFile file_;
     base::Timer timer_;
     base::TaskGroup tasks_;

@@ -110,15 +110,23 @@ base::Task<void> IssuerKeys::fetch_in_turn() {
     co_return base::Status();
 }
 
-base::Task<void> IssuerKeys::fetch_keys() {
+base::Task<std::string> IssuerKeys::discover_jwks_uri() {
     std::string url = issuer_.discoveryurl();
     if (url.empty())
         url = issuer_.url() + (issuer_.url().ends_with('/') ? "" : "/") +
               ".well-known/openid-configuration";
-    CO_TRY(const auto discovery, co_await get_json(url));
-    if (const auto named = string_member(discovery, "issuer"); named != issuer_.url())
+    const auto discovery = co_await get_json(url);
+    if (!discovery && discovery.error().code != base::Code::kCancelled && !jwks_uri_.empty())
+        co_return std::string(jwks_uri_);
+    if (!discovery) co_return discovery.error();
+    if (const auto named = string_member(*discovery, "issuer"); named != issuer_.url())
         co_return base::unavailable(fmt::format("{} names another issuer, {:?}", url, named));
-    url = string_member(discovery, "jwks_uri");
+    co_return string_member(*discovery, "jwks_uri");
+}
+
+base::Task<void> IssuerKeys::fetch_keys() {
+    CO_TRY(const std::string url, co_await discover_jwks_uri());
+    jwks_uri_ = url;
     CO_TRY(const auto set, co_await get_json(url));
     const auto* keys = set.is_object() ? set.get_object().if_contains("keys") : nullptr;
     if (keys == nullptr || !keys->is_array() || keys->get_array().size() > kMaxIssuerKeys)

@@ -30,8 +30,10 @@ class IssuerKeys {
     // Whether a known key made the signature. An empty `key_id` tries all keys.
     bool verifies(const base::Jws& token, const std::string& algorithm, const std::string& key_id);
     // Replaces the keys. Callers share a fetch, and fetches are at least a second apart.
-    // TooManyRequests if too many callers are waiting. This object outlives the task.
-    base::Task<void> refresh() { return fetches_.run("", fetch_in_turn()); }
+    // TooManyRequests if the waiter's holder has its share. This object outlives the task.
+    base::Task<void> refresh(Waiter waiter) {
+        return fetches_.run("", std::move(waiter), fetch_in_turn());
+    }
     // Whether it is time for a periodic refresh(), which drops the keys that were withdrawn.
     bool is_due() const { return base::steady_now() >= due_; }
     // Fails the fetch in progress.
@@ -44,12 +46,14 @@ class IssuerKeys {
         std::map<std::string, base::Result<base::JwsKey>> by_algorithm;
     };
     base::Task<void> fetch_in_turn();
+    base::Task<std::string> discover_jwks_uri();
     base::Task<void> fetch_keys();
     base::Task<boost::json::value> get_json(std::string url);
 
     base::Loop& loop_;
     const files::Issuer issuer_;
     const EgressProxy proxy_;
+    std::string jwks_uri_;  // from the last discovery that succeeded
     std::vector<Key> keys_;
     SingleFlight<void> fetches_;
     std::unique_ptr<net::HttpClient> client_;  // for `origin_`

@@ -19,7 +19,7 @@ namespace json = boost::json;
 
 namespace {
 
-constexpr std::size_t kMaxKnown = 10'000;
+constexpr std::chrono::minutes kClaimsLifetime{10};
 // Clocks differ, and what ends has a moment to finish. As upstream.
 constexpr std::int64_t kLeewaySeconds = 60;
 
@@ -79,7 +79,7 @@ base::Result<std::shared_ptr<const api::TokenClaims>> ServiceAccountTokens::read
     std::string_view token) {
     if (keys_.empty()) return refused("service account tokens are not enabled");
     const std::string digest = base::sha256(token);
-    if (const auto known = known_.find(digest); known != known_.end()) return known->second;
+    if (const auto* known = known_.find(digest)) return *known;
 
     const auto parts = base::split_jws(token);
     if (!parts) return refused("not a service account token");
@@ -92,8 +92,11 @@ base::Result<std::shared_ptr<const api::TokenClaims>> ServiceAccountTokens::read
         return (id.empty() || id == key.id()) && key.verifies(parts->signed_text, parts->signature);
     });
     if (!good) return refused("invalid signature");
-    if (known_.size() >= kMaxKnown) known_.clear();
-    return known_[digest] = std::make_shared<const api::TokenClaims>(std::move(claims));
+    const std::size_t bytes =
+        sizeof claims + parts->payload.size() + base::heap_bytes(claims.audiences);
+    auto out = std::make_shared<const api::TokenClaims>(std::move(claims));
+    known_.put(digest, out, bytes, kClaimsLifetime);
+    return out;
 }
 
 std::string ServiceAccountTokens::openid_configuration(std::string_view address) const {

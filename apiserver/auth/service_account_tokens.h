@@ -7,12 +7,12 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 #include "api/service_account.h"
 #include "apiserver/auth/user.h"
 #include "base/jws.h"
+#include "base/lru_cache.h"
 
 namespace apiserver {
 
@@ -50,11 +50,13 @@ class ServiceAccountTokens {
     std::string openid_keys() const;
 
   private:
+    static constexpr std::size_t kCacheBytes = 8 << 20;
+
     TokenSettings settings_;
     std::optional<base::JwsKey> signer_;
     std::vector<base::JwsKey> keys_;
     // By the token's digest.
-    std::unordered_map<std::string, std::shared_ptr<const api::TokenClaims>> known_;
+    base::LruCache<std::shared_ptr<const api::TokenClaims>> known_{kCacheBytes};
 };
 
 // Those of `wanted` that a token for `audiences` is good for.

@@ -34,8 +34,11 @@ std::string_view bearer_token(std::string_view authorization) {
 
 base::Result<User> Authenticator::authenticate(const net::PeerIdentity* peer,
                                                std::string_view authorization) const {
-    if (peer != nullptr && peer->verified && !peer->common_name.empty()) {
-        User user{peer->common_name, "", peer->organizations};
+    const bool is_valid =
+        peer != nullptr && peer->verified &&
+        (peer->uids.empty() || (peer->uids.size() == 1 && !peer->uids[0].empty()));
+    if (is_valid && !peer->common_name.empty()) {
+        User user{peer->common_name, peer->uids.empty() ? "" : peer->uids[0], peer->organizations};
         user.groups.emplace_back(kAuthenticatedGroup);
         user.extra["authentication.kubernetes.io/credential-id"] = {"X509SHA256=" +
                                                                     peer->fingerprint_sha256};
@@ -55,7 +58,7 @@ base::Result<User> Authenticator::authenticate(const net::PeerIdentity* peer,
         return base::Error(base::Code::kUnauthenticated, "Unauthorized");
     }
     // Who shows a certificate that leads to nobody known is somebody, and not let in as nobody.
-    const bool is_stranger = peer != nullptr && !peer->verified;
+    const bool is_stranger = peer != nullptr && !is_valid;
     if (!allow_anonymous || is_stranger)
         return base::Error(base::Code::kUnauthenticated, "Unauthorized");
     return User{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};

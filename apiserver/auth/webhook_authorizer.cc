@@ -128,7 +128,7 @@ base::Awaitable<AccessDecision> WebhookAuthorizer::authorize(const User& user,
                             status.reason().substr(0, kMaxReasonBytes), status.denied()};
     if (status.allowed() && status.denied())
         decision.error = "webhook subject access review returned both allow and deny response";
-    cache_.put(key, decision,
+    cache_.put(key, decision, decision.reason.size() + decision.error.size(),
                decision.allowed ? options_.authorized_ttl : options_.unauthorized_ttl);
     co_return decision;
 }

@@ -7,8 +7,8 @@
 
 #include "apiserver/admission/write.h"
 #include "apiserver/auth/rbac.h"
-#include "apiserver/external/lru_cache.h"
 #include "apiserver/external/webhook_client.h"
+#include "base/lru_cache.h"
 
 namespace apiserver {
 
@@ -33,13 +33,13 @@ class WebhookAuthorizer {
     void close() { client_->close(); }
 
   private:
-    static constexpr std::size_t kCachedDecisions = 8192;
+    static constexpr std::size_t kCacheBytes = 4 << 20;
 
     AccessDecision on_failure(const base::Error& error) const;
 
     const Options options_;
     const std::unique_ptr<WebhookClient> client_;
-    LruCache<AccessDecision> cache_{kCachedDecisions};
+    base::LruCache<AccessDecision> cache_{kCacheBytes};
     bool is_failing_ = false;
 };
 

@@ -5,6 +5,7 @@
 
 #include "apiserver/cache/object_cache.h"
 #include "apiserver/cache/stored_object.h"
+#include "base/activity.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "client/batch.h"
@@ -147,10 +148,13 @@ base::Task<void> CacheSet::load_events_late(std::int64_t at) {
     for (const auto& change : std::exchange(late_changes_, {}))
         events.apply(*change);
     events.set_loading(false);
-    for (CacheSet* follower : followers_)
-        follower->loop_.post([follower, content = events.content()]() mutable {
-            follower->cache_at(kEvents).assign(std::move(content));
-        });
+    for (const Follower& follower : followers_) {
+        if (!follower.is_attached) continue;
+        follower.caches->loop_.post(
+            [caches = follower.caches, content = events.content()]() mutable {
+                caches->cache_at(kEvents).assign(std::move(content));
+            });
+    }
     LOG_INFO("apiserver", "loaded {} Events into the watch cache", events.objects().size());
     co_return base::Status();
 }
@@ -184,6 +188,7 @@ base::Task<void> CacheSet::read_pages(Pages* pages, std::int64_t at) {
         next.set_limit(std::clamp<std::int64_t>(static_cast<std::int64_t>(kPageBytes / an_object),
                                                 1, kMostAPage));
         for (auto& kv : *page.mutable_kvs()) {
+            const base::Activity activity("caching ", kv.key());
             next.set_key(kv.key() + '\0');
             auto* cache = cache_of_key(kv.key());
             if (cache == nullptr) continue;
@@ -271,7 +276,7 @@ base::Task<void> CacheSet::load_and_watch() {
     staged_.clear();
     is_loading_many_ = false;
     become_ready(at);
-    publish_content();
+    attach_followers();
     if (cache_at(kEvents).check_loaded()) co_return co_await follow();
     std::vector<base::Task<void>> both;
     both.push_back(load_events_late(at));

@@ -8,6 +8,7 @@
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/flow/phase.h"
 #include "base/abandon.h"
+#include "base/activity.h"
 #include "base/clock.h"
 #include "kvstore/mvcc/record.h"
 #include "schema/conversion/conversion.h"
@@ -130,6 +131,7 @@ void ObjectCache::load(const CachedPtr& object) {
 }
 
 CacheEventPtr ObjectCache::apply(const kvstore::Event& event) {
+    const base::Activity activity("caching ", event.key);
     const auto record = kvstore::RecordView::parse(event.record);
     CHECK(record.has_value());
     auto made = std::make_shared<CacheEvent>();
@@ -141,6 +143,13 @@ CacheEventPtr ObjectCache::apply(const kvstore::Event& event) {
         if (!made->object) {
             // The object still exists, so watchers must not see a deletion.
             content_.undecodable.insert(event.key);
+            return nullptr;
+        }
+        if (made->revision <= progress() && content_.undecodable.erase(event.key) > 0) {
+            // Watches are past its revision, so their clients have to list again.
+            load(made->object);
+            content_.recent.begin(progress());
+            reset_subscribers();
             return nullptr;
         }
     } else if (made->previous) {
@@ -158,6 +167,7 @@ CacheEventPtr ObjectCache::apply(const kvstore::Event& event) {
 
 void ObjectCache::apply(const CacheEventPtr& event) {
     const Cached& shown = event->shown();
+    const base::Activity activity("caching ", shown.key());
     content_.undecodable.erase(shown.key());
     replace(event->previous, event->object);
     const base::SteadyTime until = *content_.stretch;
@@ -201,13 +211,15 @@ CacheSet::~CacheSet() {
 
 void CacheSet::start(std::vector<CacheSet*> followers) {
     CHECK(sequencer_ == nullptr);
-    followers_ = std::move(followers);
+    for (CacheSet* follower : followers)
+        followers_.push_back({follower});
     tasks_.spawn("cache feed", feed());
 }
 
 base::Awaitable<void> CacheSet::stop() {
     if (watcher_) watcher_->cancel();
     co_await tasks_.stop();
+    attach_timer_.cancel();
     for (auto& [which, resolve] : std::exchange(waiters_, {}))
         resolve(false);
 }

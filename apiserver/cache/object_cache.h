@@ -115,7 +115,8 @@ class ObjectCache {
     void recalled(std::int64_t since);
     void clear();
     void reset_subscribers();
-    // Returns the change that subscribers were told of; null if there is none.
+    // Returns the change that subscribers were told of; null if there is none. The event of an
+    // undecodable value may come again with the value decrypted, which resets the subscribers.
     CacheEventPtr apply(const kvstore::Event& event);
     // A follower's side: what another cache of the same resource has, and what its apply()
     // returned.
@@ -145,6 +146,8 @@ class ObjectCache {
 // All caches and the watch that feeds them.
 class CacheSet {
   public:
+    static constexpr std::size_t kMaxBacklogBytes = 64 << 20;
+
     // With a `sequencer`, which outlives it, this is a follower and is not started.
     CacheSet(base::Loop& loop, kvstore::Client& store, CacheSet* sequencer = nullptr);
     ~CacheSet();
@@ -154,7 +157,8 @@ class CacheSet {
     base::Loop& loop() { return loop_; }
     // Starts the feed: loads everything, then watches; after trouble it loads again. The caches
     // do not become ready while the store holds values that cannot be decrypted.
-    // `followers` get every change in order, on their own loops, until stop() has returned.
+    // `followers` get every change in order, on their own loops, until stop() has returned. One
+    // with a backlog above kMaxBacklogBytes is reset instead, and gets the content anew.
     void start(std::vector<CacheSet*> followers = {});
     base::Awaitable<void> stop();
 
@@ -181,9 +185,9 @@ class CacheSet {
     // Any thread: a write to /registry/ at this revision is about to be acknowledged.
     void announce(std::int64_t revision);
     // Whether this follower lacks something that was announced, or that another has applied.
-    bool lags() const { return sequencer_ != nullptr && sequencer_->announced_ > revision_; }
-    // Returns when it has what it lacks now, or after a second.
-    base::Awaitable<void> catch_up();
+    bool lags() const;
+    // Returns when it has what it lacks now. Unavailable if that takes too long.
+    base::Task<void> catch_up();
 
   private:
     static constexpr std::string_view kRoot = "/registry/";
@@ -192,12 +196,18 @@ class CacheSet {
         CacheEventPtr event;  // what the sequencer made of it; may be null
         ObjectCache::Stretch stretch;  // for a cache that was created after the load
     };
+    struct Follower {
+        CacheSet* caches;
+        bool is_attached = false;  // it has been sent the content, and every change since
+    };
     void reset();
+    void detach(Follower* follower);
     // When all caches have the content of revision `at`.
     void become_ready(std::int64_t at);
     // Where the next content of `cache` is built.
     ObjectCache& staged(const ObjectCache& cache);
-    void publish_content();
+    // Sends the content to each detached follower, as soon as that has worked off its backlog.
+    void attach_followers();
     void publish(std::vector<Change> changes, std::int64_t revision);
     base::Awaitable<bool> reach(std::int64_t revision, base::Millis timeout);
     base::Awaitable<void> feed();
@@ -229,7 +239,11 @@ class CacheSet {
     base::Loop& loop_;
     kvstore::Client& store_;
     CacheSet* const sequencer_;
-    std::vector<CacheSet*> followers_;
+    std::vector<Follower> followers_;
+    base::Timer attach_timer_{loop_};
+    // Of a follower: what the sequencer has posted to it, and it has not run yet.
+    std::atomic<std::size_t> backlog_bytes_ = 0;
+    std::atomic<int> posted_resets_ = 0;
     std::atomic<std::int64_t> announced_ = 0;  // of the sequencer
     base::TaskGroup tasks_;
     std::map<std::string, std::unique_ptr<ObjectCache>, std::less<>>

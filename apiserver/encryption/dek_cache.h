@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "apiserver/external/lru_cache.h"
+#include "base/lru_cache.h"
 
 namespace apiserver::encryption {
 
@@ -21,15 +21,14 @@ class DekCache {
     // A full cache evicts the least recently used key.
     void add(const std::string& id, const std::string& key) {
         const std::lock_guard lock(mutex_);
-        keys_.put(id, key, kForever);
+        keys_.put(id, key, key.size());
     }
 
   private:
-    static constexpr std::size_t kMaxKeys = 10'000;
-    static constexpr std::chrono::years kForever{100};
+    static constexpr std::size_t kMaxBytes = 16 << 20;
 
     std::mutex mutex_;
-    LruCache<std::string> keys_{kMaxKeys};
+    base::LruCache<std::string> keys_{kMaxBytes};
 };
 
 }  // namespace apiserver::encryption

@@ -37,12 +37,17 @@ class DecryptingWatcher final : public kvstore::Watcher {
     base::Task<kvstore::WatchUpdate> next() override {
         auto update = co_await inner_->next();
         if (!update) co_return update;
+        std::vector<EventPtr> recovered;
+        if (!missed_.empty()) {
+            for (const auto& event : update->events)
+                missed_.erase(event->key);
+            recovered = co_await retry_missed();
+        }
         for (auto& event : update->events) {
             if (!missed_.empty()) missed_.erase(event->key);
             if (needs_decryption(*event)) event = co_await decrypt(event);
         }
-        if (!missed_.empty() && checked_generation_ != transformer_.generation())
-            CO_TRY_VOID(co_await end_if_all_missed_are_readable());
+        update->events.insert(update->events.begin(), recovered.begin(), recovered.end());
         co_return update;
     }
     void cancel() override { inner_->cancel(); }
@@ -83,7 +88,7 @@ class DecryptingWatcher final : public kvstore::Watcher {
         std::string value(record.value);
         if (!event->is_delete) {
             auto decrypted = co_await transformer_.decrypt(event->key, value);
-            if (!decrypted) missed_[event->key] = value;
+            if (!decrypted && !with_previous_) missed_[event->key] = event;
             value = decrypted ? std::move(decrypted->plaintext) : unreadable(value);
         }
         record.value = value;
@@ -91,21 +96,30 @@ class DecryptingWatcher final : public kvstore::Watcher {
         co_return out;
     }
 
-    // A reload of the cache would fail on a value that is still unreadable.
-    base::Task<void> end_if_all_missed_are_readable() {
-        checked_generation_ = transformer_.generation();
-        for (const auto& entry : missed_) {
-            const auto decrypted = co_await transformer_.decrypt(entry.first, entry.second);
-            if (!decrypted) co_return base::Status();
+    // The missed events that can be decrypted by now.
+    base::Awaitable<std::vector<EventPtr>> retry_missed() {
+        std::vector<EventPtr> out;
+        if (std::exchange(checked_generation_, transformer_.generation()) ==
+            transformer_.generation())
+            co_return out;
+        for (auto it = missed_.begin(); it != missed_.end();) {
+            std::string value(parse(it->second->record).value);
+            const auto readable = co_await transformer_.decrypt(it->first, std::move(value));
+            // Each further call to a failing KMS plugin would hold up the watch.
+            if (!readable && readable.error().code == base::Code::kUnavailable) break;
+            const auto entry = it++;
+            if (!readable) continue;
+            EventPtr event = std::move(missed_.extract(entry).mapped());
+            out.push_back(co_await decrypt(std::move(event)));
         }
-        co_return base::unavailable(missed_.begin()->first + " can be decrypted again");
+        co_return out;
     }
 
     std::shared_ptr<kvstore::Watcher> inner_;
     Transformer& transformer_;
     bool with_previous_;
-    // The current values that were delivered as unreadable, by key.
-    std::map<std::string, std::string> missed_;
+    // The events whose values were delivered as unreadable and are still current, by key.
+    std::map<std::string, EventPtr> missed_;
     std::uint64_t checked_generation_ = 0;
 };
 

@@ -4,8 +4,9 @@
 // through. Each API loop has its own, and uses and destroys it there.
 //
 // A value that no provider can read is never dropped. It is returned with a "k8s:enc:" prefix,
-// which the cache and the registry report as an error. A watch that delivered such a value ends
-// once the value can be read, so that the cache reloads.
+// which the cache and the registry report as an error. Once the value can be read, a watch that
+// delivered it delivers that event again, at the start of a later update. A watch of the history
+// (WatchOptions::previous) does not.
 //
 // A write that uses the stored keys commits only if they are unchanged, and is otherwise repeated
 // with the new ones. So once a new key is stored, no API server can write with an older one.

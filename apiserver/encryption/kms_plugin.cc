@@ -194,6 +194,20 @@ base::Task<std::string> KmsPlugin::encrypt(std::string context, std::string plai
     co_return value;
 }
 
+base::Task<std::string> KmsPlugin::decrypt_key(std::string request) {
+    constexpr base::Millis kRetryFor{250};
+    const auto deadline = base::steady_now() + kRetryFor;
+    for (base::Millis pause{20};; pause *= 2) {
+        const auto response = co_await call<messages::DecryptResponse>("Decrypt", request);
+        if (response || is_decrypt_failing_ || base::steady_now() + pause > deadline) {
+            is_decrypt_failing_ = !response;
+            if (!response) co_return response.error();
+            co_return std::string(response->plaintext());
+        }
+        CO_TRY_VOID(co_await base::sleep_for(pause));
+    }
+}
+
 base::Task<Decrypted> KmsPlugin::decrypt(std::string context, std::string value) {
     EncryptedObject object;
     if (!object.ParseFromString(value)) co_return base::data_loss("the KMS envelope is malformed");
@@ -212,11 +226,10 @@ base::Task<Decrypted> KmsPlugin::decrypt(std::string context, std::string value)
         request.set_uid(base::random_uuid());
         request.set_key_id(object.key_id());
         *request.mutable_annotations() = object.annotations();
-        CO_TRY(const auto response,
-               co_await call<messages::DecryptResponse>("Decrypt", request.SerializeAsString()));
-        if (is_seed ? response.plaintext().size() < kSeedBytes : !is_aes_key(response.plaintext()))
+        CO_TRY(std::string key, co_await decrypt_key(request.SerializeAsString()));
+        if (is_seed ? key.size() < kSeedBytes : !is_aes_key(key))
             co_return failure("Decrypt returned a key of the wrong length");
-        dek = response.plaintext();
+        dek = std::move(key);
         deks_->add(id, *dek);
     }
     count_key_use("from_storage", config_.name, object.key_id());

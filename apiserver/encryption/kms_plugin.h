@@ -42,6 +42,8 @@ class KmsPlugin {
   private:
     base::Task<void> check_status();
     base::Task<void> replace_seed(std::string key_id);
+    // Repeats a call that fails quickly, unless the previous one has failed for good.
+    base::Task<std::string> decrypt_key(std::string request);
     template <class Response>
     base::Task<Response> call(const char* method, std::string request);
     base::Error failure(std::string_view why) const;
@@ -50,6 +52,7 @@ class KmsPlugin {
     net::GrpcChannel channel_;
     base::Status health_;
     bool reachable_ = true;
+    bool is_decrypt_failing_ = false;
     base::SteadyTime next_probe_{};
     std::string version_;  // of the plugin's API; it must not change
 

@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "apiserver/flow/client_connection.h"
+#include "apiserver/flow/tenant.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/context.h"
+#include "base/activity.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -45,6 +47,25 @@ std::unique_ptr<MemoryBudget> make_budget(const Options& options) {
         budgeted_bytes);
 }
 
+// For crash reports. The query is left out, because it may hold a command line or a token.
+void describe_current_account(base::ActivityRecord* out) {
+    constexpr std::size_t kMaxUserBytes = 128;
+    const base::Account* const account = base::current_account().get();
+    // A finished ticket is unlinked, and has no context.
+    if (const auto* ticket = dynamic_cast<const Ticket*>(account); ticket && ticket->is_linked()) {
+        const std::string_view user = ticket->context().user.name;
+        const net::Request& request = ticket->context().exchange->request();
+        const std::string_view address = request.remote_address;
+        out->assign({"serving ", user.empty() ? kNobody : user.substr(0, kMaxUserBytes), " at ",
+                     address.substr(0, address.rfind(':')), ": ", request.method, " ",
+                     request.path()});
+    } else if (const auto* consumer = dynamic_cast<const Consumer*>(account)) {
+        const Payer& payer = consumer->payer();
+        out->assign({"serving ", std::string_view(*payer.user).substr(0, kMaxUserBytes), ": ",
+                     payer.usage->verb, " ", payer.usage->resource});
+    }
+}
+
 double in_seconds(std::chrono::nanoseconds time) {
     return std::chrono::duration<double>(time).count();
 }
@@ -68,6 +89,7 @@ FlowControl::FlowControl(base::Loop& loop, CacheSet& caches, const Options& opti
       request_log_(options.slow_request_threshold),
       request_timer_(loop),
       tick_timer_(loop) {
+    base::describe_accounts_with(describe_current_account);
     own_payer_.node = own_payer_.node->child("");
     periods_.fill({base::steady_now(), base::thread_cpu_time()});
     turns_->on_round = [this](base::SteadyTime now) { memory_.check(now); };
@@ -80,13 +102,13 @@ FlowControl::~FlowControl() {
 
 Payer FlowControl::connection_payer(std::string_view user) {
     FairQueue::Node& level = user.starts_with("system:node:") ? *node_input_ : *input_;
-    return {turns_, level.child(std::string(user)), ledger_.find(user, "connect", ""),
+    return {turns_, level.child(std::string(tenant_of(user))), ledger_.find(user, "connect", ""),
             std::make_shared<const std::string>(user)};
 }
 
 FairQueue::NodePtr FlowControl::handshakes_from(const std::string& address) {
-    const auto known = last_users_.find(address);
-    return handshakes_->child(known != last_users_.end() ? known->second : "")->child(address);
+    const std::string* const tenant = last_tenants_.find(address);
+    return handshakes_->child(tenant != nullptr ? *tenant : "")->child(address);
 }
 
 FairQueue::NodePtr FlowControl::health_check_leaf(net::Connection& connection,
@@ -103,9 +125,8 @@ FairQueue::NodePtr FlowControl::health_check_leaf(net::Connection& connection,
 }
 
 void FlowControl::note_address(const std::string& address, const Usage& of) {
-    constexpr std::size_t kMaxAddresses = 100'000;
-    if (last_users_.size() >= kMaxAddresses) last_users_.clear();
-    last_users_[address] = of.user;
+    const std::string_view tenant = tenant_of(of.user);
+    last_tenants_.put(address, std::string(tenant), tenant.size());
     if (!of.user.starts_with("system:node:")) return;
     if (++nodes_connected_ >= kMassReconnect) handshakes_->set_weight(kNodeInputWeight);
 }
@@ -118,18 +139,18 @@ base::AccountPtr FlowControl::add_connection(std::weak_ptr<net::Connection> conn
     return out;
 }
 
-// Closes the oldest connections of a user who has more than a quarter of them.
+// Closes the oldest connections of a tenant that has more than a quarter of them.
 void FlowControl::make_room_for_connections() {
     const auto now = base::steady_now();
     if (now < next_eviction_) return;
-    std::unordered_map<std::string_view, std::vector<Consumer*>> by_user;
+    std::unordered_map<std::string_view, std::vector<Consumer*>> by_tenant;
     std::size_t total = 0;
     for (Consumer& connection : connections_) {
-        by_user[*connection.payer().user].push_back(&connection);
+        by_tenant[tenant_of(*connection.payer().user)].push_back(&connection);
         ++total;
     }
     const auto most = std::ranges::max_element(
-        by_user, {}, [](const auto& entry) { return entry.second.size(); });
+        by_tenant, {}, [](const auto& entry) { return entry.second.size(); });
     if (total == 0 || most->second.size() <= total / 4) {
         next_eviction_ = now + 100ms;
         return;
@@ -137,7 +158,7 @@ void FlowControl::make_room_for_connections() {
     std::vector<std::shared_ptr<Consumer>> victims;
     for (std::size_t i = 0; i <= total / 16; ++i)
         victims.push_back(most->second[i]->shared_from_this());
-    request_log_.note_eviction(most->first, most->second.size());
+    request_log_.note_eviction(*most->second.front()->payer().user, most->second.size());
     for (const auto& victim : victims)
         victim->shed();
 }

@@ -17,6 +17,7 @@
 #include "apiserver/flow/priorities.h"
 #include "apiserver/flow/request_log.h"
 #include "apiserver/flow/seats.h"
+#include "base/lru_cache.h"
 #include "base/random.h"
 #include "net/connection.h"
 
@@ -70,8 +71,8 @@ class FlowControl {
     Ledger& ledger() { return ledger_; }
     MemoryGuard& memory() { return memory_; }
     RequestLog& request_log() { return request_log_; }
-    // The parent of the leaves for TLS handshakes from `address`. Addresses are grouped by the user
-    // who last authenticated from them, so a DaemonSet on every node counts as one client.
+    // The parent of the leaves for TLS handshakes from `address`. Addresses are grouped by the
+    // tenant that last authenticated from them, so a DaemonSet on every node counts as one client.
     FairQueue::NodePtr handshakes_from(const std::string& address);
     // The leaf for a new connection whose unread ClientHello is a health check's. Otherwise null.
     // If checks waited behind other handshakes, the load balancer would take a busy server for dead
@@ -112,8 +113,8 @@ class FlowControl {
     FairQueue::NodePtr node_input_;
     Seats seats_;
     Priorities priorities_;
-    std::unordered_map<std::string, std::string> last_users_;  // by address
-    int nodes_connected_ = 0;                                  // since the last tick
+    base::LruCache<std::string> last_tenants_{4 << 20};  // by address
+    int nodes_connected_ = 0;                            // since the last tick
     std::string cluster_id_;
     FanOut fan_out_;
     Ledger ledger_;

@@ -49,15 +49,26 @@ void MemoryBudget::release() {
     });
 }
 
-void MemoryBudget::note_growth(const std::string& user, std::size_t bytes) {
+void MemoryBudget::note_growth(std::string_view tenant, std::size_t bytes) {
     const std::lock_guard lock(growth_mutex_);
-    growth_[user] += static_cast<double>(bytes);
+    growth_[std::string(tenant)] += static_cast<double>(bytes);
 }
 
-bool MemoryBudget::is_heavy_writer(const std::string& user) const {
+bool MemoryBudget::is_heavy_writer(std::string_view tenant) const {
     const std::lock_guard lock(growth_mutex_);
-    const auto it = growth_.find(user);
+    const auto it = growth_.find(tenant);
     return it != growth_.end() && it->second > static_cast<double>(limit_) / 32;
+}
+
+bool MemoryBudget::reserve_overdraft(std::string_view tenant, std::size_t bytes) {
+    constexpr std::size_t kTenantOverdraftBytes = 256 << 10;
+    const std::lock_guard lock(growth_mutex_);
+    if (bytes > kTenantOverdraftBytes || total_overdraft_ + bytes > limit_ / 64) return false;
+    std::size_t& overdraft = overdrafts_[std::string(tenant)];
+    if (overdraft + bytes > kTenantOverdraftBytes) return false;
+    overdraft += bytes;
+    total_overdraft_ += bytes;
+    return true;
 }
 
 void MemoryBudget::fade_growth() {
@@ -65,6 +76,8 @@ void MemoryBudget::fade_growth() {
     constexpr double kFade = 0.999;
     constexpr double kForgottenPerSecond = 1 << 10;
     const std::lock_guard lock(growth_mutex_);
+    overdrafts_.clear();
+    total_overdraft_ = 0;
     for (auto it = growth_.begin(); it != growth_.end();) {
         it->second = it->second * kFade - kForgottenPerSecond;
         it = it->second <= 0 ? growth_.erase(it) : std::next(it);

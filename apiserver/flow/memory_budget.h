@@ -6,10 +6,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
-#include <unordered_map>
+#include <string_view>
 
 #include "base/loop.h"
 
@@ -44,9 +45,12 @@ class MemoryBudget {
     // Once a second, by one loop. Pressure that lasts while no loop calls note_shedding() comes
     // from the stored objects.
     void tick();
-    void note_growth(const std::string& user, std::size_t bytes);
-    // Whether `user` has recently enlarged the stored objects by over 1/32 of the limit.
-    bool is_heavy_writer(const std::string& user) const;
+    void note_growth(std::string_view tenant, std::size_t bytes);
+    // Whether `tenant` has recently enlarged the stored objects by over 1/32 of the limit.
+    bool is_heavy_writer(std::string_view tenant) const;
+    // For status updates and new Leases of a tenant that may not grow. Until the pressure ends,
+    // each tenant gets 256 KiB, and all together 1/64 of the limit.
+    bool reserve_overdraft(std::string_view tenant, std::size_t bytes);
     void note_shedding() { shedding_ = true; }
     bool is_full_of_stored_objects() const { return stored_seconds_ >= kStoredAfterSeconds; }
 
@@ -62,8 +66,10 @@ class MemoryBudget {
     std::atomic<bool> shedding_ = false;
     std::atomic<int> stored_seconds_ = 0;
     mutable std::mutex growth_mutex_;
-    // Bytes by user. They fade, except under pressure.
-    std::unordered_map<std::string, double> growth_;
+    // These three are under growth_mutex_. The growth fades, except under pressure.
+    std::map<std::string, double, std::less<>> growth_;  // bytes by tenant
+    std::map<std::string, std::size_t> overdrafts_;
+    std::size_t total_overdraft_ = 0;
     std::once_flag releaser_started_;
     std::unique_ptr<base::WorkerPool> releaser_;
 };

@@ -1,5 +1,6 @@
 #include "apiserver/flow/memory_guard.h"
 
+#include "apiserver/flow/tenant.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -58,7 +59,7 @@ bool MemoryGuard::shed() {
         for (Consumer& consumer : *list) {
             Holding holding = consumer.holding();
             if (holding.cost > limits.most) continue;
-            holding.user = *consumer.payer().user;
+            holding.user = tenant_of(*consumer.payer().user);
             consumers.push_back(&consumer);
             holdings.push_back(holding);
         }
@@ -66,15 +67,15 @@ bool MemoryGuard::shed() {
     if (plan.victims.empty()) return false;
     budget_.note_shedding();
     counter.add(plan.victims.size());
-    for (const std::string& user : plan.heavy_users)
-        heavy_users_[user] = kHeavyForSeconds;
+    for (const std::string& tenant : plan.heavy_users)
+        heavy_tenants_[tenant] = kHeavyForSeconds;
     if (const auto now = base::steady_now(); now >= next_log_) {
         next_log_ = now + 10s;
         LOG_WARN("apiserver",
                  "shedding load: {} of {} MiB (--memory-limit) are in use. Ending {} requests, "
                  "watches and connections, first those of user {:?}",
                  budget_.used() >> 20, budget_.limit() >> 20, plan.victims.size(),
-                 holdings[plan.victims.front()].user);
+                 *consumers[plan.victims.front()]->payer().user);
     }
     // Ending one may destroy another.
     std::vector<std::shared_ptr<Consumer>> victims;
@@ -87,32 +88,27 @@ bool MemoryGuard::shed() {
 }
 
 void MemoryGuard::tick() {
-    for (auto it = heavy_users_.begin(); it != heavy_users_.end();)
-        it = --it->second == 0 ? heavy_users_.erase(it) : std::next(it);
-    if (pressure_ == Pressure::kNone) overdrawn_.clear();
+    for (auto it = heavy_tenants_.begin(); it != heavy_tenants_.end();)
+        it = --it->second == 0 ? heavy_tenants_.erase(it) : std::next(it);
 }
 
-bool MemoryGuard::may_grow(const std::string& user) const {
+bool MemoryGuard::may_grow(std::string_view tenant) const {
     if (pressure_ != Pressure::kHigh) return pressure_ == Pressure::kNone;
-    return !budget_.is_heavy_writer(user);
+    return !budget_.is_heavy_writer(tenant);
 }
 
 bool MemoryGuard::admits(const std::string& user, const RequestInfo& request,
                          std::size_t body_bytes) const {
     if (pressure_ == Pressure::kNone) return true;
-    if (may_grow_store(request, body_bytes) && !may_grow(user)) return false;
-    return !heavy_users_.contains(user) || is_essential(request, body_bytes);
+    const std::string_view tenant = tenant_of(user);
+    if (may_grow_store(request, body_bytes) && !may_grow(tenant)) return false;
+    return !heavy_tenants_.contains(tenant) || is_essential(request, body_bytes);
 }
 
 bool MemoryGuard::reserve_growth(const std::string& user, std::size_t bytes) {
-    // For status updates and new Leases.
-    constexpr std::size_t kOverdraftBytes = 256 << 10;
-    if (!may_grow(user)) {
-        std::size_t& overdrawn = overdrawn_[user];
-        if (overdrawn + bytes > kOverdraftBytes) return false;
-        overdrawn += bytes;
-    }
-    budget_.note_growth(user, bytes);
+    const std::string_view tenant = tenant_of(user);
+    if (!may_grow(tenant) && !budget_.reserve_overdraft(tenant, bytes)) return false;
+    budget_.note_growth(tenant, bytes);
     return true;
 }
 

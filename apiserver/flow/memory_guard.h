@@ -1,10 +1,10 @@
 #pragma once
 // MemoryGuard: keeps the clients of one API loop within the MemoryBudget. Under pressure it drops
-// what the heaviest users hold, and rejects their further requests. API loop.
+// what the heaviest tenants (tenant.h) hold, and rejects their further requests. API loop.
 
 #include <array>
+#include <map>
 #include <string>
-#include <unordered_map>
 
 #include "apiserver/flow/consumer.h"
 #include "apiserver/flow/memory_budget.h"
@@ -36,7 +36,7 @@ class MemoryGuard {
   private:
     // False if there was nothing to shed.
     bool shed();
-    bool may_grow(const std::string& user) const;
+    bool may_grow(std::string_view tenant) const;
 
     MemoryBudget& budget_;
     Lists consumers_;
@@ -45,9 +45,7 @@ class MemoryGuard {
     base::SteadyTime next_shedding_;
     base::SteadyTime next_log_;
     // Each with the seconds for which it stays one.
-    std::unordered_map<std::string, int> heavy_users_;
-    // Bytes that each user has added although it may not grow, until the pressure ends.
-    std::unordered_map<std::string, std::size_t> overdrawn_;
+    std::map<std::string, int, std::less<>> heavy_tenants_;
 };
 
 }  // namespace apiserver::flow

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "apiserver/flow/priorities.h"
+#include "apiserver/flow/tenant.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/context.h"
 #include "base/clock.h"
@@ -66,7 +67,8 @@ void RequestLog::observe(const Ticket& ticket) {
 
 void RequestLog::note_rejection(const std::string& user, std::string_view level,
                                 std::string_view reason) {
-    Rejections& of_user = rejections_[user];
+    Rejections& of_user = rejections_[std::string(tenant_of(user))];
+    of_user.user = user;
     ++of_user.count;
     of_user.level = level;
     of_user.reason = reason;
@@ -99,7 +101,7 @@ void RequestLog::tick() {
     LOG_WARN("apiserver",
              "rejected {} requests with 429, of which {} came from user={} priority_level={} "
              "reason={}. `coxctl top` shows who is loading the server",
-             total, most->second.count, log_text(most->first), most->second.level,
+             total, most->second.count, log_text(most->second.user), most->second.level,
              most->second.reason);
     rejections_.clear();
 }

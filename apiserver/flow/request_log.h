@@ -30,6 +30,7 @@ class RequestLog {
         std::uint64_t suppressed = 0;
     };
     struct Rejections {
+        std::string user;  // of the last one
         std::uint64_t count = 0;
         std::string level;
         std::string reason;
@@ -39,7 +40,7 @@ class RequestLog {
     Quota failed_;
     Quota slow_;
     bool logged_eviction_ = false;                               // in this second
-    std::map<std::string, Rejections, std::less<>> rejections_;  // by user
+    std::map<std::string, Rejections, std::less<>> rejections_;  // by tenant
     int quiet_seconds_ = 0;                                      // until the next such line
 };
 

@@ -9,6 +9,7 @@
 #include "api/status.h"
 #include "apiserver/flow/client_connection.h"
 #include "apiserver/flow/flow_control.h"
+#include "apiserver/flow/tenant.h"
 #include "apiserver/http/context.h"
 #include "base/clock.h"
 
@@ -101,14 +102,15 @@ void Ticket::identify(std::string_view user) {
     connection_.reset();
 }
 
-// Flows are by user even where upstream's are by namespace, so that a DaemonSet in kube-system
+// Flows are by tenant even where upstream's are by namespace, so that a DaemonSet in kube-system
 // cannot take the share of the controllers.
 void Ticket::join_flow(const std::string& resource) {
     const RequestInfo& info = context_->info;
     const std::string& user = context_->user.name;
     schema_ = control_.priorities().classify(context_->user, info);
     const std::string& method = schema_->method();
-    flow_ = method.empty() ? schema_->name() : schema_->name() + " " + user;
+    const std::string tenant(tenant_of(user));
+    flow_ = method.empty() ? schema_->name() : schema_->name() + " " + tenant;
     // By default, administrators share a small level with kube-proxy.
     const bool is_administrator = schema_->name() == "global-default" &&
                                   (context_->user.in_group("coxswain:cluster-admins") ||
@@ -117,8 +119,8 @@ void Ticket::join_flow(const std::string& resource) {
         is_administrator ? *control_.priorities().levels().at("exempt") : schema_->level();
     constexpr std::size_t kLongestNamespace = 63;
     flow_node_ = cpu_level.cpu->child(flow_)->child(
-        method.empty()       ? user
-        : method == "ByUser" ? std::string()
+        method.empty()       ? tenant
+        : method == "ByUser" ? user
                              : info.namespace_.substr(0, kLongestNamespace));
     const bool is_nobody = *payer_.user == kNobody;
     if (!is_nobody && *payer_.user != user) payer_.user = std::make_shared<const std::string>(user);

@@ -4,6 +4,16 @@
 #include <utility>
 
 namespace apiserver::flow {
+namespace {
+
+constexpr std::string_view kOtherUsers = "other";
+
+std::size_t usage_bytes(const std::string& key) {
+    constexpr std::size_t kNodeBytes = 96;
+    return kNodeBytes + sizeof(Usage) + 2 * key.size();
+}
+
+}  // namespace
 
 void Amounts::add(const Amounts& other, double factor) {
     cpu_seconds += other.cpu_seconds * factor;
@@ -17,23 +27,27 @@ UsagePtr Ledger::find(std::string_view user, std::string_view verb, std::string_
     std::string key;
     key.reserve(verb.size() + resource.size() + user.size() + 2);
     key.append(verb).append(" ").append(resource).append(" ").append(user);
-    UsagePtr& usage = usages_[std::move(key)];
-    if (!usage) {
-        usage = std::make_shared<Usage>();
-        usage->user = user;
-        usage->verb = verb;
-        usage->resource = resource;
-    }
+    if (const auto known = usages_.find(key); known != usages_.end()) return known->second;
+    if (bytes_ + usage_bytes(key) > kMaxBytes && user != kOtherUsers)
+        return find(kOtherUsers, verb, resource);
+    bytes_ += usage_bytes(key);
+    auto usage = std::make_shared<Usage>();
+    usage->user = user;
+    usage->verb = verb;
+    usage->resource = resource;
+    usages_.emplace(std::move(key), usage);
     return usage;
 }
 
 void Ledger::rotate(double seconds) {
     previous_seconds_ = seconds;
-    std::erase_if(usages_, [](const auto& entry) {
+    std::erase_if(usages_, [this](const auto& entry) {
         Usage& usage = *entry.second;
         usage.previous = std::exchange(usage.current, {});
-        return entry.second.use_count() == 1 && usage.previous.cpu_seconds == 0 &&
-               usage.previous.requests == 0;
+        const bool is_idle = entry.second.use_count() == 1 && usage.previous.cpu_seconds == 0 &&
+                             usage.previous.requests == 0;
+        if (is_idle) bytes_ -= usage_bytes(entry.first);
+        return is_idle;
     });
 }
 

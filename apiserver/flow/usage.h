@@ -52,6 +52,9 @@ struct Load {
 
 class Ledger {
   public:
+    static constexpr std::size_t kMaxBytes = 8 << 20;
+
+    // Above kMaxBytes, new users are counted together as "other".
     UsagePtr find(std::string_view user, std::string_view verb, std::string_view resource);
     // Begins a new period after one of `seconds`. Forgets what is neither held nor recent.
     void rotate(double seconds);
@@ -61,6 +64,7 @@ class Ledger {
 
   private:
     std::unordered_map<std::string, UsagePtr> usages_;
+    std::size_t bytes_ = 0;  // of usages_
     double previous_seconds_ = 0;
 };
 

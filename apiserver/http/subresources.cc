@@ -94,8 +94,11 @@ base::Task<void> handle_review(ApiServer& server, std::shared_ptr<RequestContext
     CO_TRY_VOID(match_namespace(resource, context->info.namespace_,
                                 api::mutable_meta(decoded.object.get())));
     own_created(resource, context->write_context(), decoded.object.get());
-    Authenticate authenticate = [&server](std::string token, std::vector<std::string> audiences) {
-        return server.authenticate_token(std::move(token), std::move(audiences));
+    Waiter waiter = Waiter::of_user(context->user.name, context->exchange->request());
+    waiter.bytes += body.size();
+    Authenticate authenticate = [&server, waiter](std::string token,
+                                                  std::vector<std::string> audiences) {
+        return server.authenticate_token(std::move(token), std::move(audiences), waiter);
     };
     CO_TRY(const auto answered,
            co_await answer_review(server.authorizer(), std::move(authenticate), &resource,

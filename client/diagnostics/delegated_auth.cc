@@ -8,14 +8,12 @@
 #include "api/proto/authentication_v1.pb.h"
 #include "api/proto/authorization_v1.pb.h"
 #include "api/status.h"
-#include "base/clock.h"
 #include "base/sha256.h"
 
 namespace api {
 namespace {
 
 constexpr std::chrono::seconds kDecisionLifetime{10};
-constexpr std::size_t kMaxDecisions = 256;
 // Reviews use the component's own share of the API server, and anyone can cause them.
 constexpr int kMaxReviews = 8;
 
@@ -34,6 +32,7 @@ base::Task<authentication::UserInfo> identify(std::shared_ptr<Client> client,
     authentication::UserInfo user;
     if (has_certificate(request)) {
         user.set_username(request.peer->common_name);
+        if (request.peer->uids.size() == 1) user.set_uid(request.peer->uids[0]);
         for (const auto& group : request.peer->organizations)
             user.add_groups(group);
         user.add_groups("system:authenticated");
@@ -53,7 +52,7 @@ base::Task<authentication::UserInfo> identify(std::shared_ptr<Client> client,
 }  // namespace
 
 base::Task<DelegatedAuth::Decision> DelegatedAuth::review(Request request) {
-    Decision decision{base::Status(), base::steady_now() + kDecisionLifetime};
+    Decision decision;
     CO_TRY(const auto user, co_await identify(client_, request));
     if (user.username().empty()) {
         decision.status = unauthorized();
@@ -87,17 +86,16 @@ base::Task<void> DelegatedAuth::check(Request request) {
     const std::string key = base::sha256(fmt::format(
         "{} {}\n{}\n{}", has_certificate(request),
         request.peer ? request.peer->fingerprint_sha256 : "", request.authorization, request.path));
-    const auto now = base::steady_now();
-    std::erase_if(decisions_, [&](const auto& entry) { return entry.second.expires < now; });
-    if (const auto known = decisions_.find(key); known != decisions_.end())
-        co_return known->second.status;
+    if (const auto* known = decisions_.find(key)) co_return *known;
+    // An error repeats the path, in its message and in its Status.
+    const std::size_t bytes = 2 * request.path.size() + 512;
     if (reviews_ >= kMaxReviews)
         co_return too_many_requests("Too many requests, please try again later.", 1);
     ++reviews_;
     const auto decision = co_await review(std::move(request));
     --reviews_;
     if (!decision) co_return decision.error();
-    if (decisions_.size() < kMaxDecisions) decisions_.emplace(key, *decision);
+    decisions_.put(key, decision->status, bytes, kDecisionLifetime);
     co_return decision->status;
 }
 

@@ -2,10 +2,10 @@
 // DelegatedAuth: authenticates and authorizes requests to a component's own port with TokenReviews
 // and SubjectAccessReviews. Decisions are cached for 10 s, as upstream. Used on the client's loop.
 
-#include <map>
 #include <memory>
 #include <string>
 
+#include "base/lru_cache.h"
 #include "client/client.h"
 #include "net/http.h"
 
@@ -30,15 +30,14 @@ class DelegatedAuth {
   private:
     struct Decision {
         base::Status status;
-        base::SteadyTime expires;
     };
 
     // The outer error: there is no decision.
     base::Task<Decision> review(Request request);
 
     std::shared_ptr<Client> client_;
-    std::map<std::string, Decision> decisions_;  // by a hash of the request
-    int reviews_ = 0;                            // under way
+    base::LruCache<base::Status> decisions_{256 << 10};  // by a hash of the request
+    int reviews_ = 0;                                    // under way
 };
 
 }  // namespace api

@@ -6,6 +6,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "base/log.h"
+#include "base/lru_cache.h"
 #include "base/planted_cluster.h"
 #include "client/batch.h"
 #include "controllers/housekeeping/owner_graph.h"
@@ -19,8 +20,8 @@ namespace {
 constexpr int kWorkers = 20;
 constexpr const char* kForeground = "foregroundDeletion";
 constexpr const char* kOrphan = "orphan";
-// Owners known to be gone: bounded, forgotten all at once.
-constexpr std::size_t kMaxGone = 10000;
+// For the owners that are known to be gone.
+constexpr std::size_t kGoneBytes = 4 << 20;
 // Queue keys that name no object.
 constexpr const char* kDiscoveryKey = "discovery";
 constexpr const char* kLateSyncKey = "late sync";
@@ -100,10 +101,7 @@ class GarbageCollector final : public api::Controller {
   private:
     enum class Owner { kSolid, kGone, kWaiting };
 
-    void note_gone(std::string identity) {
-        if (gone_.size() >= kMaxGone) gone_.clear();
-        gone_.insert(std::move(identity));
-    }
+    void note_gone(std::string identity) { gone_.put(std::move(identity), true, 0); }
     static std::string queue_key(const GraphNode& node) {
         return node.resource->qualified() + " " + api::key_of(*node.object);
     }
@@ -237,8 +235,7 @@ class GarbageCollector final : public api::Controller {
         };
         GraphNode owner = graph_.owner(reference, ns);
         if (owner.object == nullptr) {
-            if (gone_.contains(identity(ns)) || gone_.contains(identity("")))
-                co_return Owner::kGone;
+            if (gone_.find(identity(ns)) || gone_.find(identity(""))) co_return Owner::kGone;
             // An owner of an unknown kind may well exist.
             if (owner.resource == nullptr) co_return Owner::kSolid;
             // An owner in a namespace for an object in none: nobody can say which is meant.
@@ -337,7 +334,7 @@ class GarbageCollector final : public api::Controller {
     std::shared_ptr<api::Client> client_;
     api::EventRecorder& events_;
     OwnerGraph graph_;
-    std::set<std::string> gone_;  // owner_identity()
+    base::LruCache<bool> gone_{kGoneBytes};  // owner_identity()
 };
 
 }  // namespace

@@ -10,9 +10,11 @@ namespace {
 namespace cel = api::cel;
 using cel::Value;
 
-// All are forgotten beyond that.
-constexpr std::size_t kMostExpressions = 256;
-constexpr std::size_t kMostAnswers = 100'000;
+// All answers are forgotten beyond that.
+constexpr std::size_t kMaxAnswerBytes = 64 << 20;
+// Estimates: an answer in a table that is half full, and a byte of a compiled expression.
+constexpr std::size_t kAnswerBytes = 2 * (16 + sizeof(base::Result<bool>));
+constexpr std::size_t kProgramBytesPerByte = 64;
 // Of one evaluation, as in kube-scheduler.
 constexpr std::int64_t kMaxCost = 1'000'000;
 // Charged for presenting a device to CEL, and for compiling one byte of an expression.
@@ -108,15 +110,16 @@ base::Result<bool> run(const cel::Program& program, const std::string& driver,
 
 }  // namespace
 
-DeviceSelectors::Known& DeviceSelectors::find(const std::string& expression,
-                                              std::int64_t* budget) const {
-    if (const auto it = known_.find(expression); it != known_.end()) return it->second;
-    if (known_.size() >= kMostExpressions) known_.clear();
+DeviceSelectors::CompiledPtr DeviceSelectors::find(const std::string& expression,
+                                                   std::int64_t* budget) const {
+    if (const auto* known = compiled_.find(expression)) return *known;
     *budget -= kCompileCost * std::ssize(expression);
     auto program =
         cel::Program::compile(expression, {{"device", cel::make_type(cel::Type::Kind::kDyn)}});
     if (!program) program = base::invalid_argument("CEL compile error: " + program.error().message);
-    return known_.emplace(expression, Known{std::move(program), {}}).first->second;
+    auto out = std::make_shared<const Compiled>(Compiled{std::move(program), ++last_id_});
+    compiled_.put(expression, out, kProgramBytesPerByte * expression.size());
+    return out;
 }
 
 base::Result<bool> DeviceSelectors::matches(const std::string& expression,
@@ -124,17 +127,23 @@ base::Result<bool> DeviceSelectors::matches(const std::string& expression,
                                             const devices::Device& device,
                                             std::int64_t* budget) const {
     --*budget;
-    Known& known = find(expression, budget);
-    if (!known.program) return known.program.error();
-    if (const auto it = known.answers.find(&device); it != known.answers.end()) return it->second;
-    if (known.answers.size() >= kMostAnswers) known.answers.clear();
-    return known.answers.emplace(&device, run(*known.program, driver, device, budget))
-        .first->second;
+    const CompiledPtr compiled = find(expression, budget);
+    if (!compiled->program) return compiled->program.error();
+    const std::pair key(compiled->id, &device);
+    if (const auto it = answers_.find(key); it != answers_.end()) return it->second;
+    if (answer_bytes_ > kMaxAnswerBytes) {
+        answers_.clear();
+        answer_bytes_ = 0;
+    }
+    auto answer = run(*compiled->program, driver, device, budget);
+    answer_bytes_ += kAnswerBytes + (answer ? 0 : answer.error().message.size());
+    answers_.emplace(key, answer);
+    return answer;
 }
 
 void DeviceSelectors::forget_devices() {
-    for (auto& [expression, known] : known_)
-        known.answers.clear();
+    answers_ = {};
+    answer_bytes_ = 0;
 }
 
 }  // namespace scheduler

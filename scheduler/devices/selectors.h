@@ -2,10 +2,12 @@
 // Expressions by which claims and classes choose devices. Each is compiled once, and asked once of
 // a device. Pure; one thread.
 
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <memory>
 #include <string>
-#include <unordered_map>
 
 #include "api/proto/resource_v1.pb.h"
+#include "base/lru_cache.h"
 #include "base/result.h"
 #include "schema/cel/program.h"
 
@@ -23,13 +25,20 @@ class DeviceSelectors {
     void forget_devices();
 
   private:
-    struct Known {
+    struct Compiled {
         base::Result<api::cel::Program> program;
-        std::unordered_map<const devices::Device*, base::Result<bool>> answers;
+        std::uint64_t id;  // never used again
     };
-    Known& find(const std::string& expression, std::int64_t* budget) const;
+    using CompiledPtr = std::shared_ptr<const Compiled>;
+    CompiledPtr find(const std::string& expression, std::int64_t* budget) const;
 
-    mutable std::unordered_map<std::string, Known> known_;
+    mutable base::LruCache<CompiledPtr> compiled_{32 << 20};
+    mutable std::uint64_t last_id_ = 0;
+    // A lookup for each device of each node has to be cheaper than one in an LruCache.
+    mutable boost::unordered_flat_map<std::pair<std::uint64_t, const devices::Device*>,
+                                      base::Result<bool>>
+        answers_;
+    mutable std::size_t answer_bytes_ = 0;
 };
 
 }  // namespace scheduler

@@ -55,7 +55,10 @@ std::string format_time(Timestamp t) {
 }
 
 std::string format_duration(Duration d) {
-    return format_double(static_cast<double>(d.nanos) / 1e9) + "s";
+    char buffer[32];
+    const double seconds = static_cast<double>(d.nanos) / 1e9;
+    char* end = std::to_chars(buffer, std::end(buffer), seconds, std::chars_format::fixed).ptr;
+    return std::string(buffer, end) + "s";
 }
 
 std::string format_double(double d) {
@@ -63,8 +66,8 @@ std::string format_double(double d) {
     if (std::isinf(d)) return d > 0 ? "+Inf" : "-Inf";
     char buffer[400];
     const double size = std::abs(d);
-    const auto form = size != 0 && (size < 1e-4 || size >= 1e21) ? std::chars_format::scientific
-                                                                 : std::chars_format::fixed;
+    const auto form = size != 0 && (size < 1e-4 || size >= 1e6) ? std::chars_format::scientific
+                                                                : std::chars_format::fixed;
     return {buffer, std::to_chars(buffer, buffer + sizeof buffer, d, form).ptr};
 }
 

@@ -4,6 +4,7 @@
 
 #include <deque>
 
+#include "apiserver/auth/waiter.h"
 #include "apiserver/flow/defaults.h"
 #include "apiserver/flow/fair_queue.h"
 #include "apiserver/flow/fan_out.h"
@@ -305,6 +306,51 @@ TEST(MemoryGuard, RejectsTheHeaviestWriterFirstAndAllGrowthAtTheLimit) {
     EXPECT_EQ(admitted(50), "yyyyyy");
     budget.tick();
     EXPECT_FALSE(budget.is_full_of_stored_objects());
+}
+
+TEST(MemoryGuard, MoreNamesGetNoMoreMemory) {
+    constexpr std::size_t kLimit = MemoryBudget::kMinLimit;
+    std::size_t used = 0;
+    MemoryBudget budget(kLimit, [&] { return used; });
+    Consumers none;
+    MemoryGuard guard(budget, {&none, &none, &none});
+    const auto writers = [&](const std::string& prefix) {
+        int out = 0;
+        for (int i = 0; i < 100; ++i)
+            out += guard.reserve_growth(prefix + std::to_string(i), 128 << 10) ? 1 : 0;
+        return out;
+    };
+    base::SteadyTime now;
+    EXPECT_EQ(writers("system:serviceaccount:t:old"), 100);
+    used = kLimit / 100 * 85;
+    guard.check(now += 1s);
+    EXPECT_EQ(writers("system:serviceaccount:t:new"), 2);
+    EXPECT_EQ(writers("system:serviceaccount:kube-system:"), 100);
+    used = kLimit;
+    guard.check(now += 1s);
+    EXPECT_EQ(writers("user"), 30);
+}
+
+TEST(Ledger, CountsUsersTogetherWhileItIsFull) {
+    Ledger ledger;
+    const std::string name(Ledger::kMaxBytes / 5, 'x');
+    EXPECT_EQ(ledger.find(name + "1", "get", "pods")->user, name + "1");
+    ledger.find(name + "2", "get", "pods");
+    EXPECT_EQ(ledger.find(name + "3", "get", "pods")->user, "other");
+    ledger.rotate(1);
+    EXPECT_EQ(ledger.find(name + "3", "get", "pods")->user, name + "3");
+}
+
+TEST(Waiter, AnIpv6NetworkIsOneSource) {
+    const auto holder = [](const char* address) {
+        net::Request request;
+        request.remote_address = address;
+        return Waiter::unauthenticated(request).holder;
+    };
+    EXPECT_EQ(holder("10.0.0.1:1"), holder("10.0.0.1:2"));
+    EXPECT_NE(holder("[::ffff:10.0.0.1]:1"), holder("[::ffff:10.0.0.2]:1"));
+    EXPECT_EQ(holder("[2001:db8::1]:1"), holder("[2001:db8::ffff:2]:1"));
+    EXPECT_NE(holder("[2001:db8::1]:1"), holder("[2001:db8:0:1::1]:1"));
 }
 
 }  // namespace

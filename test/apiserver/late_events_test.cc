@@ -31,6 +31,7 @@ class SlowEventStore final : public test::MemoryStore {
     bool is_holding() const { return static_cast<bool>(held_); }
     void release(base::Status status = {}) { std::exchange(held_, nullptr)(std::move(status)); }
     void end_watch() { feed_->cancel(); }
+    void drop_changes(bool drops) { drops_changes_ = drops; }
 
   private:
     using Update = base::Result<kvstore::WatchUpdate>;
@@ -47,6 +48,7 @@ class SlowEventStore final : public test::MemoryStore {
     };
 
     void on_change(const std::string& key, const mvccpb::KeyValue* now) override {
+        if (drops_changes_) return;
         auto event = std::make_shared<kvstore::Event>();
         event->key = key;
         event->is_delete = now == nullptr;
@@ -58,6 +60,7 @@ class SlowEventStore final : public test::MemoryStore {
 
     std::shared_ptr<Feed> feed_ = std::make_shared<Feed>();
     base::UniqueFunction<void(base::Status)> held_;
+    bool drops_changes_ = false;
 };
 
 class LateEvents : public testing::Test {
@@ -225,6 +228,74 @@ TEST_F(LateEvents, AReloadReplacesThePreviousContentAtOnce) {
     EXPECT_EQ(list(), "changed=new kept=old ");
     EXPECT_FALSE(watch.value()->is_idle());
     EXPECT_EQ(follower_.of(events_).find(kept->key()), kept);
+}
+
+// Its follower has a loop of its own, which runs only when the test says so.
+class StalledFollower : public LateEvents {
+  protected:
+    void SetUp() override {
+        put("changed", "old");
+        sequencer_.start({&follower_, &stalled_});
+        run_until_held();
+        release();
+        stalled_loop_.context().poll();
+    }
+
+    base::Loop stalled_loop_{"stalled"};
+    CacheSet stalled_{stalled_loop_, store_, &sequencer_};
+};
+
+TEST_F(StalledFollower, ItsBacklogIsBoundedAndItGetsTheContentAnew) {
+    constexpr std::size_t kObjectBytes = 1 << 20;
+    const std::string large(kObjectBytes, 'x');
+    std::vector<std::weak_ptr<const Cached>> versions;
+    for (std::size_t i = 0; i < CacheSet::kMaxBacklogBytes / kObjectBytes; ++i) {
+        put("changed", large);
+        versions.push_back(sequencer_.of(events_).find("/registry/events/n/changed"));
+    }
+    put("changed", "new");
+    // The history holds a few of the last ones.
+    EXPECT_FALSE(versions.front().expired());
+    EXPECT_TRUE(versions.at(versions.size() * 2 / 3).expired());
+    EXPECT_EQ(list(), "changed=new ");
+
+    EXPECT_TRUE(stalled_.lags());
+    stalled_loop_.context().poll();
+    EXPECT_EQ(list(stalled_), "not ready");
+    while (!stalled_.ready()) {
+        loop_.context().poll();
+        stalled_loop_.context().poll();
+    }
+    put("added", "new");
+    stalled_loop_.context().poll();
+    EXPECT_EQ(list(stalled_), "added=new changed=new ");
+    EXPECT_FALSE(stalled_.lags());
+}
+
+TEST_F(StalledFollower, ItLagsUntilItHasSeenAReload) {
+    store_.end_watch();
+    loop_.context().poll();
+    put("changed", "new");
+    run_until_held();
+    EXPECT_TRUE(stalled_.ready());
+    EXPECT_TRUE(stalled_.lags());
+}
+
+TEST_F(StalledFollower, CatchingUpTakesAsLongAsTheChangeIsMissing) {
+    // The write is acknowledged, but the watch does not deliver it.
+    store_.drop_changes(true);
+    put("changed", "new");
+    follower_.announce(store_.revision());
+    bool has_returned = false;
+    const auto wait = [&]() -> base::Awaitable<void> {
+        has_returned = (co_await follower_.catch_up()).has_value();
+    };
+    boost::asio::co_spawn(loop_.context(), wait(), boost::asio::detached);
+    loop_.context().run_for(base::Millis(1200));
+    EXPECT_FALSE(has_returned);
+    store_.drop_changes(false);
+    put("added", "new");
+    EXPECT_TRUE(has_returned);
 }
 
 }  // namespace

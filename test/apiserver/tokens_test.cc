@@ -264,5 +264,16 @@ TEST(CommonAudiences, AreThoseOfBoth) {
     EXPECT_TRUE(common_audiences({"a"}, {}).empty());
 }
 
+TEST_F(TokensTest, LargeTokensAreCachedOnlyAsFarAsTheyFit) {
+    auto own = tokens(*net::make_signing_key(), kIssuer);
+    auto c = claims();
+    c.audiences.assign(50'000, "a");
+    std::vector<std::weak_ptr<const api::TokenClaims>> cached;
+    for (c.id = "1"; c.id.size() <= 6; c.id += "1")
+        cached.push_back(own.read(own.sign(c).value()).value());
+    EXPECT_TRUE(cached.front().expired());
+    EXPECT_FALSE(cached.back().expired());
+}
+
 }  // namespace
 }  // namespace apiserver

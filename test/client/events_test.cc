@@ -33,6 +33,12 @@ TEST(EventRecorderTest, CombinesSimilarEventsFromTheTenthOnAndWritesWaitingRepea
         EXPECT_TRUE(co_await test::eventually([&] { return has(22, 13); }));
         EXPECT_EQ(server->count("create", "events"), 10);
         EXPECT_EQ(server->count("update", "events"), 1);
+        events.warning(about, "Long", std::string(4095, 'x') + "é" + std::string(100'000, 'x'));
+        EXPECT_TRUE(co_await test::eventually([&] {
+            return std::ranges::any_of(server->all<api::core::Event>(), [](const auto& event) {
+                return event->message() == std::string(4095, 'x') + "...";
+            });
+        }));
         co_await events.stop();
     });
 }

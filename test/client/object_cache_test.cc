@@ -57,6 +57,17 @@ TEST(ObjectCacheTest, ACompressedObjectOutlivesTheObjectThatWasItsDictionary) {
     EXPECT_EQ(value_of(cache.get("c")), common + "c");
 }
 
+TEST(ObjectCacheTest, DecodedObjectsAreBoundedInBytes) {
+    api::ObjectCache cache(10);
+    const std::string type(api::ObjectCache::kMaxDecodedBytes * 2 / 5, 'x');
+    for (const char* name : {"a", "a", "b", "c"})
+        cache.put(name, secret_of_type(name, type.c_str()));
+    EXPECT_EQ(cache.decoded(), 2U);
+    cache.erase("c");
+    EXPECT_EQ(api::key_of(*cache.get("a")), "a");
+    EXPECT_EQ(cache.decoded(), 2U);
+}
+
 TEST(ObjectCacheTest, OnlyObjectsInUseStayDecoded) {
     api::ObjectCache cache(10);
     cache.put("busy", secret_of_type("busy", "x"));

@@ -14,6 +14,7 @@ from harness import COXSWAIN, Failure, contains, equal, eventually, free_port, m
 from stores import Store, root, spawn
 
 SECRETS = "/api/v1/namespaces/default/secrets"
+MAPS = "/api/v1/namespaces/default/configmaps"
 IDENTITY = {"identity": {}}
 KMS = {"kms": {"apiVersion": "v2", "name": "fake", "endpoint": f"unix://{root}/kms.sock", "timeout": "500ms"}}
 store = Store("store").start()
@@ -64,6 +65,13 @@ class Api:
             return e.code, e.read().decode()
         except OSError as e:
             raise Failure(str(e)) from e
+
+    def watch(self, path):
+        """Returns a function that gives the type of the next event."""
+        version = json.loads(self.send("GET", "/api/v1/namespaces")[1])["metadata"]["resourceVersion"]
+        url = f"http://127.0.0.1:{self.port}{path}?watch=1&resourceVersion={version}"
+        response = urllib.request.urlopen(url, timeout=30)
+        return lambda: json.loads(response.readline())["type"]
 
     def create(self, name):
         status, text = self.send("POST", SECRETS, {"metadata": {"name": name}, "stringData": {"k": "canary"}})
@@ -148,6 +156,7 @@ def a_hanging_plugin_affects_only_the_values_that_need_it():
     a.wait("/readyz")
     seeds = 'Service/Encrypt",provider_name="fake"} 3'
     eventually("each loop has its seed", lambda: seeds in a.send("GET", "/metrics")[1])
+    secrets, maps = b.watch(SECRETS), b.watch(MAPS)
     kms.hangs = True
     a.create("three")
     equal([a.send("GET", path)[0] for path in (SECRETS + "/three", SECRETS) * 2], [200] * 4)
@@ -158,6 +167,19 @@ def a_hanging_plugin_affects_only_the_values_that_need_it():
     kms.hangs = False
     b.wait(SECRETS + "/three")
     b.wait("/readyz")
+    equal(b.send("POST", MAPS, {"metadata": {"name": "m"}})[0], 201)
+    equal([secrets(), maps()], ["ERROR", "ADDED"], "only the watch that missed an object ends")
+    for _ in range(2):
+        contains(b.send("GET", SECRETS)[1], '"three"')
+
+
+def a_throttled_call_is_repeated():
+    a.start()
+    a.wait("/readyz")
+    secrets = b.watch(SECRETS)
+    kms.decrypts_to_fail = 1
+    a.create("four")
+    equal([secrets(), kms.decrypts_to_fail], ["ADDED", 0])
 
 
 main(
@@ -169,5 +191,6 @@ main(
         a_file_with_an_unreachable_plugin_is_not_loaded,
         a_new_key_id_makes_objects_stale,
         a_hanging_plugin_affects_only_the_values_that_need_it,
+        a_throttled_call_is_repeated,
     ]
 )

@@ -8,7 +8,7 @@ import pathlib
 import threading
 
 from configured_api import NS, RBAC, ConfiguredApi, bearer, certificate, config, kubeconfig, write
-from harness import Cluster, contains, equal, eventually, main
+from harness import Cluster, contains, equal, eventually, main, run
 from https_server import Json, serve
 
 AUTHN = "authentication.k8s.io"
@@ -81,17 +81,42 @@ def the_token_webhook_is_retried_and_cached():
     equal(api.expect(201, "POST", f"/apis/{AUTHN}/v1/tokenreviews", review)["status"]["audiences"], ["vault"])
 
 
-def few_requests_wait_for_a_slow_token_webhook():
+def a_slow_token_locks_out_no_other_user():
     clients = [api.guest.new_connection() for _ in range(257)]
     with concurrent.futures.ThreadPoolExecutor(16) as pool:
         equal(set(pool.map(lambda client: client.get("/livez")["status"], clients)), {200})
     with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
         calls = [pool.submit(api.whoami, bearer("slow"), client) for client in clients]
         first = next(concurrent.futures.as_completed(calls)).result()
-        cached = api.whoami(bearer("ann"))
+        others = [api.whoami(bearer(token)) for token in ("ann", "not-cached")]
         released.set()
-    equal((first, cached["username"]), (429, "ann"))
+    equal([first, *(user["username"] for user in others)], [429, "ann", "not-cached"])
     equal(sum(review["spec"]["token"] == "slow" for review in received["/token"]), 1)
+
+
+def health_checks_are_authorized():
+    def statuses():
+        return [api.guest.get(path)["status"] for path in ("/version", "/livez", "/livez/ping", "/readyz?balancer")]
+
+    equal(statuses(), [200, 200, 403, 200])
+    binding = RBAC + "/clusterrolebindings/system:public-info-viewer"
+    subjects = api.expect(200, "GET", binding)["subjects"]
+    api.expect(200, "PATCH", binding, {"subjects": []})
+    eventually("only the load balancer's check is left", lambda: statuses() == [403, 403, 403, 200])
+    api.expect(200, "PATCH", binding, {"subjects": subjects})
+
+
+def a_certificate_may_have_one_uid():
+    # Without a name for the attribute, OpenSSL leaves it out.
+    names = write("oids.cnf", "oid_section = oids\n[oids]\nkubernetesUid = 1.3.6.1.4.1.57683.2\n")
+    one, two = ((write(f"uids{count}.crt", ""), write(f"uids{count}.key", "")) for count in (1, 2))
+    for count, (cert, key) in enumerate((one, two), 1):
+        subject = f"/CN=uids{count}" + "/kubernetesUid=7" * count
+        run("openssl", "req", "-x509", "-nodes", "-config", names, "-subj", subject, "-out", cert, "-keyout", key)
+    cas = "".join(pathlib.Path(file).read_text() for file in (api.ca, one[0], two[0]))
+    api.configure("--client-ca-file=" + write("clients.crt", cas))
+    equal(api.whoami({}, api.with_certificate(one))["uid"], "7")
+    equal(api.whoami({}, api.with_certificate(two)), 401)
 
 
 def a_front_proxy_names_the_user():
@@ -352,7 +377,9 @@ def errors_name_the_flag():
 main(
     [
         the_token_webhook_is_retried_and_cached,
-        few_requests_wait_for_a_slow_token_webhook,
+        a_slow_token_locks_out_no_other_user,
+        health_checks_are_authorized,
+        a_certificate_may_have_one_uid,
         a_front_proxy_names_the_user,
         the_authorization_webhook_follows_rbac,
         every_check_goes_through_the_chain,

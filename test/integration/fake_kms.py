@@ -33,6 +33,7 @@ class FakeKms:
     def __init__(self, path):
         self.key_id = b"kek-1"
         self.hangs = False
+        self.decrypts_to_fail = 0
         self.listener = socket.socket(socket.AF_UNIX)
         self.listener.bind(path)
         self.listener.listen()
@@ -58,8 +59,14 @@ class FakeKms:
                 payload = reader.read(int.from_bytes(head[:3], "big"))
                 if kind != DATA or not payload or self.hangs:
                     continue
-                body = self.respond(fields(payload[5:]))
+                request = fields(payload[5:])
                 headers = header(b":status", b"200") + header(b"content-type", b"application/grpc")
+                if 3 in request and self.decrypts_to_fail > 0:
+                    self.decrypts_to_fail -= 1
+                    throttled = headers + header(b"grpc-status", b"8")
+                    connection.sendall(frame(HEADERS, END_HEADERS | END_STREAM, stream, throttled))
+                    continue
+                body = self.respond(request)
                 connection.sendall(
                     frame(HEADERS, END_HEADERS, stream, headers)
                     + frame(DATA, 0, stream, struct.pack(">BI", 0, len(body)) + body)

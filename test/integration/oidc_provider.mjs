@@ -28,8 +28,11 @@ const provider = new Provider(`https://127.0.0.1:${port}`, {
 
 const encode = (part) => Buffer.from(JSON.stringify(part)).toString('base64url');
 let fetches = 0;
+let hasDiscovery = true;
 https.createServer({ cert: fs.readFileSync(cert), key: fs.readFileSync(key) }, (request, response) => {
   const url = new URL(request.url, 'https://127.0.0.1');
+  if (url.pathname === '/toggle-discovery') return response.end(String(hasDiscovery = !hasDiscovery));
+  if (url.pathname.startsWith('/.well-known/') && !hasDiscovery) return response.writeHead(503).end();
   if (url.pathname === '/jwks') fetches++;
   if (url.pathname === '/fetches') return response.end(String(fetches));
   if (url.pathname !== '/sign') return provider(request, response);

@@ -122,6 +122,8 @@ def a_crash_that_follows_leadership_costs_no_member():
         report = f'the scheduler process was killed by signal 6 (Aborted) during "{CRASH}"'
         eventually("each member's scheduler has crashed", lambda: all(report in log_of(m) for m in members), 90)
         eventually("the back-off grows", lambda: report + "; restarting it in 2 s" in all_logs())
+        contains(log_of(members[0]), " scheduler::")
+        contains(log_of(members[0]), f"crash: activity: {CRASH}\n")
         cluster.kubectl("delete", "pod", "poison")
         a_deployment_becomes_available("after-crash")
     metrics = request(connect(members[0]["api"]), "GET", "/metrics")[1]

@@ -110,6 +110,9 @@ def invalid_tokens_are_rejected():
     wrong = [{"exp": now - 1}, {"exp": None}, {"nbf": now + 900}, {"aud": "other"}, {"aud": None}, {"sub": 7}]
     wrong += [{"iss": staff.url + "/"}, {"groups": [7]}, {"alg": "none"}, {"alg": "HS256"}, {"alg": "PS256"}]
     wrong += [{"_claim_names": {"groups": "elsewhere"}}, {"sub": "a\r\nb"}]
+    wrong += [{"aud": ["kubernetes", 7]}, {"iat": "today"}, {"exp": 1e300}, {"exp": str(now - 1)}]
+    for claims in ({"exp": str(now + 600)}, {"nbf": None}, {"groups": [None]}):
+        equal(name_of(staff.sign(**claims)), staff.url + "#ann", claims)
     header, _, signature = good.split(".")
     for token in (
         f"{header}.{staff.sign(sub='root').split('.')[1]}.{signature}",
@@ -179,7 +182,9 @@ def keys_rotate_and_survive_an_outage():
     partners.stop()
     equal(name_of(first), "first")
     partners.start()
+    equal(partners.request("/toggle-discovery"), "false")
     equal(name_of(partners.token("third")), "third")
+    partners.request("/toggle-discovery")
     equal(name_of(second), 401, "a token of the withdrawn key")
 
 

@@ -172,6 +172,8 @@ TEST(Cel, Functions) {
         {"int('42') + int(3.9) + int(2u)", "47"},
         {"int('x')", "error: type conversion error from 'string' to 'int': \"x\""},
         {"string(1.5) + string(true) + string(duration('90s')) + string(b'xy')", "1.5true90sxy"},
+        {"string(999999.5) + ' ' + string(12345678.0)", "999999.5 1.2345678e+07"},
+        {"string(duration('1000h')) + string(duration('1us'))", "3600000s0.000001s"},
         {"string(timestamp('2024-05-01T10:20:30.5Z') - duration('1s'))", "2024-05-01T10:20:29.5Z"},
         {"timestamp('2024-05-02T00:00:00Z') - timestamp('2024-05-01T00:00:00Z')", "86400s"},
         {"[3, 1, 2].isSorted() || [1, 2, 2].isSorted()", "true"},
