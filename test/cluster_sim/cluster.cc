@@ -82,6 +82,12 @@ base::Task<bool> presumed_gone() {
     co_return true;
 }
 
+bool makes_room_or_binds(const Change& change) {
+    return change.kind == "Pod" &&
+           (change.starts_deletion() || api::as<Pod>(*change.before).spec().nodename() !=
+                                            api::as<Pod>(change.object()).spec().nodename());
+}
+
 class Cluster {
   public:
     Cluster() {
@@ -109,6 +115,7 @@ class Cluster {
             time_.run_for(base::Millis(number_at(step, "wait")));
         }
         settle(20s);
+        check_pending_pods();
         return {store_->trace_hash(), revisions_, (time_.steady_now() - began) / 1s};
     }
 
@@ -133,6 +140,7 @@ class Cluster {
         auto change = state_.apply(stored.key, stored.after, stored.revision);
         if (!change) return;
         change->actor = faults_.actor_of(*change);
+        change->revision = stored.revision;
         if (is_verbose() && change->kind != "Lease") trace(change->describe());
         for (auto& invariant : invariants_)
             invariant(*change);
@@ -142,6 +150,10 @@ class Cluster {
         if (expects_silence_ && change->kind != "HorizontalPodAutoscaler" &&
             change->kind != "DeviceTaintRule")
             violated("missed-work", "only a new leader does this: " + change->describe());
+        if (change->actor != "kube-scheduler") expects_no_binding_ = false;
+        if (expects_no_binding_ && makes_room_or_binds(*change))
+            violated("not-scheduled", "only a new leader does this: " + change->describe());
+        faults_.forget_rejections();
         if (++revisions_ > kMaxRevisions) violated("write-loop", change->describe());
         if (change->starts_deletion() && (change->actor == "node-controller" ||
                                           change->actor == "device-taint-eviction-controller"))
@@ -229,6 +241,7 @@ class Cluster {
             trace("the leader of the " + role + (crashes ? " crashes" : " is deposed"));
             current_[role] = nullptr;
             old->process->is_dead = crashes;
+            old->process->knowledge.crashed();
             faults_.add({"failover", role, "", time_.steady_now() + downtime + 1s});
             time_.loop().post([=, this] { tasks_.spawn("failover", fail_over(old, downtime)); });
         };
@@ -316,6 +329,17 @@ class Cluster {
         expects_silence_ = false;
     }
 
+    // A new leader tries each pod with fresh caches, so it places those that fit.
+    void check_pending_pods() {
+        if (std::ranges::none_of(state_.all<Pod>(), [](const auto& pod) {
+                return is_active(*pod) && pod->spec().nodename().empty();
+            }))
+            return;
+        expects_no_binding_ = true;
+        replace_leader("scheduler", true, 0, 0ms);
+        time_.run_for(5s);
+    }
+
     base::VirtualTime time_{1};
     std::shared_ptr<simulate::Store> store_ = std::make_shared<simulate::Store>(time_);
     apiserver::ApiServer server_{time_.loop(), store_, server_options()};
@@ -331,6 +355,7 @@ class Cluster {
     Time last_write_;
     std::int64_t revisions_ = 0;  // without Leases
     bool expects_silence_ = false;
+    bool expects_no_binding_ = false;
 };
 
 }  // namespace

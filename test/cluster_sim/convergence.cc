@@ -1,6 +1,7 @@
 #include "api/proto/core_v1_replicationcontroller.pb.h"
 #include "api/proto/discovery_v1.pb.h"
 #include "api/selector.h"
+#include "api/volume_binding.h"
 #include "test/cluster_sim/invariants.h"
 
 namespace cluster_sim {
@@ -65,6 +66,35 @@ class Audit {
         });
     }
 
+    bool is_used(const std::string& pvc) const {
+        return std::ranges::any_of(state_.all<Pod>(), [&](const auto& pod) {
+            return !pod->spec().nodename().empty() &&
+                   std::ranges::any_of(pod->spec().volumes(), [&](const auto& volume) {
+                       return api::claim_name_of(*pod, volume) == pvc;
+                   });
+        });
+    }
+
+    bool needs_attachment(const std::string& volume) const {
+        return std::ranges::none_of(state_.all<api::storage::CSIDriver>(), [&](const auto& driver) {
+            return !driver->spec().attachrequired() &&
+                   volume.starts_with("kubernetes.io/csi/" + driver->metadata().name() + "^");
+        });
+    }
+
+    // The scheduler does not queue a pod before its ResourceClaims exist.
+    bool lacks_claim(const Pod& pod) const {
+        return std::ranges::any_of(pod.spec().resourceclaims(), [&](const auto& entry) {
+            std::string name = entry.resourceclaimname();
+            for (const auto& made : pod.status().resourceclaimstatuses())
+                if (made.name() == entry.name()) name = made.resourceclaimname();
+            const auto claim = state_.get<ResourceClaim>(name);
+            return !claim || api::is_deleting(*claim) ||
+                   (!entry.has_resourceclaimname() &&
+                    !api::is_controlled_by(*claim, pod.metadata().uid()));
+        });
+    }
+
     void check_deletion(const std::string& kind, const api::Message& object) {
         const auto& meta = api::meta_of(object);
         // As upstream, an object that is created just as its CRD is deleted may stay in storage.
@@ -86,8 +116,12 @@ class Audit {
                               (kind == "Namespace" && has_deletion_cycle("ConfigMap")),
                           "deletion-stuck");
         // These wait for their users.
-        if (kind == "PersistentVolumeClaim" || kind == "ResourceClaim")
-            return expect(!state_.of("Pod").empty(), "deletion-stuck");
+        if (kind == "PersistentVolumeClaim") return expect(is_used(meta.name()), "deletion-stuck");
+        if (kind == "ResourceClaim") {
+            check(api::as<ResourceClaim>(object));
+            return expect(!api::as<ResourceClaim>(object).status().reservedfor().empty(),
+                          "deletion-stuck");
+        }
         if (kind == "PersistentVolume")
             return expect(api::as<Pv>(object).status().phase() == "Bound", "deletion-stuck");
         // With backoffLimitPerIndex, a Job keeps a failed pod until it has replaced it.
@@ -141,10 +175,12 @@ class Audit {
     void check(const Pod& pod) {
         const auto& spec = pod.spec();
         if (api::is_terminal(pod)) return;
+        // Whether it fits is checked by a new scheduler, in cluster.cc.
+        static const std::set<std::string> kProfiles = {"default-scheduler", "packing", "ratio",
+                                                        "custom"};
         if (spec.nodename().empty())
             return expect(has_condition(pod, "PodScheduled", "False") ||
-                              spec.schedulername() != "default-scheduler" ||
-                              !spec.resourceclaims().empty() || !spec.volumes().empty(),
+                              !kProfiles.contains(spec.schedulername()) || lacks_claim(pod),
                           "not-scheduled");
         const auto node = state_.get<Node>(spec.nodename());
         expect(node != nullptr, "pod-without-node");
@@ -157,7 +193,7 @@ class Audit {
             expect(
                 std::ranges::any_of(state_.all<Node>(),
                                     [&](const auto& any) { return is_attached(*any, volume); }) ||
-                    !state_.of("CSIDriver").empty(),
+                    !needs_attachment(volume),
                 "not-attached");
     }
 
@@ -173,7 +209,7 @@ class Audit {
     }
 
     void check(const Deployment& deployment) {
-        if (faults_.was_rejected("deployment-controller")) return;
+        if (faults_.is_rejected(deployment)) return;
         const auto& status = deployment.status();
         int pods = 0;
         for (const auto& set : state_.all<ReplicaSet>(&deployment))
@@ -187,7 +223,7 @@ class Audit {
     }
 
     void check(const StatefulSet& set) {
-        if (faults_.was_rejected("statefulset-controller")) return;
+        if (faults_.is_rejected(set)) return;
         const auto pods = std::ssize(state_.all<Pod>(&set));
         const auto& status = set.status();
         expect(
@@ -202,7 +238,7 @@ class Audit {
     }
 
     void check(const DaemonSet& set) {
-        if (faults_.was_rejected("daemon-set-controller")) return;
+        if (faults_.is_rejected(set)) return;
         const auto& status = set.status();
         expect(status.observedgeneration() == set.metadata().generation() &&
                    status.currentnumberscheduled() == status.desirednumberscheduled() &&
@@ -221,7 +257,7 @@ class Audit {
         expect(job.status().active() == active && (active <= most || drains) &&
                    job.status().uncountedterminatedpods().ByteSizeLong() == 0,
                "job-status");
-        expect(active > 0 || most == 0 || faults_.was_rejected("job-controller"), "job-stalled");
+        expect(active > 0 || most == 0 || faults_.is_rejected(job), "job-stalled");
     }
 
     void check(const Service& service) {
@@ -241,12 +277,49 @@ class Audit {
     }
 
     void check(const PodDisruptionBudget& budget) {
-        if (budget.status().disruptionsallowed() == 0) return;
-        expect(budget.status().currenthealthy() ==
-                   std::ranges::count_if(
-                       state_.all<Pod>(),
-                       [&](const auto& pod) { return is_healthy(*pod) && selects(budget, *pod); }),
+        const auto& spec = budget.spec();
+        auto pods = state_.all<Pod>();
+        std::erase_if(pods, [&](const auto& pod) { return !selects(budget, *pod); });
+        const bool is_absolute = spec.has_minavailable() && spec.minavailable().type() == 0;
+        const bool has_limit = spec.has_minavailable() || spec.has_maxunavailable();
+        const auto expected = is_absolute ? std::ssize(pods) : has_limit ? scale_of(pods) : 0;
+        if (!expected) return expect(budget.status().disruptionsallowed() == 0, "budget-status");
+        const int total = static_cast<int>(*expected);
+        const int desired =
+            spec.has_maxunavailable()
+                ? std::max(
+                      0, total - api::scaled_value(spec.maxunavailable(), total, true).value_or(0))
+                : api::scaled_value(spec.minavailable(), total, true).value_or(0);
+        const auto healthy =
+            std::ranges::count_if(pods, [](const auto& pod) { return is_healthy(*pod); });
+        expect(budget.status().currenthealthy() == healthy &&
+                   budget.status().disruptionsallowed() ==
+                       (total == 0 ? 0 : std::max<std::int64_t>(0, healthy - desired)),
                "budget-status");
+    }
+
+    // The sum of the replicas that the pods' workloads want; nullopt if one has no such number.
+    std::optional<std::int64_t> scale_of(const std::vector<api::Ptr<Pod>>& pods) const {
+        std::set<api::ObjectPtr> workloads;
+        for (const auto& pod : pods) {
+            const auto* owner = api::controller_of(*pod);
+            if (owner == nullptr) continue;
+            auto workload = state_.owner(*owner);
+            if (const auto* above = workload ? api::controller_of(*workload) : nullptr;
+                above && owner->kind() == "ReplicaSet" && above->kind() == "Deployment")
+                workload = state_.owner(*above);
+            if (!workload) return std::nullopt;
+            workloads.insert(workload);
+        }
+        std::int64_t sum = 0;
+        for (const auto& workload : workloads) {
+            const auto manifest = api::to_value(*workload);
+            std::error_code missing;
+            const auto* replicas = manifest.find_pointer("/spec/replicas", missing);
+            if (replicas == nullptr) return std::nullopt;
+            sum += replicas->to_number<std::int64_t>();
+        }
+        return sum;
     }
 
     const State& state_;

@@ -5,16 +5,16 @@
 namespace cluster_sim {
 namespace {
 
-constexpr std::string_view kCollector = "generic-garbage-collector";
+constexpr const char* kCollector = "generic-garbage-collector";
 
 struct GarbageCollection {
     const State& state;
     const Faults& faults;
     std::set<std::string> cascading;        // owners' UIDs
     std::map<std::string, Time> orphaning;  // since when, by owner's UID
-    std::map<std::string, Time> referring;  // since when, by dependent's and owner's UID
-    Time last_edit;                         // by the user
-    Time previous_edit;
+    std::map<std::string, Mark> referring;  // since when, by dependent's and owner's UID
+    std::set<std::string> unseen;           // keys of `referring`, when the owner was released
+    std::vector<Mark> edits;                // by the user
 
     void operator()(const Change& change) {
         const auto& meta = api::meta_of(change.object());
@@ -22,24 +22,33 @@ struct GarbageCollection {
             if (!change.before ||
                 std::ranges::count(api::meta_of(*change.before).ownerreferences(), reference.uid(),
                                    &api::meta::OwnerReference::uid) == 0)
-                referring[meta.uid() + reference.uid()] = base::steady_now();
+                referring[meta.uid() + reference.uid()] = mark_of(change);
         if (api::is_deleting(change.object())) {
             if (api::has_finalizer(change.object(), "foregroundDeletion"))
                 cascading.insert(meta.uid());
             if (api::has_finalizer(change.object(), "orphan"))
                 orphaning.try_emplace(meta.uid(), base::steady_now());
-            // A second deletion may change the policy.
-            if (change.actor != kCollector && api::has_finalizer(*change.before, "orphan") &&
+            if (api::has_finalizer(*change.before, "orphan") &&
                 (!change.after || !api::has_finalizer(*change.after, "orphan")))
-                orphaning.erase(meta.uid());
+                end_orphaning(meta.uid(), change.actor);
         }
-        if (change.actor == "user") previous_edit = std::exchange(last_edit, base::steady_now());
+        if (change.actor == "user") edits.push_back(mark_of(change));
         if (change.actor != kCollector || !change.starts_deletion()) return;
         check(change);
         // The collector has to break a cycle that it enters, unless two edits race with it.
-        if (change.after && !faults.may_be_unseen(previous_edit) &&
-            is_in_deletion_cycle(state, *change.after))
+        const auto racing = std::ranges::count_if(edits, [&](const Mark& edit) {
+            return faults.knowledge().decided_without(kCollector, edit);
+        });
+        if (change.after && racing < 2 && is_in_deletion_cycle(state, *change.after))
             violated("deletion-cycle", change.what());
+    }
+
+    void end_orphaning(const std::string& owner, const std::string& actor) {
+        // A second deletion may change the policy.
+        if (actor != kCollector) orphaning.erase(owner);
+        for (const auto& [key, mark] : referring)
+            if (key.ends_with(owner) && faults.knowledge().decided_without(kCollector, mark))
+                unseen.insert(key);
     }
 
     bool has_lagged(std::string_view kind, Time since) const {
@@ -54,10 +63,14 @@ struct GarbageCollection {
             if (cascading.contains(reference.uid())) continue;
             const auto detail = change.what() + " of " + reference.kind() + " " + reference.name();
             if (state.owner(reference)) violated("collected-with-owner", detail);
-            const Time since = referring[meta.uid() + reference.uid()];
+            const Time since = referring[meta.uid() + reference.uid()].at;
+            // The collector has to wait for a cache that it knows to be behind.
+            const bool is_excused =
+                unseen.contains(meta.uid() + reference.uid()) &&
+                (has_lagged(change.kind, since) ||
+                 (change.kind == "Widget" && has_lagged("CustomResourceDefinition", since)));
             if (orphaning.contains(reference.uid()) && since < orphaning[reference.uid()] &&
-                !has_lagged(change.kind, since) &&
-                !(change.kind == "Widget" && has_lagged("CustomResourceDefinition", since)))
+                !is_excused)
                 violated("collected-orphan", detail);
         }
     }
@@ -86,14 +99,19 @@ struct VolumeData {
         std::string pv_uid;
     };
     std::map<std::string, Holder> holders;  // by PV name
-    Time scaled;                            // the last change of a StatefulSet's spec
+    Mark scaled;                            // the last change of a StatefulSet's spec
+    std::map<std::string, Mark> owned;      // by PVC UID: the last change of its owners
 
     void operator()(const Change& change) {
-        if (change.kind == "PersistentVolumeClaim" && change.after)
+        if (change.kind == "PersistentVolumeClaim" && change.after) {
+            if (!change.before || api::meta_of(*change.before).ownerreferences_size() !=
+                                      api::meta_of(*change.after).ownerreferences_size())
+                owned[api::meta_of(*change.after).uid()] = mark_of(change);
             on_pvc(api::as<Pvc>(*change.after));
+        }
         if (change.kind == "PersistentVolume" && change.after) on_pv(change);
         if (change.kind == "StatefulSet" && change.actor != "statefulset-controller")
-            scaled = base::steady_now();
+            scaled = mark_of(change);
         if (change.kind == "Pod" && !change.after) on_removed(api::as<Pod>(*change.before));
     }
 
@@ -126,15 +144,20 @@ struct VolumeData {
             violated("volume-released", change.what() + " still has its PVC");
     }
 
+    bool is_pending(const Mark& mark) const {
+        return faults.knowledge().may_not_have_reacted("statefulset-controller", mark);
+    }
+
     void on_removed(const Pod& pod) const {
         const auto* owner = api::controller_of(pod);
-        if (!owner || owner->kind() != "StatefulSet" || faults.may_be_unseen(scaled)) return;
+        if (!owner || owner->kind() != "StatefulSet" || is_pending(scaled)) return;
         const auto set = api::as<StatefulSet>(state.owner(*owner));
         if (!set || api::is_deleting(*set) || api::label(pod, "app") != owner->name()) return;
         const auto index = std::stoll(pod.metadata().name().substr(owner->name().size() + 1)) -
                            set->spec().ordinals().start();
         for (const auto& pvc : state.all<Pvc>(&pod))
             if (index >= 0 && index < set->spec().replicas() && !api::is_deleting(*pvc) &&
+                !is_pending(owned.at(pvc->metadata().uid())) &&
                 pvc->metadata().name() == "data-" + pod.metadata().name())
                 violated("stateful-claim", "PVC " + pvc->metadata().name() +
                                                " goes with a pod that its StatefulSet still wants");

@@ -12,11 +12,25 @@ using api::ResourceInfo;
 
 class Faults::Stream final : public api::WatchStream {
   public:
-    Stream(const Faults& faults, std::shared_ptr<api::WatchStream> inner, std::string role,
-           std::string_view kind)
-        : faults_(faults), inner_(std::move(inner)), role_(std::move(role)), kind_(kind) {}
+    Stream(const Faults& faults, std::shared_ptr<api::WatchStream> inner,
+           std::shared_ptr<Process> process, std::string_view kind)
+        : faults_(faults),
+          inner_(std::move(inner)),
+          process_(std::move(process)),
+          role_(process_->role),
+          kind_(kind) {}
 
     base::Task<std::optional<api::WatchEvent>> next() override {
+        CO_TRY(auto event, co_await next_with_faults());
+        if (event)
+            process_->knowledge.delivered(
+                kind_, std::stoll(api::meta_of(*event->object).resourceversion()));
+        co_return event;
+    }
+    void cancel() override { inner_->cancel(); }
+
+  private:
+    base::Task<std::optional<api::WatchEvent>> next_with_faults() {
         auto event = co_await inner_->next();
         if (faults_.remaining("unlistable", role_, kind_) > 0ms) co_return api::internal("fault");
         // A lag of all kinds delays single events, so that the caches drift apart.
@@ -32,11 +46,10 @@ class Faults::Stream final : public api::WatchStream {
         if (expires > 0ms) co_return api::expired_reset();
         co_return event;
     }
-    void cancel() override { inner_->cancel(); }
 
-  private:
     const Faults& faults_;
     std::shared_ptr<api::WatchStream> inner_;
+    std::shared_ptr<Process> process_;
     std::string role_;
     std::string kind_;
 };
@@ -61,19 +74,25 @@ class Faults::Client final : public api::Client {
     }
     base::Task<api::List> list(const ResourceInfo& r, std::string ns,
                                api::ListOptions options) override {
+        if (actor_ == "kube-controller-manager") process_->knowledge.listing(r.kind);
         return send({kList, r.kind},
                     r.kind == kAggregated ? ready(api::List()) : inner_->list(r, ns, options));
     }
     base::Task<std::shared_ptr<api::WatchStream>> watch(const ResourceInfo& r, std::string ns,
                                                         api::WatchOptions options) override {
+        // An informer watches from what it has just listed.
+        process_->knowledge.delivered(r.kind, std::stoll(options.resource_version));
         auto call = send({kList, r.kind}, inner_->watch(r, ns, options));
         CO_TRY(auto stream, co_await std::move(call));
-        stream = std::make_shared<Stream>(faults_, stream, process_->role, r.kind);
+        stream = std::make_shared<Stream>(faults_, stream, process_, r.kind);
         co_return stream;
     }
     base::Task<ObjectPtr> create(const ResourceInfo& r, ObjectPtr object) override {
         if (r.kind == "Event") return ready(object);
-        return send({kCreate, r.kind, api::key_of(*object)}, inner_->create(r, object));
+        const auto* owner =
+            r.kind == "PersistentVolumeClaim" ? nullptr : api::controller_of(*object);
+        return send({kCreate, r.kind, api::key_of(*object), owner ? owner->uid() : actor_},
+                    inner_->create(r, object));
     }
     base::Task<ObjectPtr> create_sub(const ResourceInfo& r, std::string ns, std::string name,
                                      std::string sub, ObjectPtr object) override {
@@ -109,6 +128,7 @@ class Faults::Client final : public api::Client {
         Verb verb;
         std::string_view kind;
         std::string key;
+        std::string owner;  // of what is created, as in rejected_
 
         // Renewals are rare here, so a failed election would take too long to be repeated.
         bool is_election() const { return kind == "Lease" && key.starts_with("kube-system/"); }
@@ -180,11 +200,20 @@ class Faults::Client final : public api::Client {
         if (status == 403 && error.message.find("\" cannot ") != std::string::npos)
             violated("rbac", error.message);
         if (request.verb == kCreate && (status == 403 || status == 422))
-            faults_.rejected_.insert(actor_);
+            faults_.rejected_.insert(request.owner);
     }
 
     template <class T>
     base::Task<T> send(Request request, base::Task<T> call) {
+        process_->knowledge.request_began(actor_);
+        auto sent = send_with_faults(std::move(request), std::move(call));
+        auto result = co_await std::move(sent);
+        process_->knowledge.request_ended(actor_, result ? nullptr : &result.error());
+        co_return result;
+    }
+
+    template <class T>
+    base::Task<T> send_with_faults(Request request, base::Task<T> call) {
         CO_TRY(auto held, co_await deliver(request));
         auto result = co_await std::move(call);
         held.reset();
@@ -213,6 +242,7 @@ base::Random& chance() {
 
 std::shared_ptr<api::Client> Faults::connect(std::shared_ptr<api::Client> inner, std::string actor,
                                              std::shared_ptr<Process> process) {
+    if (actor == "kube-controller-manager") controllers_ = process;
     return std::make_shared<Client>(*this, std::move(inner), std::move(actor), std::move(process));
 }
 
@@ -237,9 +267,10 @@ bool Faults::had(std::string_view name, std::string_view kind, Time since) const
     });
 }
 
-bool Faults::may_be_unseen(Time happened) const {
-    // After a fault, retries may back off for as long as it lasted.
-    return base::steady_now() < happened + 500ms || end() + 90s > happened;
+bool Faults::is_rejected(const api::Message& owner) const {
+    return rejected_.contains(api::meta_of(owner).uid()) ||
+           (owner.GetDescriptor() == StatefulSet::descriptor() &&
+            rejected_.contains("statefulset-controller"));
 }
 
 std::string Faults::actor_of(const Change& change) const {

@@ -6,6 +6,7 @@
 
 #include "base/random.h"
 #include "client/client.h"
+#include "test/cluster_sim/knowledge.h"
 #include "test/cluster_sim/state.h"
 
 namespace cluster_sim {
@@ -15,6 +16,7 @@ struct Process {
     std::string role;  // "controllers", "scheduler" or ""
     bool is_dead = false;
     std::function<void()> on_write;  // after each successful write; may be empty
+    Knowledge knowledge;
 };
 
 struct Fault {
@@ -40,10 +42,12 @@ class Faults {
     Time end() const;
     // Whether such a fault was in force at any time after `since`.
     bool had(std::string_view name, std::string_view kind, Time since) const;
-    // Whether a correct controller may not have reacted yet to what happened at that time.
-    bool may_be_unseen(Time happened) const;
-    // Whether validation or admission has ever rejected one of the actor's creations.
-    bool was_rejected(const std::string& actor) const { return rejected_.contains(actor); }
+    // Of the newest controller manager.
+    const Knowledge& knowledge() const { return controllers_->knowledge; }
+    // Whether validation or admission has rejected the creation of one of the owner's dependents
+    // since the cluster last changed. A StatefulSet's PVC counts for every StatefulSet.
+    bool is_rejected(const api::Message& owner) const;
+    void forget_rejections() { rejected_.clear(); }
     // Whether taints have evicted so many pods that the replacements must be going the same way.
     // Pods are then created ever more slowly, or such a loop would take most of a run's CPU time.
     bool has_eviction_loop() const { return taint_evictions_ > kManyEvictions; }
@@ -63,7 +67,8 @@ class Faults {
     const State& state_;
     std::vector<Fault> faults_;
     std::map<std::string, std::weak_ptr<std::string>> writers_;  // by Change::what()
-    std::set<std::string> rejected_;
+    std::shared_ptr<Process> controllers_ = std::make_shared<Process>();
+    std::set<std::string> rejected_;  // owners' UIDs, or actors
     int taint_evictions_ = 0;
     std::int64_t load_milli_ = 700;  // the value of every metric
 };

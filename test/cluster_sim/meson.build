@@ -1,6 +1,6 @@
 # The cluster simulator: the API server, controllers and scheduler in virtual time, under random actions and faults.
 sources = files(
-  'agents.cc', 'cluster.cc', 'convergence.cc', 'data_invariants.cc', 'faults.cc', 'main.cc', 'mutate.cc', 'state.cc', 'story.cc', 'user.cc',
+  'agents.cc', 'cluster.cc', 'convergence.cc', 'data_invariants.cc', 'faults.cc', 'knowledge.cc', 'main.cc', 'mutate.cc', 'state.cc', 'story.cc', 'user.cc',
   'workload_invariants.cc')
 cluster_sim = executable('cluster_sim', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],

@@ -56,6 +56,7 @@ struct Change {
     api::ObjectPtr before;  // null: created
     api::ObjectPtr after;   // null: removed
     std::string actor;      // "" for the API server itself
+    std::int64_t revision = 0;
 
     const api::Message& object() const { return after ? *after : *before; }
     bool starts_deletion() const {

@@ -6,14 +6,18 @@ namespace cluster_sim {
 namespace {
 
 struct Budgets {
+    static constexpr const char* kActor = "disruption-controller";
     const State& state;
     const Faults& faults;
-    std::vector<Time> losses;  // of healthy pods, other than by an eviction that a budget allowed
+    std::vector<Mark> losses;  // of healthy pods, other than by an eviction that a budget allowed
     Time edited;
+    Mark written;  // by the controller
 
     void operator()(const Change& change) {
         if (change.kind == "PodDisruptionBudget" && change.actor == "user")
             edited = base::steady_now();
+        if (change.kind == "PodDisruptionBudget" && change.actor == kActor)
+            written = mark_of(change);
         if (change.kind != "Pod" || !change.before) return;
         const auto& pod = api::as<Pod>(*change.before);
         if (!is_healthy(pod) || (change.after && is_healthy(api::as<Pod>(*change.after)) &&
@@ -23,7 +27,7 @@ struct Budgets {
             if (change.actor == "evictor" && selects(*budget, pod) &&
                 edited + 20ms < base::steady_now())
                 return check(*budget, change);
-        losses.push_back(base::steady_now());
+        losses.push_back(mark_of(change));
     }
 
     void check(const PodDisruptionBudget& budget, const Change& change) const {
@@ -32,8 +36,11 @@ struct Budgets {
         const auto healthy = std::ranges::count_if(state.all<Pod>(), [&](const auto& pod) {
             return is_healthy(*pod) && selects(budget, *pod);
         });
-        const auto unseen =
-            std::ranges::count_if(losses, [&](Time at) { return faults.may_be_unseen(at); });
+        // The controller compares a new status with the cached one, and updates that version.
+        const auto unseen = std::ranges::count_if(losses, [&](const Mark& loss) {
+            return faults.knowledge().may_not_have_reacted(kActor, loss) ||
+                   faults.knowledge().has_missed(kActor, written);
+        });
         const int needed =
             std::max(budget.spec().minavailable().intval(), budget.status().desiredhealthy());
         if (healthy + unseen < needed)
@@ -43,26 +50,31 @@ struct Budgets {
 };
 
 struct Tolerations {
+    static constexpr const char* kActor = "node-controller";
     const Faults& faults;
     struct Span {
         api::core::Taint taint;
         Time since;  // the node has had some NoExecute taint since then
-        std::optional<Time> until;
+        std::optional<Mark> until;
     };
-    std::map<std::string, std::vector<Span>> taints;  // by node
+    std::map<std::string, std::vector<Span>> taints;                      // by node
+    std::multimap<std::string, std::pair<api::Ptr<Pod>, Mark>> replaced;  // earlier specs, by UID
     Time elected;
 
     void operator()(const Change& change) {
         if (change.kind == "Lease" && change.actor == "kube-controller-manager")
             elected = base::steady_now();
         if (change.kind == "Node") on_node(change);
-        if (change.kind == "Pod" && change.actor == "node-controller" && change.starts_deletion())
-            check(api::as<Pod>(*change.before));
+        if (change.kind != "Pod" || !change.before) return;
+        const auto& meta = api::meta_of(*change.before);
+        if (change.actor == kActor && change.starts_deletion()) check(api::as<Pod>(*change.before));
+        if (change.after && api::meta_of(*change.after).generation() != meta.generation())
+            replaced.emplace(meta.uid(), std::pair(api::as<Pod>(change.before), mark_of(change)));
     }
 
     std::vector<Span>& believed(const std::string& node) {
         std::erase_if(taints[node], [&](const Span& span) {
-            return span.until && !faults.may_be_unseen(*span.until);
+            return span.until && !faults.knowledge().may_not_have_reacted(kActor, *span.until);
         });
         return taints[node];
     }
@@ -71,14 +83,21 @@ struct Tolerations {
         auto& spans = believed(api::key_of(change.object()));
         const Time since = spans.empty() ? base::steady_now() : spans.front().since;
         for (auto& span : spans)
-            span.until = span.until.value_or(base::steady_now());
+            span.until = span.until.value_or(mark_of(change));
         for (const auto& taint : api::as<Node>(change.object()).spec().taints())
             if (change.after && taint.effect() == "NoExecute") spans.push_back({taint, since});
     }
 
     void check(const Pod& pod) {
-        // Its tolerations may have been different.
-        if (pod.metadata().generation() > 1) return;
+        if (may_evict(pod)) return;
+        for (auto [it, end] = replaced.equal_range(pod.metadata().uid()); it != end; ++it)
+            if (faults.knowledge().may_not_have_reacted(kActor, it->second.second) &&
+                may_evict(*it->second.first))
+                return;
+        violated("early-eviction", "Pod " + api::key_of(pod) + " still tolerates its node");
+    }
+
+    bool may_evict(const Pod& pod) {
         const auto& tolerations = pod.spec().tolerations();
         for (const auto& span : believed(pod.spec().nodename())) {
             const auto first = std::ranges::find_if(
@@ -86,9 +105,9 @@ struct Tolerations {
             const auto elapsed = base::steady_now() - std::max(span.since, elected);
             if (first == tolerations.end() ||
                 (first->has_tolerationseconds() && elapsed / 1s >= first->tolerationseconds()))
-                return;
+                return true;
         }
-        violated("early-eviction", "Pod " + api::key_of(pod) + " still tolerates its node");
+        return false;
     }
 };
 
@@ -125,24 +144,31 @@ struct Capacity {
 struct Quotas {
     const State& state;
     const Faults& faults;
-    std::map<std::string, Time> created;  // by pod UID
+    std::map<std::string, Mark> created;  // by pod UID
     std::map<std::string, Time> counted;  // by quota: when the controller last replaced the usage
+    std::map<std::string, std::set<std::string>> forgotten;  // by quota: pods unseen at that time
 
     void operator()(const Change& change) {
         const auto now = base::steady_now();
-        if (change.kind == "ResourceQuota" && !change.actor.empty())
+        if (change.kind == "ResourceQuota" && change.actor == "resourcequota-controller") {
             counted[api::key_of(change.object())] = now;
+            auto& unseen = forgotten[api::key_of(change.object())] = {};
+            for (const auto& [uid, mark] : created)
+                if (faults.knowledge().decided_without(change.actor, mark)) unseen.insert(uid);
+        }
         if (change.kind != "Pod" || change.before) return;
-        created[api::meta_of(*change.after).uid()] = now;
+        created[api::meta_of(*change.after).uid()] = mark_of(change);
         for (const auto& quota : state.all<ResourceQuota>()) {
             const auto hard = quota->status().hard().find("pods");
             const Time recount = counted[api::key_of(*quota)];
             if (hard == quota->status().hard().end() || now < recount + 50ms) continue;
             // A recount forgets the admitted pods that the controller has not seen yet.
             const auto certain = std::ranges::count_if(state.all<Pod>(), [&](const auto& pod) {
-                const Time at = created[pod->metadata().uid()];
+                const auto& uid = pod->metadata().uid();
+                const Time at = created[uid].at;
                 return is_active(*pod) &&
-                       (at > recount + 50ms || (at < recount - 50ms && !faults.may_be_unseen(at)));
+                       (at > recount + 50ms ||
+                        (at < recount && !forgotten[api::key_of(*quota)].contains(uid)));
             });
             if (certain > api::Quantity::from(hard->second).value())
                 violated("quota", change.what() + " exceeds " + api::key_of(*quota));
@@ -153,8 +179,9 @@ struct Quotas {
 struct Surge {
     const State& state;
     const Faults& faults;
-    std::vector<std::pair<api::Ptr<Deployment>, Time>> replaced;  // earlier specs, and until when
-    Time meddled;  // when another actor last changed a ReplicaSet's size or owner
+    std::vector<std::pair<api::Ptr<Deployment>, Mark>> replaced;  // earlier specs, and until when
+    Mark meddled;              // another actor's last change of a ReplicaSet's size or owner
+    std::vector<Mark> scaled;  // the controller's own changes of ReplicaSets
 
     static std::int64_t limit(const Deployment& deployment) {
         const auto& spec = deployment.spec();
@@ -166,23 +193,26 @@ struct Surge {
     void operator()(const Change& change) {
         const bool is_controller = change.actor == "deployment-controller";
         if (change.kind == "Deployment" && change.before && !is_controller)
-            replaced.emplace_back(api::as<Deployment>(change.before), base::steady_now());
+            replaced.emplace_back(api::as<Deployment>(change.before), mark_of(change));
         if (change.kind != "ReplicaSet" || !change.after) return;
-        if (!is_controller && change.actor != "replicaset-controller") meddled = base::steady_now();
+        if (!is_controller && change.actor != "replicaset-controller") meddled = mark_of(change);
+        if (is_controller) scaled.push_back(mark_of(change));
         const auto* owner = api::controller_of(*change.after);
         const int before =
             change.before ? api::as<ReplicaSet>(*change.before).spec().replicas() : 0;
-        if (!is_controller || !owner || (meddled != Time() && faults.may_be_unseen(meddled)) ||
+        const Knowledge& known = faults.knowledge();
+        if (!is_controller || !owner || known.decided_without(change.actor, meddled) ||
             api::as<ReplicaSet>(*change.after).spec().replicas() <= before)
             return;
         const auto deployment = api::as<Deployment>(state.owner(*owner));
         if (!deployment) return;
         // As upstream, the controller cannot count a ReplicaSet that its cache lacks.
-        for (const char* fault : {"lag", "expire", "unlistable"})
-            if (faults.had(fault, "ReplicaSet", base::steady_now() - 10s)) return;
+        for (const Mark& mark : scaled)
+            if (known.has_missed(change.actor, mark)) return;
         auto most = limit(*deployment);
         for (const auto& [earlier, until] : replaced)
-            if (earlier->metadata().uid() == owner->uid() && faults.may_be_unseen(until))
+            if (earlier->metadata().uid() == owner->uid() &&
+                known.decided_without(change.actor, until))
                 most = std::max(most, limit(*earlier));
         std::int64_t total = 0;
         for (const auto& set : state.all<ReplicaSet>(deployment.get()))
