@@ -7,14 +7,15 @@ With the argument `upstream`, the tests in SHARED run against kube-apiserver.
 import base64
 import concurrent.futures
 import json
+import pathlib
 import sys
 import time
 
-from harness import SOURCE, contains, equal, eventually, main, run, scratch
+from harness import SOURCE, Cluster, contains, equal, eventually, main, run, scratch
 from https_server import Json, serve
 
 sys.path.insert(0, str(SOURCE / "test/conformance"))
-from servers import judged_api
+from servers import api_of, judged_api
 
 api = judged_api("--authorization-mode=Node", "--enable-admission-plugins=NodeRestriction,DenyServiceExternalIPs")
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
@@ -427,12 +428,33 @@ def the_scale_subresource_has_a_table():
     equal(table["rows"][0]["cells"][:3], ["r", 3, 0])
 
 
-def requests_make_no_metric_series_and_tokens_are_not_logged():
+def requests_make_no_metric_series():
     api.send("GET", "/apis/canary/v1/canary", {"User-Agent": "canary"}, None)
     api.send("CANARY", NS + "/pods", {}, None)
-    equal(api.without_certificate().send("GET", NS, {"Authorization": "Bearer canary"}, None)[0], 401)
     equal(b"canary" in api.send("GET", "/metrics", {}, None)[2].lower(), False)
-    equal("canary" in api.log().lower(), False)
+
+
+def tokens_are_not_logged_at_the_most_verbose_level():
+    cluster = Cluster("--members", 1, "--set", "log-level: debug")
+    verbose, log = api_of(cluster), pathlib.Path(cluster.dir, "m1/log")
+    verbose.expect(201, "POST", NS + "/serviceaccounts", {"metadata": {"name": "logged"}})
+    request = {"spec": {"audiences": []}}
+    valid = verbose.expect(201, "POST", NS + "/serviceaccounts/logged/token", request)["status"]["token"]
+    request["spec"]["audiences"] = ["other"]
+    foreign = verbose.expect(201, "POST", NS + "/serviceaccounts/logged/token", request)["status"]["token"]
+    forged = valid.rsplit(".", 1)[0] + "." + foreign.rsplit(".", 1)[1]
+    tokens = {valid: 403, foreign: 401, forged: 401, "abcdef.0123456789canary": 401, "opaque-canary": 401}
+    for token, status in tokens.items():
+        encoded = base64.urlsafe_b64encode(token.encode()).decode().rstrip("=")
+        offered = {"Upgrade": "websocket", "Sec-WebSocket-Protocol": "base64url.bearer.authorization.k8s.io." + encoded}
+        for headers in ({"Authorization": "Bearer " + token}, offered):
+            equal(verbose.without_certificate().send("GET", NS + "/secrets", headers, None)[0], status)
+        verbose.expect(201, "POST", "/apis/authentication.k8s.io/v1/tokenreviews", {"spec": {"token": token}})
+    eventually("the debug lines", lambda: log.read_text().count("rejected a bearer token") >= 8)
+    for token in tokens:
+        encoded = base64.urlsafe_b64encode(token.encode()).decode().rstrip("=")
+        equal([secret for secret in (token.split(".")[-1], encoded) if secret in log.read_text()], [])
+    cluster.close()
 
 
 def failed_creates_use_no_quota():
@@ -518,7 +540,8 @@ OURS = [
     a_failed_upgrade_leaves_no_tunnel,
     redirects_are_neither_followed_nor_forwarded,
     the_node_proxy_does_not_reach_loopback,
-    requests_make_no_metric_series_and_tokens_are_not_logged,
+    requests_make_no_metric_series,
+    tokens_are_not_logged_at_the_most_verbose_level,
     failed_creates_use_no_quota,
     what_cannot_work_gets_a_warning,
     a_broken_webhook_blocks_neither_startup_nor_leader_election,
