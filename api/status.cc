@@ -7,6 +7,7 @@
 
 #include "api/codec/quote.h"
 #include "api/codec/reader.h"
+#include "api/field_errors.h"
 #include "base/check.h"
 
 namespace api {
@@ -260,7 +261,9 @@ Error invalid(const TypeMeta& type, std::string_view name,
             texts.push_back(std::move(text));
     }
     if (all_errors.size() > kMost)
-        texts.push_back(fmt::format("and {} more", all_errors.size() - kMost));
+        texts.push_back(fmt::format("and {}{} more",
+                                    is_overflow(all_errors.back()) ? "at least " : "",
+                                    all_errors.size() - kMost));
     const std::string all =
         texts.size() == 1 ? texts[0] : fmt::format("[{}]", fmt::join(texts, ", "));
     auto s =

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "api/codec/json.h"
+#include "api/field_errors.h"
 #include "api/names.h"
 #include "api/proto/flowcontrol_v1.pb.h"
 #include "kinds/cells.h"
@@ -74,9 +75,9 @@ void check_verbs(const List& verbs, const Place& at) {
         return std::ranges::find(kVerbs, verb) != std::end(kVerbs);
     };
     if (!std::ranges::all_of(verbs, is_known))
-        at.errors()->push_back(
-            {api::FieldError::Type::kNotSupported, at.path(), shown(verbs),
-             fmt::format("supported values: \"{}\"", fmt::join(kVerbs, "\", \""))});
+        api::add_error(at.errors(),
+                       {api::FieldError::Type::kNotSupported, at.path(), shown(verbs),
+                        fmt::format("supported values: \"{}\"", fmt::join(kVerbs, "\", \""))});
 }
 
 void check_resource_rule(const flow::ResourcePolicyRule& rule, const Place& at) {
@@ -171,7 +172,8 @@ void check_schema(const flow::FlowSchema& schema, const Place& root) {
                                   "only the schema named 'exempt' may have matchingPrecedence 1");
     const std::string& method = spec.distinguishermethod().type();
     if (spec.has_distinguishermethod() && method != "ByUser" && method != "ByNamespace")
-        at.errors()->push_back(
+        api::add_error(
+            at.errors(),
             {api::FieldError::Type::kNotSupported, (at / "distinguisherMethod" / "type").path(),
              go_json(spec.distinguishermethod()), R"(supported values: "ByNamespace", "ByUser")"});
     const Place level = at / "priorityLevelConfiguration" / "name";

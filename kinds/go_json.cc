@@ -8,6 +8,7 @@
 #include "api/codec/quote.h"
 #include "api/codec/reader.h"
 #include "api/codec/types.h"
+#include "api/field_errors.h"
 #include "base/bytes.h"
 
 namespace kinds {
@@ -120,7 +121,7 @@ std::string go_json(const api::Message& message) {
 void not_supported(const api::Message& value, Place::Words allowed, const Place& at) {
     auto fault = api::FieldError::not_supported(at.path(), "", {allowed.begin(), allowed.end()});
     fault.value = go_json(value);
-    at.errors()->push_back(std::move(fault));
+    api::add_error(at.errors(), std::move(fault));
 }
 
 }  // namespace kinds

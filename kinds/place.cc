@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/field_errors.h"
 #include "base/check.h"
 
 namespace kinds {
@@ -38,45 +39,47 @@ std::string Place::path() const {
 }
 
 void Place::required(std::string detail) const {
-    add(FieldError::required(path(), std::move(detail)));
+    if (api::has_room(errors_)) add(FieldError::required(path(), std::move(detail)));
 }
 void Place::invalid(std::string_view value, std::string detail) const {
-    add(FieldError::invalid(path(), value, std::move(detail)));
+    if (api::has_room(errors_)) add(FieldError::invalid(path(), value, std::move(detail)));
 }
 void Place::invalid_number(std::int64_t value, std::string detail) const {
-    add(FieldError::invalid(path(), value, std::move(detail)));
+    if (api::has_room(errors_)) add(FieldError::invalid(path(), value, std::move(detail)));
 }
 void Place::invalid_json(std::string json, std::string detail) const {
-    add(FieldError::invalid_raw(path(), std::move(json), std::move(detail)));
+    if (api::has_room(errors_))
+        add(FieldError::invalid_raw(path(), std::move(json), std::move(detail)));
 }
 void Place::not_supported(std::string_view value, Words allowed) const {
-    add(FieldError::not_supported(path(), value, {allowed.begin(), allowed.end()}));
+    if (api::has_room(errors_))
+        add(FieldError::not_supported(path(), value, {allowed.begin(), allowed.end()}));
 }
 void Place::forbidden(std::string detail) const {
-    add(FieldError::forbidden(path(), std::move(detail)));
+    if (api::has_room(errors_)) add(FieldError::forbidden(path(), std::move(detail)));
 }
 void Place::duplicate(std::string_view value) const {
-    add(FieldError::duplicate(path(), value));
+    if (api::has_room(errors_)) add(FieldError::duplicate(path(), value));
 }
 void Place::duplicate_json(std::string json) const {
-    add({FieldError::Type::kDuplicate, path(), std::move(json), ""});
+    if (api::has_room(errors_)) add({FieldError::Type::kDuplicate, path(), std::move(json), ""});
 }
 void Place::not_found(std::string_view value, std::string detail) const {
     auto error = FieldError::not_found(path(), value);
     error.detail = std::move(detail);
-    add(std::move(error));
+    if (api::has_room(errors_)) add(std::move(error));
 }
 void Place::too_long(std::size_t most_bytes) const {
-    add(FieldError::too_long(path(), most_bytes));
+    if (api::has_room(errors_)) add(FieldError::too_long(path(), most_bytes));
 }
 void Place::too_many(std::size_t have, std::size_t most) const {
-    add(FieldError::too_many(path(), have, most));
+    if (api::has_room(errors_)) add(FieldError::too_many(path(), have, most));
 }
 void Place::internal(std::string detail) const {
-    add(FieldError::internal(path(), std::move(detail)));
+    if (api::has_room(errors_)) add(FieldError::internal(path(), std::move(detail)));
 }
 void Place::note(FieldError::Type type, std::string json, std::string detail) const {
-    add({type, path(), std::move(json), std::move(detail)});
+    if (api::has_room(errors_)) add({type, path(), std::move(json), std::move(detail)});
 }
 
 bool Place::obeys(std::string_view text, Rule bad, std::string_view prefix) const {

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "api/field_errors.h"
 #include "kinds/place.h"
 
 namespace kinds {
@@ -16,7 +17,8 @@ inline void note_new(FieldErrors now, const FieldErrors& before, FieldErrors* ou
     for (const auto& fault : before)
         known.insert(fault.to_string());
     for (auto& fault : now)
-        if (!known.contains(fault.to_string())) out->push_back(std::move(fault));
+        if (api::is_overflow(fault) || !known.contains(fault.to_string()))
+            api::add_error(out, std::move(fault));
 }
 
 }  // namespace kinds

@@ -7,7 +7,9 @@
 #include <bitset>
 #include <charconv>
 
+#include "api/codec/bounded.h"
 #include "api/codec/canonical.h"
+#include "api/codec/duplicates.h"
 #include "api/codec/json.h"
 #include "api/codec/reader.h"
 #include "api/codec/scalars.h"
@@ -16,6 +18,7 @@
 #include "api/quantity.h"
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/planted_cluster.h"
 
 namespace api {
 namespace codec {
@@ -23,8 +26,6 @@ namespace {
 
 using Kind = Reader::Kind;
 using google::protobuf::MapValueRef;
-
-constexpr std::size_t kMaxProblems = 100;
 
 std::string_view go_kind(Kind kind) {
     switch (kind) {
@@ -77,7 +78,7 @@ class Path {
             }
         }
         if (!out.empty()) out += '.';
-        return out.append(last);
+        return out.append(last).substr(0, kMaxProblemPath);
     }
     // spec.containers.image: fields only, as type errors tell it.
     std::string fields() const {
@@ -102,9 +103,9 @@ class Path {
 
 class Decoder {
   public:
-    Decoder(std::string_view text, TypeMeta* type, JsonProblems* problems,
+    Decoder(std::string_view text, TypeMeta* type, JsonProblems* problems, Budget* budget,
             int max_depth = kMaxJsonDepth)
-        : in_(text, max_depth), type_(type), problems_(problems) {}
+        : in_(text, max_depth, budget), type_(type), problems_(problems), budget_(budget) {}
 
     base::Status run(Message* m) {
         const TypeInfo& info = type_info(*m);
@@ -155,6 +156,8 @@ class Decoder {
     Reader in_;
     TypeMeta* type_;
     JsonProblems* problems_;
+    std::size_t problems_found_ = 0;  // with repetitions
+    Budget* budget_;
     Path path_;
     std::string error_;
     std::string scratch_;
@@ -174,13 +177,17 @@ bool Decoder::mismatch(std::string_view found, std::string_view wanted) {
 }
 
 void Decoder::problem(std::string_view what, std::string_view name) {
-    if (problems_ == nullptr || problems_->size() >= kMaxProblems) return;
+    if (problems_ == nullptr || problems_->size() >= kMaxProblems ||
+        ++problems_found_ > 2 * kMaxProblems)
+        return;
     std::string text = fmt::format("{} field \"{}\"", what, path_.full(name));
     if (std::find(problems_->begin(), problems_->end(), text) == problems_->end())
         problems_->push_back(std::move(text));
 }
 
 bool Decoder::message(Message* m, const TypeInfo& info, bool top) {
+    if (budget_ != nullptr && !budget_->draw_message(*info.descriptor))
+        return fail(budget_->reason());
     const Kind kind = in_.peek();
     if (kind == Kind::kNull && info.form != Form::kRawJson) return in_.take_null();
     if (info.form != Form::kObject) return special(m, info);
@@ -560,13 +567,24 @@ bool Decoder::schema_or(Message* m, const TypeInfo& info) {
 
 base::Status from_json(std::string_view text, google::protobuf::Message* message, TypeMeta* type,
                        JsonProblems* problems) {
+    return from_json(text, message, type, problems, nullptr);
+}
+
+base::Status from_json(std::string_view text, google::protobuf::Message* message, TypeMeta* type,
+                       JsonProblems* problems, Budget* budget) {
+    if (PLANTED("elements-uncounted")) budget = nullptr;
     message->Clear();
-    return codec::Decoder(text, type, problems).run(message);
+    return codec::Decoder(text, type, problems, budget).run(message);
+}
+
+bool from_protobuf(std::string_view encoded, google::protobuf::Message* message, Budget* budget) {
+    return budget->draw_encoded(*message->GetDescriptor(), encoded) &&
+           message->ParseFromArray(encoded.data(), static_cast<int>(encoded.size()));
 }
 
 base::Status from_server_json(std::string_view text, google::protobuf::Message* message) {
     message->Clear();
-    return codec::Decoder(text, nullptr, nullptr, 2 * kMaxJsonDepth).run(message);
+    return codec::Decoder(text, nullptr, nullptr, nullptr, 2 * kMaxJsonDepth).run(message);
 }
 
 base::Status from_value(const boost::json::value& value, google::protobuf::Message* message,

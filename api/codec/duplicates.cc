@@ -12,7 +12,6 @@ namespace api {
 namespace {
 
 using codec::Reader;
-constexpr std::size_t kMost = 100;
 
 class Search {
   public:
@@ -56,8 +55,9 @@ class Search {
     }
 
     void tell() {
-        auto text = fmt::format("duplicate field \"{}\"", path_);
-        if (problems_->size() < kMost &&
+        if (++found_ > kMaxProblems) return;
+        auto text = fmt::format("duplicate field \"{}\"", path_.substr(0, kMaxProblemPath));
+        if (problems_->size() < kMaxProblems &&
             std::find(problems_->begin(), problems_->end(), text) == problems_->end())
             problems_->push_back(std::move(text));
     }
@@ -65,6 +65,7 @@ class Search {
     Reader in_;
     JsonProblems* problems_;
     std::string path_;
+    std::size_t found_ = 0;
 };
 
 }  // namespace

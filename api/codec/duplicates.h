@@ -8,11 +8,12 @@
 
 namespace api {
 
+// Only so many unknown or duplicate fields are reported, each with so many bytes of its path.
+inline constexpr std::size_t kMaxProblems = 100;
+inline constexpr std::size_t kMaxProblemPath = 1024;
+
 // Adds `duplicate field "spec.foo"` for each that is not among the problems. What is no JSON ends
 // the search.
 void find_duplicates(std::string_view json, JsonProblems* problems);
-
-// parse_json() and find_duplicates() together, in one pass if there are no duplicates.
-base::Result<boost::json::value> parse_json_checked(std::string_view json, JsonProblems* problems);
 
 }  // namespace api

@@ -178,6 +178,10 @@ bool Reader::fail_here(std::string_view where) {
     return fail(fmt::format("invalid character {} {}", quoted_char(text_[at_]), where));
 }
 
+bool Reader::draw_element() {
+    return budget_ == nullptr || budget_->draw(depth_, 0) || fail(budget_->reason());
+}
+
 void Reader::skip_blanks() {
     while (at_ < text_.size()) {
         const char c = text_[at_];
@@ -345,6 +349,7 @@ bool Reader::take_string(std::string* out) {
     std::string_view raw;
     bool plain = true;
     if (!scan_string(&raw, &plain)) return false;
+    if (budget_ != nullptr && !budget_->draw_bytes(raw.size())) return fail(budget_->reason());
     if (plain) {
         out->assign(raw);
         return true;
@@ -381,7 +386,7 @@ bool Reader::next_key(std::string* key, bool* first) {
     skip_blanks();
     if (at_ >= text_.size() || text_[at_] != ':') return fail_here("after object key");
     ++at_;
-    return true;
+    return draw_element();
 }
 
 bool Reader::next_element(bool* first) {
@@ -401,7 +406,7 @@ bool Reader::next_element(bool* first) {
     }
     *first = false;
     if (at_ >= text_.size()) return fail("unexpected end of JSON input");
-    return true;
+    return draw_element();
 }
 
 bool Reader::skip(std::string_view* out) {

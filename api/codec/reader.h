@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "api/budget.h"
 #include "api/codec/json.h"
 
 namespace api::codec {
@@ -13,8 +14,9 @@ class Reader {
   public:
     enum class Kind { kNull, kBool, kNumber, kString, kArray, kObject, kBad };
 
-    explicit Reader(std::string_view text, int max_depth = kMaxJsonDepth)
-        : text_(text), max_depth_(max_depth) {}
+    // Each member, element and string that it takes draws on `budget`, where given.
+    explicit Reader(std::string_view text, int max_depth = kMaxJsonDepth, Budget* budget = nullptr)
+        : text_(text), max_depth_(max_depth), budget_(budget) {}
 
     // What comes next, blanks skipped.
     Kind peek();
@@ -47,6 +49,7 @@ class Reader {
     bool fail(std::string message);
     // "invalid character 'x' `where`", or the unexpected end.
     bool fail_here(std::string_view where);
+    bool draw_element();
     void skip_blanks();
     bool take_word(std::string_view word);
     bool scan_string(std::string_view* raw, bool* plain);
@@ -54,6 +57,7 @@ class Reader {
 
     std::string_view text_;
     int max_depth_;
+    Budget* budget_;
     std::size_t at_ = 0;
     int depth_ = 0;
     std::string error_;

@@ -5,6 +5,7 @@
 #include <boost/json.hpp>
 #include <charconv>
 
+#include "api/codec/bounded.h"
 #include "api/codec/duplicates.h"
 #include "api/codec/json.h"
 #include "api/codec/reader.h"
@@ -32,8 +33,8 @@ bool number(std::string_view text, json::value* out) {
 
 class Builder {
   public:
-    Builder(std::string_view text, int max_depth)
-        : reader_(text, max_depth), is_small_(text.size() <= 64 << 10) {}
+    Builder(std::string_view text, int max_depth, Budget* budget)
+        : reader_(text, max_depth, budget), is_small_(text.size() <= 64 << 10) {}
 
     base::Result<json::value> all() {
         json::value out;
@@ -104,13 +105,14 @@ class Builder {
 }  // namespace
 
 base::Result<json::value> parse_json(std::string_view text, int max_depth) {
-    return Builder(text, max_depth).all();
+    return Builder(text, max_depth, nullptr).all();
 }
 
-base::Result<json::value> parse_json_checked(std::string_view json, JsonProblems* problems) {
-    Builder builder(json, kMaxJsonDepth);
+base::Result<json::value> parse_json(std::string_view text, JsonProblems* problems,
+                                     Budget* budget) {
+    Builder builder(text, kMaxJsonDepth, budget);
     auto out = builder.all();
-    if (out && problems != nullptr && builder.saw_duplicate()) find_duplicates(json, problems);
+    if (out && problems != nullptr && builder.saw_duplicate()) find_duplicates(text, problems);
     return out;
 }
 

@@ -10,10 +10,12 @@
 #include <optional>
 #include <set>
 
-#include "api/codec/depth.h"
+#include "api/codec/bounded.h"
+#include "api/codec/duplicates.h"
 #include "api/codec/json.h"
 #include "api/codec/yaml_scalar.h"
 #include "base/bytes.h"
+#include "base/planted_cluster.h"
 
 namespace api {
 namespace {
@@ -130,22 +132,10 @@ std::string key_text(const json::value& key) {
     return json_text(key);
 }
 
-std::size_t count(const json::value& v) {
-    std::size_t n = 1;
-    if (v.is_array())
-        for (const auto& item : v.get_array())
-            n += count(item);
-    if (v.is_object())
-        for (const auto& [key, item] : v.get_object())
-            n += count(item);
-    return n;
-}
-
 // Builds a document's value out of the parser's events.
 class Builder {
   public:
-    Builder(std::size_t most_nodes, JsonProblems* duplicates)
-        : left_(most_nodes), duplicates_(duplicates) {}
+    Builder(Budget* budget, JsonProblems* duplicates) : budget_(budget), duplicates_(duplicates) {}
 
     json::value take() { return std::move(result_); }
 
@@ -157,9 +147,11 @@ class Builder {
             case YAML_SCALAR_EVENT:
                 return on_scalar(e.data.scalar);
             case YAML_SEQUENCE_START_EVENT:
-                return open(json::array(), text(e.data.sequence_start.anchor));
+                return open(json::array(), text(e.data.sequence_start.anchor),
+                            e.data.sequence_start.tag);
             case YAML_MAPPING_START_EVENT:
-                return open(json::object(), text(e.data.mapping_start.anchor));
+                return open(json::object(), text(e.data.mapping_start.anchor),
+                            e.data.mapping_start.tag);
             case YAML_SEQUENCE_END_EVENT:
             case YAML_MAPPING_END_EVENT: {
                 Open ended = std::move(open_.back());
@@ -193,15 +185,17 @@ class Builder {
         if (inside) throw Refused{"yaml: anchor '" + anchor + "' value contains itself"};
         const auto it = anchors_.find(anchor);
         if (it == anchors_.end()) throw Refused{"yaml: unknown anchor '" + anchor + "' referenced"};
-        if (std::ssize(open_) + depth_of(it->second) > kMaxJsonDepth)
-            throw Refused{"yaml: document contains excessive aliasing: exceeded max depth"};
-        spend(count(it->second));
+        draw_copy(it->second);
         done(it->second, "");
     }
     template <class Scalar>
     void on_scalar(const Scalar& s) {
-        spend(1);
         const std::string value(reinterpret_cast<const char*>(s.value), s.length);
+        // As in JSON, a key is part of its value's element.
+        if (!open_.empty() && open_.back().expects_key())
+            budget_->draw_bytes(value.size() + text(s.tag).size());
+        else
+            draw(value.size() + text(s.tag).size());
         const bool plain = s.style == YAML_PLAIN_SCALAR_STYLE;
         // A quoted "<<" is no merge.
         if (plain && value == kMergeKey && !open_.empty() && open_.back().expects_key()) {
@@ -210,12 +204,15 @@ class Builder {
         }
         done(scalar(text(s.tag), plain, value), text(s.anchor));
     }
-    void spend(std::size_t n) {
-        if (n > left_) throw Refused{"yaml: document contains excessive aliasing"};
-        left_ -= n;
+    void draw(std::size_t bytes) {
+        if (!budget_->draw(open_.size(), bytes)) throw Refused{"yaml: " + budget_->reason()};
     }
-    void open(json::value empty, std::string anchor) {
-        spend(1);
+    void draw_copy(const json::value& value) {
+        if (!PLANTED("alias-depth-uncounted") && !budget_->draw_value(value, open_.size()))
+            throw Refused{"yaml: document contains excessive aliasing: " + budget_->reason()};
+    }
+    void open(json::value empty, std::string anchor, const yaml_char_t* tag) {
+        draw(text(tag).size());
         if (static_cast<int>(open_.size()) >= kMaxJsonDepth)
             throw Refused{"yaml: exceeded max depth"};
         Open o;
@@ -224,7 +221,10 @@ class Builder {
         open_.push_back(std::move(o));
     }
     void done(json::value v, const std::string& anchor) {
-        if (!anchor.empty()) anchors_[anchor] = v;
+        if (!anchor.empty()) {
+            draw_copy(v);
+            anchors_[anchor] = v;
+        }
         if (open_.empty()) {
             result_ = std::move(v);
             return;
@@ -235,9 +235,10 @@ class Builder {
         } else if (!in.has_key) {
             in.key = key_text(v);
             in.has_key = true;
-            if (!in.own.insert(in.key).second && duplicates_ != nullptr)
-                duplicates_->push_back(
-                    fmt::format("line {}: key \"{}\" already set in map", line_, in.key));
+            if (!in.own.insert(in.key).second && duplicates_ != nullptr &&
+                duplicates_->size() < kMaxProblems)
+                duplicates_->push_back(fmt::format("line {}: key \"{}\" already set in map", line_,
+                                                   in.key.substr(0, kMaxProblemPath)));
         } else {
             in.has_key = false;
             if (std::exchange(in.merging, false))
@@ -264,7 +265,7 @@ class Builder {
             into->insert_or_assign(key, value);
     }
 
-    std::size_t left_;
+    Budget* budget_;
     JsonProblems* duplicates_;
     std::size_t line_ = 0;
     std::vector<Open> open_;
@@ -315,12 +316,31 @@ class Parser {
     yaml_parser_t parser_;
 };
 
+// libyaml compares each %TAG directive with all earlier ones before it reports the first.
+void check_directives(std::string_view text) {
+    constexpr int kMaxDirectives = 1000;
+    using std::operator""sv;
+    int found = 0;
+    // In UTF-8, and in UTF-16 of either byte order.
+    for (const std::string_view name : {"%TAG"sv, "%\0T\0A\0G"sv})
+        for (auto at = text.find(name); at != text.npos; at = text.find(name, at + 1))
+            if (++found > kMaxDirectives)
+                throw Refused{fmt::format("yaml: more than {} %TAG directives", kMaxDirectives)};
+}
+
+// A file may be of any size, but its aliases must not make it much larger.
+Budget budget_of_file(std::string_view text) {
+    Budget out;
+    out.extend({.elements = text.size(), .bytes = 2 * Budget::kElementBytes * text.size()});
+    return out;
+}
+
 base::Result<std::vector<json::value>> parse(std::string_view text, bool only_first,
-                                             JsonProblems* duplicates) {
+                                             JsonProblems* duplicates, Budget* budget) {
     std::vector<json::value> out;
     try {
+        check_directives(text);
         Parser parser(text);
-        const std::size_t budget = 1000 + 64 * text.size();
         std::optional<Builder> builder;
         bool ended = false;
         const auto see = [&](const yaml_event_t& event) {
@@ -356,12 +376,19 @@ bool codec::resolves_to_string(std::string_view text) {
 }
 
 base::Result<json::value> parse_yaml(std::string_view text, JsonProblems* duplicates) {
-    TRY(auto all, parse(text, true, duplicates));
+    Budget budget = budget_of_file(text);
+    return parse_yaml(text, duplicates, &budget);
+}
+
+base::Result<json::value> parse_yaml(std::string_view text, JsonProblems* duplicates,
+                                     Budget* budget) {
+    TRY(auto all, parse(text, true, duplicates, budget));
     return all.empty() ? json::value() : std::move(all[0]);
 }
 
 base::Result<std::vector<json::value>> parse_yaml_documents(std::string_view text) {
-    return parse(text, false, nullptr);
+    Budget budget = budget_of_file(text);
+    return parse(text, false, nullptr, &budget);
 }
 
 base::Status read_settings(std::string_view text, const TypeMeta& type,

@@ -13,8 +13,9 @@
 namespace api {
 
 // The first document; null when there is none. InvalidArgument with a line number when it is not
-// YAML, or no text at all; also when it is nested too deep, or aliases blow it up beyond 64 times
-// its size. Keys that a map has twice are no error: they are added to `duplicates`, where given
+// YAML, or no text at all; also when it is nested too deep, or its aliases expand it beyond a
+// Budget and 64 times its size. Keys that a map has twice are no error: they are added to
+// `duplicates`, where given
 // (`line 2: key "a" already set in map`), and the last one counts.
 base::Result<boost::json::value> parse_yaml(std::string_view text,
                                             JsonProblems* duplicates = nullptr);

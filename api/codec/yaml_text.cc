@@ -33,7 +33,8 @@ bool may_be_plain(std::string_view text) {
         if (text.starts_with(marker) && (text == marker || text[marker.size()] == ' '))
             return false;
     return kIndicators.find(text.front()) == text.npos && !text.ends_with(' ') &&
-           !text.ends_with(':') && text.find(": ") == text.npos && text.find(" #") == text.npos;
+           !text.ends_with(':') && text.find(": ") == text.npos && text.find(" #") == text.npos &&
+           text.find('\n') == text.npos;
 }
 
 namespace json = boost::json;
@@ -81,13 +82,16 @@ class Emitter {
         emit(&event);
     }
     void string(std::string_view text) {
-        const bool lines = text.find('\n') != text.npos;
+        // Each line of a literal is indented, which must not multiply a deeply nested text.
+        const auto breaks = static_cast<std::size_t>(std::ranges::count(text, '\n'));
+        const bool lines = breaks > 0 && (breaks - 1) * depth_ <= 8 * text.size();
         scalar(text, lines                ? YAML_LITERAL_SCALAR_STYLE
                      : may_be_plain(text) ? YAML_PLAIN_SCALAR_STYLE
                                           : YAML_DOUBLE_QUOTED_SCALAR_STYLE);
     }
     void add(const json::value& value) {
         yaml_event_t event;
+        ++depth_;
         if (value.is_object()) {
             yaml_mapping_start_event_initialize(&event, nullptr, nullptr, 1,
                                                 YAML_BLOCK_MAPPING_STYLE);
@@ -116,9 +120,11 @@ class Emitter {
         } else {
             scalar(json_text(value), YAML_PLAIN_SCALAR_STYLE);
         }
+        --depth_;
     }
 
     yaml_emitter_t emitter_;
+    std::size_t depth_ = 0;
 };
 
 }  // namespace

@@ -6,10 +6,9 @@
 #include <charconv>
 #include <optional>
 
-#include "api/codec/depth.h"
-#include "api/codec/json.h"
 #include "api/patch/patch.h"
 #include "api/status.h"
+#include "base/planted_cluster.h"
 
 namespace api {
 namespace {
@@ -17,7 +16,6 @@ namespace {
 namespace json = boost::json;
 
 constexpr std::size_t kMaxOperations = 10'000;
-constexpr std::size_t kMaxCopied = 3 << 20;  // bytes that all copies of a patch may add
 // Elements that all changes of a patch may push to another place in their arrays.
 constexpr std::size_t kMaxShifted = 50'000'000;
 
@@ -41,6 +39,8 @@ using Tokens = std::vector<std::string>;
 base::Result<Tokens> pointer(std::string_view text) {
     Tokens out;
     if (text.empty()) return out;
+    if (std::ranges::count(text, '/') > kMaxJsonDepth)
+        return no_patch(fmt::format("a path exceeded max depth of {}", kMaxJsonDepth));
     if (text[0] != '/')
         return no_patch(fmt::format("the path \"{}\" does not begin with '/'", text));
     text.remove_prefix(1);
@@ -83,14 +83,10 @@ json::value* child(json::value* v, const std::string& token) {
     return nullptr;
 }
 
-base::Status check_depth(const Tokens& path, const json::value& value) {
-    if (std::ssize(path) + depth_of(value) <= kMaxJsonDepth) return {};
-    return bad_request(fmt::format("the JSON patch exceeded max depth of {}", kMaxJsonDepth));
-}
-
 class JsonPatcher {
   public:
-    explicit JsonPatcher(json::value document) : document_(std::move(document)) {}
+    JsonPatcher(json::value document, Budget budget)
+        : document_(std::move(document)), budget_(budget) {}
 
     base::Status apply(const json::value& operation);
     json::value take() { return std::move(document_); }
@@ -107,6 +103,10 @@ class JsonPatcher {
     base::Status remove(const Tokens& path);
     base::Status replace(const Tokens& path, json::value value);
     base::Status test(const Tokens& path, const json::value& value);
+    base::Status draw(const Tokens& path, const json::value& value) {
+        if (budget_.draw_value(value, path.size())) return {};
+        return budget_.error();
+    }
     base::Status shift(std::size_t elements) {
         shifted_ += elements;
         if (shifted_ <= kMaxShifted) return {};
@@ -118,8 +118,8 @@ class JsonPatcher {
     }
 
     json::value document_;
+    Budget budget_;
     bool test_failed_ = false;
-    std::size_t copied_ = 0;
     std::size_t shifted_ = 0;
 };
 
@@ -195,7 +195,7 @@ base::Status JsonPatcher::apply(const json::value& operation) {
     if (op == "add" || op == "replace" || op == "test") {
         if (value == nullptr && op != "test")
             return no_patch(fmt::format("the operation \"{}\" has no value", op));
-        if (op != "test") TRY_VOID(check_depth(path, *value));
+        if (op != "test") TRY_VOID(draw(path, *value));
         if (op == "add") return add(path, *value);
         if (op == "replace") return replace(path, *value);
         return test(path, value == nullptr ? json::value() : *value);
@@ -210,14 +210,8 @@ base::Status JsonPatcher::apply(const json::value& operation) {
         if (parent != nullptr && parent->is_object()) return add(path, nullptr);
     }
     if (source == nullptr) return missing(op, from);
-    // A move to a deeper place has to inspect the whole value, so it counts as a copy.
-    if (op == "copy" || path.size() > from.size()) {
-        TRY_VOID(check_depth(path, *source));
-        copied_ += json_text(*source).size();
-        if (copied_ > kMaxCopied)
-            return request_entity_too_large(
-                "the JSON patch's copy operations exceed the size limit");
-    }
+    if (op == "copy" || (path.size() > from.size() && !PLANTED("move-depth-uncounted")))
+        TRY_VOID(draw(path, *source));
     if (op == "copy") return add(path, *source);
     json::value moved = std::move(*source);
     TRY_VOID(remove(from));
@@ -227,14 +221,14 @@ base::Status JsonPatcher::apply(const json::value& operation) {
 }  // namespace
 
 base::Result<json::value> json_patch(const json::value& document, const json::value& patch,
-                                     OnFailedTest on_failed_test) {
+                                     OnFailedTest on_failed_test, Budget budget) {
     const auto* operations = patch.if_array();
     if (operations == nullptr) return no_patch("a JSON patch must be an array of operations");
     if (operations->size() > kMaxOperations)
         return request_entity_too_large(
             fmt::format("The allowed maximum operations in a JSON patch is {}, got {}",
                         kMaxOperations, operations->size()));
-    JsonPatcher patcher(document);
+    JsonPatcher patcher(document, budget);
     for (const auto& operation : *operations) {
         const auto applied = patcher.apply(operation);
         if (applied) continue;
@@ -244,20 +238,19 @@ base::Result<json::value> json_patch(const json::value& document, const json::va
     return patcher.take();
 }
 
-json::value merge_patch(const json::value& document, const json::value& patch) {
+json::value merge_patch(json::value document, const json::value& patch) {
     const auto* changes = patch.if_object();
     if (changes == nullptr) return patch;
-    json::object out = document.is_object() ? document.get_object() : json::object();
+    json::object& out = document.is_object() ? document.get_object() : document.emplace_object();
     for (const auto& [key, change] : *changes) {
         if (change.is_null()) {
             out.erase(key);
         } else {
-            const auto* before = out.if_contains(key);
-            out.insert_or_assign(key,
-                                 merge_patch(before == nullptr ? json::value() : *before, change));
+            json::value& member = out[key];
+            member = merge_patch(std::move(member), change);
         }
     }
-    return out;
+    return document;
 }
 
 }  // namespace api

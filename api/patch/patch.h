@@ -6,6 +6,7 @@
 
 #include <boost/json/value.hpp>
 
+#include "api/budget.h"
 #include "base/result.h"
 
 namespace api {
@@ -13,18 +14,22 @@ namespace api {
 // The result of a JSON patch whose `test` operation does not hold.
 enum class OnFailedTest { kError, kKeepDocument };
 
-// RFC 6902. BadRequest when the patch is none; Invalid (422) when it does not apply.
+// RFC 6902. BadRequest when the patch is none; Invalid (422) when it does not apply. What it
+// adds, copies or moves deeper draws on `budget`.
 base::Result<boost::json::value> json_patch(const boost::json::value& document,
                                             const boost::json::value& patch,
-                                            OnFailedTest on_failed_test = OnFailedTest::kError);
+                                            OnFailedTest on_failed_test = OnFailedTest::kError,
+                                            Budget budget = {});
 
 // RFC 7386.
-boost::json::value merge_patch(const boost::json::value& document, const boost::json::value& patch);
+boost::json::value merge_patch(boost::json::value document, const boost::json::value& patch);
 
 // Kubernetes' strategic merge: lists merge by their keys, with the $patch, $retainKeys,
 // $setElementOrder/… and $deleteFromPrimitiveList/… directives. `type` is the type of `document`.
+// A list element that is merged more than once draws on `budget` each further time.
 base::Result<boost::json::value> strategic_merge_patch(boost::json::value document,
                                                        boost::json::value patch,
-                                                       const google::protobuf::Descriptor* type);
+                                                       const google::protobuf::Descriptor* type,
+                                                       Budget budget = {});
 
 }  // namespace api

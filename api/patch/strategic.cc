@@ -183,6 +183,8 @@ json::array ordered(json::array list, const json::array& wanted, const Positions
 
 class StrategicMerger {
   public:
+    explicit StrategicMerger(Budget budget) : budget_(budget) {}
+
     base::Result<json::object> merge(json::object original, json::object patch,
                                      const Schema& schema);
 
@@ -197,6 +199,8 @@ class StrategicMerger {
                                          const FieldSchema& field);
     base::Result<json::array> merge_elements(json::array original, const json::array& patch,
                                              const FieldSchema& field);
+
+    Budget budget_;
 };
 
 // Keys that the list does not name leave the original.
@@ -396,10 +400,13 @@ base::Result<json::array> StrategicMerger::merge_elements(json::array original,
     if (!doomed.empty())
         original.erase(std::remove_if(original.begin(), original.end(), is_doomed), original.end());
     Positions at(original, field.merge_key);
+    std::vector<bool> was_merged(original.size() + changes.size());
     for (const auto& change : changes) {
         if (key_of(change, field.merge_key) == nullptr)
             return no_merge_key(change, field.merge_key);
         if (const auto i = at.find(change)) {
+            if (was_merged[*i] && !budget_.draw_value(original[*i])) return budget_.error();
+            was_merged[*i] = true;
             TRY(json::object merged,
                 merge(std::move(original[*i].get_object()), change.get_object(), field.value));
             original[*i] = std::move(merged);
@@ -414,7 +421,8 @@ base::Result<json::array> StrategicMerger::merge_elements(json::array original,
 }  // namespace
 
 base::Result<json::value> strategic_merge_patch(json::value document, json::value patch,
-                                                const google::protobuf::Descriptor* type) {
+                                                const google::protobuf::Descriptor* type,
+                                                Budget budget) {
     if (!patch.is_object())
         return bad_request(
             fmt::format("json: cannot unmarshal {} into Go value of type map[string]interface {{}}",
@@ -424,8 +432,8 @@ base::Result<json::value> strategic_merge_patch(json::value document, json::valu
     json::object original =
         document.is_object() ? std::move(document.get_object()) : json::object();
     TRY(json::object merged,
-        StrategicMerger().merge(std::move(original), std::move(patch.get_object()),
-                                Schema{&codec::type_info(type)}));
+        StrategicMerger(budget).merge(std::move(original), std::move(patch.get_object()),
+                                      Schema{&codec::type_info(type)}));
     return json::value(std::move(merged));
 }
 

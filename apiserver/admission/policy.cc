@@ -18,15 +18,8 @@ namespace json = boost::json;
 
 namespace {
 
-constexpr std::int64_t kCostLimit = 1'000'000;
-
 cel::TypePtr any() {
     return cel::make_type(cel::Type::Kind::kDyn);
-}
-
-cel::Value value_of(const base::Result<cel::Program>& program, std::span<const cel::Value> values) {
-    return program ? program->run(values, kCostLimit).value
-                   : cel::Value::error(program.error().message);
 }
 
 template <class List>
@@ -110,16 +103,16 @@ std::string Policy::broken(const std::string& expression, const std::string& why
 }
 
 // Each may use those before it. One that breaks is an error to whoever uses it.
-void Policy::set_own_variables(const Values& values, cel::Value* own) const {
+void Policy::set_own_variables(const Values& values, cel::Value* own, cel::CostBudget* cost) const {
     std::vector<std::pair<cel::Value, cel::Value>> known;
     for (const auto& variable : variables_) {
-        *own = cel::Value::map(known);
-        known.emplace_back(variable.name, value_of(variable.program, values));
+        if (!cost->exceeded()) *own = cel::Value::map(known);
+        known.emplace_back(variable.name, cost->run(variable.program, values));
     }
     *own = cel::Value::map(std::move(known));
 }
 
-Policy::Values Policy::values_of(const PolicyInput& input) const {
+Policy::Values Policy::values_of(const PolicyInput& input, cel::CostBudget* cost) const {
     Values out;
     for (const auto* document : {&input.object, &input.old_object, &input.request})
         out.push_back(cel::Value::from_json(*document, any()));
@@ -129,7 +122,7 @@ Policy::Values Policy::values_of(const PolicyInput& input) const {
     const std::size_t own = out.size();
     // Types have no values.
     out.resize(known_.size());
-    set_own_variables(out, &out[own]);
+    set_own_variables(out, &out[own], cost);
     return out;
 }
 
@@ -146,9 +139,10 @@ ValidatingPolicy::ValidatingPolicy(
         annotations_.push_back({a.key(), a.valueexpression(), compile(a.valueexpression())});
 }
 
-std::string ValidatingPolicy::message_of(const Validation& validation, const Values& values) {
-    if (validation.message_program && *validation.message_program) {
-        const auto said = (*validation.message_program)->run(values, kCostLimit).value;
+std::string ValidatingPolicy::message_of(const Validation& validation, const Values& values,
+                                         cel::CostBudget* cost) {
+    if (validation.message_program) {
+        const auto said = cost->run(*validation.message_program, values);
         const auto* text = said.as<cel::Value::Text>();
         if (text != nullptr && !text->view.empty() &&
             text->view.find('\n') == std::string_view::npos)
@@ -160,7 +154,8 @@ std::string ValidatingPolicy::message_of(const Validation& validation, const Val
 
 void ValidatingPolicy::judge(const PolicyInput& input, Judgement* out) const {
     constexpr std::size_t kLongestAnnotation = 10 << 10;
-    const Values values = values_of(input);
+    cel::CostBudget cost(cel::CostBudget::kPolicy);
+    const Values values = values_of(input, &cost);
     const auto fail = [&](Objection why) {
         if (!ignores_failure()) out->objections.push_back(std::move(why));
     };
@@ -169,15 +164,18 @@ void ValidatingPolicy::judge(const PolicyInput& input, Judgement* out) const {
     if (!met || !*met) return;
     for (std::size_t i = 0; i < validations_.size(); ++i) {
         const Validation& validation = validations_[i];
-        const auto value = value_of(validation.program, values);
+        const auto value = cost.run(validation.program, values);
+        if (cost.exceeded()) return fail({cel::CostBudget::kExceeded});
         if (value.is_error())
             fail(
                 {.message = broken(validation.expression, value.error_message()), .expression = i});
         else if (!value.is_true())
-            out->objections.push_back({message_of(validation, values), validation.reason, i});
+            out->objections.push_back(
+                {message_of(validation, values, &cost), validation.reason, i});
     }
+    cel::CostBudget annotation_cost(cel::CostBudget::kPolicy);
     for (const auto& annotation : annotations_) {
-        const auto value = value_of(annotation.program, values);
+        const auto value = annotation_cost.run(annotation.program, values);
         if (value.is_error())
             fail({.message = broken(annotation.expression, value.error_message()),
                   .denies_anyway = true});
@@ -201,14 +199,17 @@ MutatingPolicy::MutatingPolicy(const api::admissionregistration::MutatingAdmissi
 }
 
 base::Result<json::value> MutatingPolicy::carry_out(const Mutation& mutation,
-                                                    const PolicyInput& input, const Values& values,
-                                                    const api::apply::Type& type) {
-    if (!mutation.program)
-        return base::internal_error(broken(mutation.expression, mutation.program.error().message));
-    const auto outcome = mutation.program->run(values, kCostLimit);
-    if (outcome.value.is_error())
-        return base::internal_error(broken(mutation.expression, outcome.value.error_message()));
-    auto made = cel::to_json(outcome.value);
+                                                    const PolicyInput& input,
+                                                    const api::apply::Type& type) const {
+    cel::CostBudget cost(cel::CostBudget::kPolicy);
+    const Values values = values_of(input, &cost);
+    const auto value = cost.run(mutation.program, values);
+    if (value.is_error())
+        return base::internal_error(broken(mutation.expression, value.error_message()));
+    api::Budget budget;
+    auto made = cel::to_json(value, &budget);
+    if (budget.exceeded())
+        return base::internal_error(broken(mutation.expression, "its value " + budget.reason()));
     if (!made)
         return base::internal_error(
             broken(mutation.expression, "its value cannot be converted to JSON"));
@@ -221,13 +222,14 @@ base::Result<json::value> MutatingPolicy::carry_out(const Mutation& mutation,
 base::Result<json::value> MutatingPolicy::changed(const PolicyInput& input,
                                                   const api::apply::Type& type) const {
     json::value object = input.object;
-    const auto asked = is_asked(values_of(input));
+    cel::CostBudget cost(cel::CostBudget::kPolicy);
+    const auto asked = is_asked(values_of(input, &cost));
     if (!asked && !ignores_failure()) return asked.error();
     if (!asked || !*asked) return object;
     for (const auto& mutation : mutations_) {
         const PolicyInput now{object,       input.old_object,       input.request,
                               input.params, input.namespace_object, input.access};
-        auto next = carry_out(mutation, now, values_of(now), type);
+        auto next = carry_out(mutation, now, type);
         if (next)
             object = std::move(*next);
         else if (!ignores_failure())

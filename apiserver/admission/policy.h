@@ -9,6 +9,7 @@
 #include "apiserver/admission/access.h"
 #include "apiserver/admission/write.h"
 #include "schema/apply/type.h"
+#include "schema/cel/cost_budget.h"
 
 namespace apiserver {
 
@@ -59,15 +60,16 @@ class Policy {
     Policy(const PolicyObject& from, std::vector<api::cel::Variable> variables);
 
     Compiled compile(const std::string& expression) const;
-    // What expressions are run with.
-    Values values_of(const PolicyInput& input) const;
+    // What expressions are run with. The policy's variables draw on `cost`.
+    Values values_of(const PolicyInput& input, api::cel::CostBudget* cost) const;
     // Whether the match conditions are met.
     base::Result<bool> is_asked(const Values& values) const { return are_met(conditions_, values); }
     static std::string broken(const std::string& expression, const std::string& why);
 
   private:
     // `own`: their place among the values.
-    void set_own_variables(const Values& values, api::cel::Value* own) const;
+    void set_own_variables(const Values& values, api::cel::Value* own,
+                           api::cel::CostBudget* cost) const;
 
     std::string name_;
     WriteFilter filter_;
@@ -93,7 +95,8 @@ class ValidatingPolicy : public Policy {
         std::string reason;
         std::optional<Compiled> message_program;
     };
-    static std::string message_of(const Validation& validation, const Values& values);
+    static std::string message_of(const Validation& validation, const Values& values,
+                                  api::cel::CostBudget* cost);
 
     std::vector<Validation> validations_;
     std::vector<Named> annotations_;
@@ -115,10 +118,8 @@ class MutatingPolicy : public Policy {
         Compiled program;
         bool patches = false;  // with JSON patches; else with a configuration to apply
     };
-    static base::Result<boost::json::value> carry_out(const Mutation& mutation,
-                                                      const PolicyInput& input,
-                                                      const Values& values,
-                                                      const api::apply::Type& type);
+    base::Result<boost::json::value> carry_out(const Mutation& mutation, const PolicyInput& input,
+                                               const api::apply::Type& type) const;
 
     std::vector<Mutation> mutations_;
     bool is_reinvoked_ = false;

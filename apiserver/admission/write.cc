@@ -7,6 +7,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "apiserver/cache/object_cache.h"
 #include "kinds/kind_rules.h"
+#include "schema/cel/cost_budget.h"
 
 namespace apiserver {
 
@@ -97,20 +98,15 @@ base::Result<const api::ResourceInfo*> WriteFilter::selects(const AdmittedWrite&
 
 base::Result<bool> are_met(const std::vector<MatchCondition>& conditions,
                            std::span<const api::cel::Value> values) {
-    constexpr std::int64_t kCostLimit = 1'000'000;
+    api::cel::CostBudget cost(api::cel::CostBudget::kMatchConditions);
     std::optional<base::Error> broken;
     for (const auto& condition : conditions) {
-        std::string why;
-        if (!condition.program) {
-            why = condition.program.error().message;
-        } else {
-            const auto outcome = condition.program->run(values, kCostLimit);
-            if (outcome.value.is_true()) continue;
-            if (!outcome.value.is_error()) return false;
-            why = outcome.value.error_message();
-        }
-        broken = base::internal_error(
-            fmt::format("match condition \"{}\" cannot be evaluated: {}", condition.name, why));
+        const auto value = cost.run(condition.program, values);
+        if (cost.exceeded()) return base::internal_error(api::cel::CostBudget::kExceeded);
+        if (value.is_true()) continue;
+        if (!value.is_error()) return false;
+        broken = base::internal_error(fmt::format("match condition \"{}\" cannot be evaluated: {}",
+                                                  condition.name, value.error_message()));
     }
     if (broken) return *broken;
     return true;

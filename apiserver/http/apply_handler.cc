@@ -1,7 +1,7 @@
 // PATCH with a configuration to apply.
 
+#include "api/codec/bounded.h"
 #include "api/codec/duplicates.h"
-#include "api/codec/json.h"
 #include "api/status.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/operations/apply.h"
@@ -17,22 +17,25 @@ bool is_apply(const RequestContext& context) {
 base::Result<ApplyRequest> read_configuration(const RequestContext& context,
                                               std::string_view body) {
     const RequestInfo& info = context.info;
-    auto parsed = api::parse_json(body);
+    api::Budget budget = context.budget;
+    auto parsed = api::parse_json(body, nullptr, &budget);
+    if (budget.exceeded()) return budget.error();
     if (!parsed) return api::bad_request("error decoding patch: " + parsed.error().message);
     ApplyRequest out{context.resource, info.subresource, info.namespace_, info.name, {}};
     out.configuration.value = std::move(*parsed);
     out.configuration.manager = info.param("fieldManager");
     out.configuration.force = info.flag("force");
+    out.configuration.budget = context.budget;
     return out;
 }
 
 base::Task<void> handle_apply(ApiServer& server, std::shared_ptr<RequestContext> context) {
     CO_TRY(std::string body, co_await read_write(context));
+    CO_TRY(auto request, read_configuration(*context, body));
     // Those of a YAML body were found when it was read. Here are those of a JSON body.
     api::JsonProblems duplicates = context->body_problems;
     api::find_duplicates(body, &duplicates);
     CO_TRY_VOID(judge_unknown(*context, duplicates));
-    CO_TRY(auto request, read_configuration(*context, body));
     std::function<base::Task<void>()> may_create = [&server, context] {
         return authorize_creation(server, *context);
     };

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/codec/bounded.h"
 #include "api/codec/duplicates.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
@@ -196,6 +197,12 @@ base::Status check_custom_kind(const api::TypeMeta& got, const api::TypeMeta& ex
                         {api::FieldError::invalid("kind", got.kind, "must be " + expected.kind)});
 }
 
+base::Status hold_decoded(RequestContext& context, const api::Budget& budget) {
+    if (budget.exceeded()) return budget.error();
+    context.ticket->hold(budget.used().bytes);
+    return {};
+}
+
 // As upstream says it: clients look for parts of it.
 base::Error not_handled(const api::TypeMeta& type, std::string_view why) {
     const std::size_t slash = type.api_version.find('/') + 1;
@@ -227,12 +234,14 @@ base::Result<DecodedBody> decode_body(RequestContext& context, std::string_view 
     const bool custom = message_name == api::kCustomObject;
     if (custom && format == Format::kProtobuf)
         return api::unsupported_media_type({"application/json", "application/yaml"});
+    api::Budget budget = context.budget;
     if (format == Format::kProtobuf) {
         auto envelope = api::decode_envelope(body);
         if (!envelope) return api::bad_request(envelope.error().message);
         TRY_VOID(check_kind(envelope->type, expected));
-        if (!out.object->ParseFromArray(envelope->raw.data(),
-                                        static_cast<int>(envelope->raw.size())))
+        const bool decoded = api::from_protobuf(envelope->raw, out.object.get(), &budget);
+        TRY_VOID(hold_decoded(context, budget));
+        if (!decoded)
             return api::bad_request(fmt::format("the body is not a protobuf {}", expected.kind));
         // Go writes zero values, too: the same object must not look different for it.
         if (auto canonical = api::canonicalize(out.object.get()); !canonical)
@@ -242,7 +251,8 @@ base::Result<DecodedBody> decode_body(RequestContext& context, std::string_view 
     }
     api::JsonProblems problems = context.body_problems;
     api::TypeMeta type;
-    auto decoded = api::from_json(body, out.object.get(), &type, &problems);
+    auto decoded = api::from_json(body, out.object.get(), &type, &problems, &budget);
+    TRY_VOID(hold_decoded(context, budget));
     if (!decoded) return not_handled(expected, decoded.error().message);
     TRY_VOID(custom ? check_custom_kind(type, expected, *out.object, body)
                     : check_kind(type, expected));

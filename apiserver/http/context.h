@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "api/budget.h"
 #include "api/codec/json.h"
 #include "api/scheme.h"
 #include "apiserver/audit/trail.h"
@@ -42,6 +43,7 @@ struct RequestContext {
     std::vector<std::pair<std::string, std::chrono::nanoseconds>> webhook_calls;
     std::shared_ptr<LongRunningRequest> long_running;  // null unless it is a watch or a stream
     bool is_proxied = false;                           // to an aggregated API server
+    api::Budget budget;                                // for what is built from its body
 
     WriteContext write_context();
 };

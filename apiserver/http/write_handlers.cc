@@ -5,8 +5,8 @@
 #include <boost/json.hpp>
 #include <set>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
-#include "api/codec/yaml.h"
 #include "api/status.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/handlers.h"
@@ -57,6 +57,14 @@ base::Result<std::unique_ptr<api::Message>> decode_replacement(RequestContext& c
     TRY_VOID(match_name(context.info.name, *m));
     TRY_VOID(match_namespace(resource, context.info.namespace_, m));
     return std::move(decoded.object);
+}
+
+void allow_for_stored(ApiServer& server, RequestContext& context) {
+    const auto& resource = *context.resource;
+    const CachedPtr stored = server.caches().of(resource).find(
+        resource.storage_key(context.info.namespace_, context.info.name));
+    if (stored && stored->size() >= api::Budget::kLargeObjectBytes)
+        context.budget.allow_for(*stored->object());
 }
 
 // Source: apimachinery's ValidatePatchOptions and ValidateFieldManager.
@@ -115,14 +123,15 @@ struct Converted {
 };
 
 // A megabyte of YAML takes a while: not on the API loop.
-base::Task<Converted> yaml_to_json(base::WorkerPool* workers, std::string body) {
+base::Task<Converted> yaml_to_json(base::WorkerPool* workers, std::string body,
+                                   api::Budget budget) {
     // Most of what comes as YAML is JSON: kubectl's configurations are.
     if (auto json = api::compact_json(body)) co_return Converted{std::move(*json), {}};
-    auto start = [workers, body = std::move(body)](
+    auto start = [workers, budget, body = std::move(body)](
                      base::UniqueFunction<void(base::Result<Converted>)> resolve) mutable {
-        workers->submit([body = std::move(body), resolve = std::move(resolve)]() mutable {
+        workers->submit([budget, body = std::move(body), resolve = std::move(resolve)]() mutable {
             Converted out;
-            const auto value = api::parse_yaml(body, &out.duplicates);
+            const auto value = api::parse_yaml(body, &out.duplicates, &budget);
             if (!value) return resolve(api::bad_request(value.error().message));
             out.json = api::json_text(*value);
             resolve(std::move(out));
@@ -135,6 +144,7 @@ base::Task<Converted> yaml_to_json(base::WorkerPool* workers, std::string body) 
 
 base::Task<std::string> read_write(std::shared_ptr<RequestContext> context) {
     CO_TRY_VOID(check_options(*context));
+    context->budget.allow_for(*context->resource);
     auto body = co_await receive_body(context);
     if (!body && body.error().code == base::Code::kResourceExhausted)
         co_return api::request_entity_too_large("limit is " + std::to_string(kMaxBody));
@@ -142,7 +152,8 @@ base::Task<std::string> read_write(std::shared_ptr<RequestContext> context) {
     if (!body || body->empty()) co_return body;
     CO_TRY_VOID(co_await context->ticket->admit_body(body->size()));
     if (type == "application/yaml" || type == kApplyType) {
-        CO_TRY(auto converted, co_await yaml_to_json(context->workers, std::move(*body)));
+        CO_TRY(auto converted,
+               co_await yaml_to_json(context->workers, std::move(*body), context->budget));
         context->body_problems = std::move(converted.duplicates);
         *body = std::move(converted.json);
     }
@@ -193,6 +204,7 @@ base::Task<void> authorize_creation(const ApiServer& server, const RequestContex
 base::Task<void> handle_update(ApiServer& server, std::shared_ptr<RequestContext> context) {
     const auto& resource = *context->resource;
     const auto& info = context->info;
+    allow_for_stored(server, *context);
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto wanted, decode_replacement(*context, body));
     const bool may_create = kinds::rules_of(resource).facts().create_on_update &&
@@ -241,7 +253,10 @@ base::Result<api::PatchType> patch_type_of(const RequestContext& context) {
 base::Task<void> handle_patch(ApiServer& server, std::shared_ptr<RequestContext> context) {
     const auto& resource = *context->resource;
     const auto& info = context->info;
-    if (is_apply(*context)) co_return co_await handle_apply(server, context);
+    if (is_apply(*context)) {
+        allow_for_stored(server, *context);
+        co_return co_await handle_apply(server, context);
+    }
     CO_TRY(const api::PatchType patch_type, patch_type_of(*context));
     CO_TRY(std::string body, co_await read_write(context));
     auto judge = [context](const api::JsonProblems& problems) {

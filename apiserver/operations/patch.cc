@@ -2,8 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "api/codec/duplicates.h"
-#include "api/codec/json.h"
+#include "api/codec/bounded.h"
 #include "api/patch/patch.h"
 #include "api/patch/scope.h"
 #include "api/status.h"
@@ -17,23 +16,26 @@ namespace {
 
 base::Result<boost::json::value> patched_value(const api::Message& object,
                                                const api::TypeMeta& type, api::PatchType patch_type,
-                                               boost::json::value patch) {
+                                               boost::json::value patch, api::Budget budget) {
     auto before = api::to_value(object, type);
-    if (patch_type == api::PatchType::kJson) return api::json_patch(before, patch);
-    if (patch_type == api::PatchType::kMerge) return api::merge_patch(before, patch);
-    return api::strategic_merge_patch(std::move(before), std::move(patch), object.GetDescriptor());
+    if (patch_type == api::PatchType::kJson)
+        return api::json_patch(before, patch, api::OnFailedTest::kError, budget);
+    if (patch_type == api::PatchType::kMerge) return api::merge_patch(std::move(before), patch);
+    return api::strategic_merge_patch(std::move(before), std::move(patch), object.GetDescriptor(),
+                                      budget);
 }
 
 // Only `scope` goes through JSON. If the patch is wrong, the result is false, and `object` has lost
 // only the lists that the patch replaces.
 bool patch_within(api::Message* object, const api::PatchScope& scope, api::PatchType patch_type,
-                  boost::json::value patch, api::JsonProblems* problems) {
+                  boost::json::value patch, api::JsonProblems* problems, api::Budget budget) {
     const std::unique_ptr<api::Message> before(object->New());
     const std::unique_ptr<api::Message> after(object->New());
     scope.clear_replaced(object);
     scope.swap(object, before.get());
-    const auto patched = patched_value(*before, {}, patch_type, std::move(patch));
-    const bool right = patched && api::from_value(*patched, after.get(), nullptr, problems);
+    const auto patched = patched_value(*before, {}, patch_type, std::move(patch), budget);
+    const bool right = patched && api::from_json(api::json_text(*patched), after.get(), nullptr,
+                                                 problems, &budget);
     scope.swap(object, (right ? after : before).get());
     return right;
 }
@@ -66,12 +68,12 @@ base::Status check_type(const api::TypeMeta& got, const api::TypeMeta& type,
 
 }  // namespace
 
-base::Result<std::unique_ptr<api::Message>> apply_patch(const api::Message& current,
-                                                        api::TypeMeta type,
-                                                        api::PatchType patch_type,
-                                                        std::string_view body,
-                                                        api::JsonProblems* problems) {
-    auto parsed = api::parse_json_checked(body, problems);
+base::Result<std::unique_ptr<api::Message>> apply_patch(
+    const api::Message& current, api::TypeMeta type, api::PatchType patch_type,
+    std::string_view body, api::JsonProblems* problems, api::Budget budget) {
+    api::Budget for_patch = budget;
+    auto parsed = api::parse_json(body, problems, &for_patch);
+    if (for_patch.exceeded()) return for_patch.error();
     if (!parsed) return api::bad_request("error decoding patch: " + parsed.error().message);
     auto& patch = *parsed;
     if (problems != nullptr && patch_type == api::PatchType::kJson)
@@ -87,13 +89,15 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(const api::Message& curr
     const auto scope =
         patch_type == api::PatchType::kJson ? std::nullopt : api::PatchScope::of(patch, current);
     if (scope) {
-        if (patch_within(out.get(), *scope, patch_type, std::move(patch), problems)) return out;
+        if (patch_within(out.get(), *scope, patch_type, std::move(patch), problems, budget))
+            return out;
         // Refusals show the whole object.
         TRY(patch, api::parse_json(body));
     }
-    TRY(const auto patched, patched_value(*out, type, patch_type, std::move(patch)));
+    TRY(const auto patched, patched_value(*out, type, patch_type, std::move(patch), budget));
     api::TypeMeta got;
-    auto decoded = api::from_value(patched, out.get(), &got, problems);
+    auto decoded = api::from_json(api::json_text(patched), out.get(), &got, problems, &budget);
+    if (budget.exceeded()) return budget.error();
     if (!decoded) return no_object(patched, decoded.error().message);
     if (out->GetDescriptor()->full_name() == api::kCustomObject)
         TRY_VOID(check_type(got, type, patched, api::meta_of(*out), api::meta_of(current).name()));
@@ -107,7 +111,10 @@ Registry::Transform patch_with(const api::ResourceInfo& resource, api::PatchType
                const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
         api::JsonProblems problems;
         const api::TypeMeta type{resource.api_version(), std::string(resource.kind)};
-        TRY(auto out, apply_patch(current, type, patch_type, body, &problems));
+        api::Budget budget;
+        budget.allow_for(resource);
+        budget.allow_for(current);
+        TRY(auto out, apply_patch(current, type, patch_type, body, &problems, budget));
         TRY_VOID(kinds::rules_of(resource).read(resource, out.get(), &problems,
                                                 api::structural::Nulls::kDrop));
         if (judge) TRY_VOID(judge(problems));

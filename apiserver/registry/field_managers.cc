@@ -4,6 +4,7 @@
 #include <cmath>
 #include <map>
 
+#include "api/codec/bounded.h"
 #include "api/codec/json.h"
 #include "api/codec/reader.h"
 #include "api/status.h"
@@ -328,8 +329,11 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
     TRY(apply::Applied applied,
         apply::apply(std::move(request), std::move(managers), JsonVersions(asked)));
     std::unique_ptr<api::Message> out(asked.prototype().New());
-    if (auto decoded = api::from_value(applied.object, out.get()); !decoded)
-        return api::bad_request(decoded.error().message);
+    api::Budget budget = configuration.budget;
+    const auto decoded =
+        api::from_json(api::json_text(applied.object), out.get(), nullptr, nullptr, &budget);
+    if (!decoded)
+        return budget.exceeded() ? budget.error() : api::bad_request(decoded.error().message);
     applied.managers.write(api::mutable_meta(out.get())->mutable_managedfields());
     return out;
 }

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "api/budget.h"
 #include "api/object.h"
 #include "apiserver/registry/registry.h"
 
@@ -34,6 +35,7 @@ struct Configuration {
     boost::json::value value;
     std::string manager;
     bool force = false;
+    api::Budget budget;  // for the result
 };
 // `live` with the configuration in it, managedFields and all; null: a new object. In the version
 // that is asked for. Conflict when others own what would change; BadRequest for a configuration

@@ -14,6 +14,7 @@
 #include "apiserver/encryption/encrypting_store.h"
 #include "apiserver/flow/phase.h"
 #include "apiserver/registry/attempts.h"
+#include "apiserver/registry/decoded_size.h"
 #include "apiserver/registry/deletion.h"
 #include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/identity.h"
@@ -37,6 +38,8 @@ namespace {
 // between them would not let another request finish its round trip to the datastore.
 constexpr std::size_t kLargeObjectBytes = 256 << 10;
 constexpr base::Millis kPauseForOthers{5};
+// More than a response shows.
+constexpr std::size_t kMaxWarnings = 200;
 constexpr int kNameAttempts = 8;
 constexpr base::Millis kEventLeaseShare{300'000};
 // The Events of a lease expire in one revision, for which all other writes wait.
@@ -62,7 +65,8 @@ void warn(kinds::Warnings warnings, const WriteContext& context) {
     if (context.warnings == nullptr) return;
     auto& told = *context.warnings;
     for (auto& text : warnings)
-        if (std::ranges::find(told, text) == told.end()) told.push_back(std::move(text));
+        if (told.size() < kMaxWarnings && std::ranges::find(told, text) == told.end())
+            told.push_back(std::move(text));
 }
 
 // What only the server says of a new object.
@@ -328,6 +332,7 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
     told.name = m->name();
     warn(kinds::drop_gated(shared.get(), nullptr), context);
     kinds::prepare_create(resource, shared.get());
+    CO_TRY_VOID(check_decoded_size(resource, *shared, nullptr, ""));
     CO_TRY(Reserved reserved, co_await admission_->reserve(told, context));
     base::Status right;
     if (auto errors = kinds::validate_create(resource, *shared, asked); !errors.empty())
@@ -404,6 +409,7 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
     CO_TRY_VOID(co_await admission_->admit(resource, told, context));
     warn(kinds::drop_gated(out.object.get(), old.get()), context);
     kinds::prepare_update(resource, out.object.get(), *old, subresource);
+    CO_TRY_VOID(check_decoded_size(resource, *out.object, old.get(), subresource));
     CO_TRY(out.reserved, co_await admission_->reserve(told, context));
     base::Status right;
     if (auto errors = kinds::validate_update(resource, *out.object, *old, subresource, asked);

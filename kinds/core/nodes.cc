@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "api/codec/json.h"
+#include "api/field_errors.h"
 #include "api/names.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "kinds/addresses.h"
@@ -36,9 +37,9 @@ void check_taints(const Taints& taints, const Place& at) {
     for (int i = 0; i < taints.size(); ++i) {
         check_taint(taints[i], at[i]);
         if (!seen.emplace(taints[i].key(), taints[i].effect()).second)
-            at.errors()->push_back({api::FieldError::Type::kDuplicate, at[i].path(),
-                                    go_json(taints[i]),
-                                    "taints must be unique by key and effect pair"});
+            api::add_error(at.errors(),
+                           {api::FieldError::Type::kDuplicate, at[i].path(), go_json(taints[i]),
+                            "taints must be unique by key and effect pair"});
     }
 }
 

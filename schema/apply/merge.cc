@@ -6,6 +6,7 @@
 
 #include <set>
 
+#include "api/codec/duplicates.h"
 #include "api/codec/json.h"
 #include "schema/apply/shape.h"
 
@@ -128,6 +129,11 @@ json::value list_without(const json::array& list, const FieldSet& doomed, const 
     return out.empty() ? json::value() : json::value(std::move(out));
 }
 
+// Each element below a long key would repeat it.
+std::string below(const std::string& path, std::string_view step) {
+    return path + std::string(step.substr(0, kMaxProblemPath - path.size()));
+}
+
 class FaultFinder {
   public:
     void look_at(const json::value& value, const Type& type, const std::string& path);
@@ -137,7 +143,8 @@ class FaultFinder {
     void map(const json::object& map, const Type& type, const std::string& path);
     void list(const json::array& list, const Type& type, const std::string& path);
     void add(const std::string& path, std::string_view what) {
-        faults_.push_back(path.empty() ? std::string(what) : fmt::format("{}: {}", path, what));
+        if (faults_.size() < kMaxProblems)
+            faults_.push_back(path.empty() ? std::string(what) : fmt::format("{}: {}", path, what));
     }
     void expect(bool right, std::string_view what, const json::value& value,
                 const std::string& path) {
@@ -171,7 +178,7 @@ void FaultFinder::look_at(const json::value& value, const Type& type, const std:
 
 void FaultFinder::map(const json::object& map, const Type& type, const std::string& path) {
     for (const auto& [name, value] : map) {
-        const std::string at = path + "." + std::string(name);
+        const std::string at = below(path, "." + std::string(name));
         const Type* member = type.member(name);
         if (member == nullptr) return add(at, "field not declared in schema");
         look_at(value, *member, at);
@@ -189,7 +196,7 @@ void FaultFinder::list(const json::array& list, const Type& type, const std::str
             if (!seen.insert(element).second)
                 add(path, "duplicate entries for key " + element.to_string());
         }
-        look_at(list[i], element_type(type), path + element.to_string());
+        look_at(list[i], element_type(type), below(path, element.to_string()));
     }
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "api/budget.h"
 #include "schema/cel/value.h"
 
 namespace api::cel {
@@ -24,8 +25,8 @@ std::string format_duration(Duration d);
 std::string format_double(double d);
 
 // A value as JSON; nullopt for what JSON has nothing for: types, addresses, maps whose keys are no
-// strings.
-std::optional<boost::json::value> to_json(const Value& value);
+// strings. Also nullopt if it exceeds `budget`.
+std::optional<boost::json::value> to_json(const Value& value, Budget* budget);
 
 // Any value as text, as %s and errors show it: strings without quotes, [1, 2], {a: 1}.
 std::string display(const Value& value);

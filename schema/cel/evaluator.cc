@@ -19,34 +19,52 @@ Value no_overload() {
     return Value::error("no such overload");
 }
 
-// How much there is to look through: a unit for ten bytes, or for an element.
-std::int64_t weight(const Value& v) {
+// How much there is to look through: a unit for ten bytes, or for an element. A list may hold the
+// same list many times over, so it stops counting above `most`.
+std::int64_t weight(const Value& v, std::int64_t most) {
     if (v.as<Value::Text>() != nullptr) return static_cast<std::int64_t>(v.text().size() / 10);
     if (const auto* bytes = v.as<Value::Bytes>())
         return static_cast<std::int64_t>(bytes->bytes->size() / 10);
+    if (const auto* optional = v.as<Value::Optional>())
+        return optional->value ? weight(*optional->value, most) : 0;
     std::int64_t out = 0;
     if (const List* list = v.list())
-        for (std::size_t i = 0; i < list->size(); ++i)
-            out += 1 + weight(list->at(i));
+        for (std::size_t i = 0; i < list->size() && out <= most; ++i)
+            out += 1 + weight(list->at(i), most - out - 1);
     if (const Map* map = v.map())
-        for (std::size_t i = 0; i < map->size(); ++i) {
+        for (std::size_t i = 0; i < map->size() && out <= most; ++i) {
             const auto value = map->find(map->key(i));
-            out += 1 + (value ? weight(*value) : 0);
+            out += 1 + (value ? weight(*value, most - out - 1) : 0);
         }
     return out;
 }
 
-std::int64_t call_cost(const Overload& overload, std::span<const Value> args, bool compiled) {
+// The weight of the lighter one, found in time that does not depend on the heavier one.
+std::int64_t lesser_weight(const Value& a, const Value& b, std::int64_t most) {
+    for (std::int64_t bound = 16;; bound *= 4) {
+        const std::int64_t lesser = std::min(weight(a, bound), weight(b, bound));
+        if (lesser <= bound || bound > most) return lesser;
+    }
+}
+
+// What a function has allocated for its result.
+std::size_t bytes_of(const Value& v) {
+    if (v.as<Value::Text>() != nullptr) return v.text().size();
+    return v.list() != nullptr ? v.list()->size() * sizeof(Value) : 0;
+}
+
+std::int64_t call_cost(const Overload& overload, std::span<const Value> args, bool compiled,
+                       std::int64_t most) {
     constexpr std::int64_t kCompile = 100;
     std::int64_t texts = 1, sum = 1, product = 1;
     if (overload.cost == Cost::kAccess) return 350'000;
     if (overload.cost == Cost::kNumber)
         return std::max<std::int64_t>(1, *args[0].as<std::int64_t>());
     for (const auto& arg : args)
-        if (arg.as<Value::Text>() != nullptr) texts += weight(arg);
+        if (arg.as<Value::Text>() != nullptr) texts += weight(arg, most);
     if (overload.cost == Cost::kConstant) return texts;
     for (const auto& arg : args) {
-        const std::int64_t w = weight(arg);
+        const std::int64_t w = weight(arg, most);
         sum += w;
         if (__builtin_mul_overflow(product, 1 + w, &product))
             return std::numeric_limits<std::int64_t>::max() / 2;
@@ -172,7 +190,7 @@ Value Evaluator::call(const Expr& e) {
         if (args.back().is_error()) return args.back();
     }
     if (e.name == "_==_" || e.name == "_!=_") {
-        if (!spend(std::min(weight(args[0]), weight(args[1]))))
+        if (!spend(lesser_weight(args[0], args[1], limit_ - cost_)))
             return Value::error("operation cancelled: actual cost limit exceeded");
         return equals(args[0], args[1]) == (e.name == "_==_");
     }
@@ -218,9 +236,16 @@ Value Evaluator::dispatch(const Expr& e, std::span<const Value> args) {
         for (std::size_t i = 0; all && i < args.size(); ++i)
             all = is_of(args[i], *overload->params[i]);
         if (!all) continue;
-        if (!spend(call_cost(*overload, args, e.regex.has_value())))
+        if (!spend(call_cost(*overload, args, e.regex.has_value(), limit_ - cost_)))
             return Value::error("operation cancelled: actual cost limit exceeded");
-        return e.regex ? Value(e.regex->matches(args[0].text())) : overload->run(args);
+        if (e.regex) return e.regex->matches(args[0].text());
+        Value out = overload->run(args);
+        // The cost limit bounds the results of the other functions.
+        const bool may_multiply =
+            overload->cost == Cost::kProduct || overload->cost == Cost::kRegex;
+        if (!may_multiply || budget_.draw_bytes(bytes_of(out))) return out;
+        cost_ = limit_ + 1;
+        return Value::error("operation cancelled: " + budget_.reason());
     }
     return no_overload();
 }

@@ -7,6 +7,7 @@
 #include <span>
 #include <vector>
 
+#include "api/budget.h"
 #include "schema/cel/ast.h"
 
 namespace api::cel {
@@ -50,6 +51,7 @@ class Evaluator {
     std::vector<Value> frame_;  // variables by their slots
     std::int64_t limit_;
     std::int64_t cost_ = 0;
+    Budget budget_;  // for the results of functions
 };
 
 }  // namespace api::cel

@@ -152,7 +152,10 @@ Value index_list(Arguments args) {
 
 Value index_map(Arguments args) {
     auto found = args[0].map()->find(args[1]);
-    return found ? std::move(*found) : Value::error("no such key: " + display(args[1]));
+    if (found) return std::move(*found);
+    // The cost of this call does not cover printing a list or a map.
+    const bool is_scalar = args[1].list() == nullptr && args[1].map() == nullptr;
+    return Value::error("no such key: " + (is_scalar ? display(args[1]) : args[1].type()->text()));
 }
 
 template <int (*Wanted)(int)>

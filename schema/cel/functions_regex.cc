@@ -1,5 +1,6 @@
 // Regular expressions: matches(), and Kubernetes' find() and findAll().
 
+#include "api/budget.h"
 #include "schema/cel/functions.h"
 #include "schema/cel/regex.h"
 
@@ -28,9 +29,14 @@ Value find(Arguments args) {
 Value find_all(Arguments args) {
     return with_regex(args[1], "Illegal regex: ", [&](const Regex& regex) -> Value {
         std::vector<Value> out;
-        const auto limit = args.size() > 2 ? *args[2].as<std::int64_t>() : -1;
-        for (const auto found : regex.find_all(args[0].text(), static_cast<long>(limit)))
+        constexpr long kTooMany = Budget::kRequest.elements + 1;
+        long limit = args.size() > 2 ? *args[2].as<std::int64_t>() : -1;
+        if (limit < 0 || limit > kTooMany) limit = kTooMany;
+        Budget budget;
+        for (const auto found : regex.find_all(args[0].text(), limit)) {
+            if (!budget.draw(0, 0)) return Value::error("the result " + budget.reason());
             out.emplace_back(std::string(found));
+        }
         return out;
     });
 }

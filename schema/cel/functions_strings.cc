@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "api/budget.h"
 #include "schema/cel/convert.h"
 #include "schema/cel/functions.h"
 
@@ -17,6 +18,10 @@ Int get_int(Arguments args, std::size_t i) {
 
 Value out_of_range(Int i) {
     return Value::error("index out of range: " + std::to_string(i));
+}
+
+Value too_large(const Budget& budget) {
+    return Value::error("the result " + budget.reason());
 }
 
 bool begins_character(char c) {
@@ -78,10 +83,12 @@ Value replace(Arguments args) {
     const std::string_view s = args[0].text(), old = args[1].text(), with = args[2].text();
     Int left = args.size() > 3 ? get_int(args, 3) : -1;
     std::string out;
+    Budget budget;
     std::size_t at = 0;
     while (left != 0 && at <= s.size()) {
         const std::size_t found = s.find(old, at);
         if (found == std::string_view::npos) break;
+        if (!budget.draw_bytes(with.size())) return too_large(budget);
         out.append(s.substr(at, found - at)).append(with);
         at = found + old.size();
         --left;
@@ -101,7 +108,8 @@ Value split(Arguments args) {
     Int left = args.size() > 2 ? get_int(args, 2) : -1;
     std::vector<Value> out;
     if (left == 0) return out;
-    while (left != 1) {
+    for (Budget budget; left != 1;) {
+        if (!budget.draw(0, 0)) return too_large(budget);
         std::size_t end = s.find(separator);
         if (separator.empty()) end = s.empty() ? std::string_view::npos : offset_of(s, 1);
         if (end == std::string_view::npos || (separator.empty() && end == s.size())) break;
@@ -160,7 +168,9 @@ Value join(Arguments args) {
     const List& list = *args[0].list();
     const std::string_view separator = args.size() > 1 ? args[1].text() : std::string_view();
     std::string out;
+    Budget budget;
     for (std::size_t i = 0; i < list.size(); ++i) {
+        if (!budget.draw_bytes(separator.size())) return too_large(budget);
         const Value part = list.at(i);
         if (part.as<Value::Text>() == nullptr)
             return Value::error("join: invalid input: " + display(part));

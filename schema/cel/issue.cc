@@ -9,6 +9,8 @@
 namespace api::cel {
 namespace {
 
+constexpr std::size_t kMaxTextBytes = 64 << 10;
+
 std::string display(const Issue& issue, std::string_view source) {
     if (source.empty()) return "ERROR: <input>:1:0: " + issue.message;
     const std::string_view before = source.substr(0, issue.position);
@@ -29,8 +31,12 @@ std::string to_text(const Issues& issues, std::string_view source) {
     std::stable_sort(sorted.begin(), sorted.end(),
                      [](const Issue& a, const Issue& b) { return a.position < b.position; });
     std::string out;
-    for (const auto& issue : sorted)
-        out += (out.empty() ? "" : "\n") + display(issue, source);
+    for (std::size_t i = 0; i < sorted.size(); ++i) {
+        // Each one repeats its line of the source.
+        if (out.size() > kMaxTextBytes)
+            return out + fmt::format("\n{} more errors were truncated", sorted.size() - i);
+        out += (out.empty() ? "" : "\n") + display(sorted[i], source);
+    }
     return out;
 }
 

@@ -182,22 +182,23 @@ Value Value::from_json(const json::object& object, const TypePtr& type) {
 
 namespace {
 
-std::optional<json::value> list_to_json(const List& list) {
+std::optional<json::value> list_to_json(const List& list, Budget* budget) {
     json::array out;
     for (std::size_t i = 0; i < list.size(); ++i) {
-        auto element = to_json(list.at(i));
+        auto element = to_json(list.at(i), budget);
         if (!element) return std::nullopt;
         out.push_back(std::move(*element));
     }
     return out;
 }
 
-std::optional<json::value> map_to_json(const Map& map) {
+std::optional<json::value> map_to_json(const Map& map, Budget* budget) {
     json::object out;
     for (std::size_t i = 0; i < map.size(); ++i) {
         const Value key = map.key(i);
-        if (key.as<Value::Text>() == nullptr) return std::nullopt;
-        auto value = to_json(*map.find(key));
+        if (key.as<Value::Text>() == nullptr || !budget->draw_bytes(key.text().size()))
+            return std::nullopt;
+        auto value = to_json(*map.find(key), budget);
         if (!value) return std::nullopt;
         out[key.text()] = std::move(*value);
     }
@@ -206,19 +207,22 @@ std::optional<json::value> map_to_json(const Map& map) {
 
 }  // namespace
 
-std::optional<json::value> to_json(const Value& value) {
+std::optional<json::value> to_json(const Value& value, Budget* budget) {
+    const auto* bytes = value.as<Value::Bytes>();
+    if (!budget->draw(0, value.as<Value::Text>() != nullptr ? value.text().size() : 0) ||
+        (bytes != nullptr && !budget->draw_bytes(bytes->bytes->size())))
+        return std::nullopt;
     if (value.is_null()) return json::value();
     if (const auto* yes = value.as<bool>()) return json::value(*yes);
     if (const auto* n = value.as<std::int64_t>()) return json::value(*n);
     if (const auto* n = value.as<std::uint64_t>()) return json::value(*n);
     if (const auto* n = value.as<double>()) return json::value(*n);
     if (value.as<Value::Text>() != nullptr) return json::value(value.text());
-    if (const auto* b = value.as<Value::Bytes>())
-        return json::value(base::base64_encode(*b->bytes));
+    if (bytes != nullptr) return json::value(base::base64_encode(*bytes->bytes));
     if (const auto* d = value.as<Duration>()) return json::value(format_duration(*d));
     if (const auto* t = value.as<Timestamp>()) return json::value(format_time(*t));
-    if (value.list() != nullptr) return list_to_json(*value.list());
-    if (value.map() != nullptr) return map_to_json(*value.map());
+    if (value.list() != nullptr) return list_to_json(*value.list(), budget);
+    if (value.map() != nullptr) return map_to_json(*value.map(), budget);
     return std::nullopt;
 }
 

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <map>
 
+#include "api/codec/json.h"
 #include "schema/cel/convert.h"
 
 namespace api::cel {
@@ -13,9 +14,31 @@ namespace json = boost::json;
 
 namespace {
 
-class VectorList : public List {
+// A list or a map that an expression built. Comparing, printing and freeing it are recursive.
+struct Built {
+    std::size_t depth = 1;
+};
+
+// Without the levels of documents, which have their own limit.
+std::size_t built_depth(const Value& value) {
+    if (const auto* optional = value.as<Value::Optional>())
+        return optional->value ? 1 + built_depth(*optional->value) : 1;
+    const auto* built = value.list() != nullptr ? dynamic_cast<const Built*>(value.list())
+                                                : dynamic_cast<const Built*>(value.map());
+    return built != nullptr ? built->depth : 0;
+}
+
+Value within_depth(Value value) {
+    if (built_depth(value) <= kMaxJsonDepth) return value;
+    return Value::error("the value exceeded max depth of " + std::to_string(kMaxJsonDepth));
+}
+
+class VectorList : public List, public Built {
   public:
-    explicit VectorList(std::vector<Value> elements) : elements_(std::move(elements)) {}
+    explicit VectorList(std::vector<Value> elements) : elements_(std::move(elements)) {
+        for (const Value& element : elements_)
+            depth = std::max(depth, 1 + built_depth(element));
+    }
     std::size_t size() const override { return elements_.size(); }
     Value at(std::size_t i) const override { return elements_[i]; }
 
@@ -46,10 +69,11 @@ std::string key_text(const Value& key) {
     return "";
 }
 
-class OwnMap final : public Map {
+class OwnMap final : public Map, public Built {
   public:
     explicit OwnMap(std::vector<std::pair<Value, Value>> entries) {
         for (auto& [key, value] : entries) {
+            depth = std::max({depth, 1 + built_depth(key), 1 + built_depth(value)});
             const auto [it, added] = places_.emplace(key_text(key), entries_.size());
             if (added)
                 entries_.emplace_back(std::move(key), std::move(value));
@@ -147,7 +171,7 @@ Value::Value(std::string v) {
 }
 
 Value::Value(std::vector<Value> elements)
-    : data_(ListPtr(std::make_shared<VectorList>(std::move(elements)))) {}
+    : Value(within_depth(ListPtr(std::make_shared<VectorList>(std::move(elements))))) {}
 
 Value Value::list_like(ListPtr origin, std::vector<Value> elements) {
     return ListPtr(std::make_shared<MergedList>(std::move(origin), std::move(elements)));
@@ -162,11 +186,11 @@ Value Value::bytes(std::string bytes) {
 }
 
 Value Value::some(Value v) {
-    return Value(Optional{std::make_shared<const Value>(std::move(v))});
+    return within_depth(Value(Optional{std::make_shared<const Value>(std::move(v))}));
 }
 
 Value Value::map(std::vector<std::pair<Value, Value>> entries) {
-    return MapPtr(std::make_shared<OwnMap>(std::move(entries)));
+    return within_depth(MapPtr(std::make_shared<OwnMap>(std::move(entries))));
 }
 
 bool Value::is_number() const {

@@ -3,6 +3,7 @@
 
 #include <boost/json.hpp>
 
+#include "api/budget.h"
 #include "schema/structural/node.h"
 
 namespace api::structural {
@@ -13,11 +14,6 @@ namespace {
 
 bool is_unwanted_null(const json::value& v, const Node* node) {
     return v.is_null() && node != nullptr && !node->nullable;
-}
-
-// What a null becomes that is not wanted; it stays where there is no default.
-void replace_null(json::value* v, const Node* node) {
-    if (is_unwanted_null(*v, node) && node->default_value) *v = *node->default_value;
 }
 
 bool is_dropped_null(const json::value& v, const Node* node, Nulls nulls) {
@@ -33,26 +29,40 @@ void drop_nulls(json::value* v, const Node* node, Nulls nulls) {
             drop_nulls(&item, node->items.get(), nulls);
 }
 
-void fill(json::value* v, const Node* node);
-
-void fill(json::object* object, const Node& node) {
-    for (const auto& [name, property] : node.properties) {
-        if (!property->default_value) continue;
-        const json::string_view key(name.data(), name.size());
-        if (!object->contains(key)) object->emplace(key, *property->default_value);
+// A default is copied into each element that lacks it, and its own elements get defaults in turn.
+class Filler {
+  public:
+    void fill(json::object* object, const Node& node, std::size_t depth) {
+        for (const auto& [name, property] : node.properties) {
+            const json::string_view key(name.data(), name.size());
+            if (property->default_value && !object->contains(key) && take(*property, key, depth))
+                object->emplace(key, *property->default_value);
+        }
+        for (auto& field : *object)
+            fill(&field.value(), node.field({field.key().data(), field.key().size()}), depth);
     }
-    for (auto& field : *object)
-        fill(&field.value(), node.field({field.key().data(), field.key().size()}));
-}
 
-void fill(json::value* v, const Node* node) {
-    if (node == nullptr) return;
-    replace_null(v, node);
-    if (auto* object = v->if_object()) return fill(object, *node);
-    if (auto* array = v->if_array())
-        for (auto& item : *array)
-            fill(&item, node->items.get());
-}
+  private:
+    void fill(json::value* v, const Node* node, std::size_t depth) {
+        if (node == nullptr || budget_.exceeded()) return;
+        if (is_unwanted_null(*v, node) && node->default_value && take(*node, "", depth))
+            *v = *node->default_value;
+        if (auto* object = v->if_object()) return fill(object, *node, depth + 1);
+        if (auto* array = v->if_array())
+            for (auto& item : *array)
+                fill(&item, node->items.get(), depth + 1);
+    }
+
+    // The default that exceeds the budget is still set, so that the result exceeds it as well.
+    bool take(const Node& node, std::string_view key, std::size_t depth) {
+        if (budget_.exceeded()) return false;
+        budget_.draw_bytes(key.size());
+        budget_.draw_value(*node.default_value, depth);
+        return true;
+    }
+
+    Budget budget_;
+};
 
 }  // namespace
 
@@ -66,7 +76,7 @@ void drop_nulls(json::object* object, const Node* node, Nulls nulls) {
 }
 
 void Schema::set_defaults(json::object* object) const {
-    fill(object, *root_);
+    Filler().fill(object, *root_, 1);
 }
 
 }  // namespace api::structural

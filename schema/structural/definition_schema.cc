@@ -10,6 +10,7 @@
 #include <set>
 
 #include "api/codec/json.h"
+#include "api/field_errors.h"
 #include "base/ascii.h"
 #include "schema/structural/definition_checks.h"
 #include "schema/structural/field_path.h"
@@ -52,13 +53,13 @@ class Checker {
 
   private:
     void forbidden(const std::string& path, std::string detail) {
-        errors_.push_back(FieldError::forbidden(path, std::move(detail)));
+        add_error(&errors_, FieldError::forbidden(path, std::move(detail)));
     }
     void required(const std::string& path, std::string detail) {
-        errors_.push_back(FieldError::required(path, std::move(detail)));
+        add_error(&errors_, FieldError::required(path, std::move(detail)));
     }
     void invalid(const std::string& path, std::string_view value, std::string detail) {
-        errors_.push_back(FieldError::invalid(path, value, std::move(detail)));
+        add_error(&errors_, FieldError::invalid(path, value, std::move(detail)));
     }
 
     void unsupported(const Props& s, const std::string& path, const Around& around);
@@ -88,7 +89,7 @@ void Checker::schema(const Props& s, const Node* node, const std::string& path,
     if (is_list(s, "map")) keyed_list(s, path);
     if (s.xkubernetesvalidations_size() == 0) return;
     rule_texts(s, node, path);
-    if (errors_.size() == before && around.structural && node != nullptr)
+    if (errors_.size() == before && has_room(&errors_) && around.structural && node != nullptr)
         check_rules(s, *node, around.uncorrelatable, path, &rule_errors_);
 }
 
@@ -96,8 +97,8 @@ void Checker::unsupported(const Props& s, const std::string& path, const Around&
     static const std::set<std::string> kTypes = {"array",  "boolean", "integer",
                                                  "number", "object",  "string"};
     if (!s.type().empty() && !kTypes.contains(s.type()))
-        errors_.push_back(
-            FieldError::not_supported(path + ".type", s.type(), {kTypes.begin(), kTypes.end()}));
+        add_error(&errors_, FieldError::not_supported(path + ".type", s.type(),
+                                                      {kTypes.begin(), kTypes.end()}));
     if (s.has_default_() && !around.defaults)
         forbidden(path + ".default", "must not be set" + around.no_defaults_because);
     const auto refuse = [&](bool there, const char* name) {
@@ -172,8 +173,8 @@ void Checker::children(const Props& s, const Node* node, const std::string& path
 
 void Checker::extensions(const Props& s, const std::string& path) {
     if (s.has_xkubernetespreserveunknownfields() && !s.xkubernetespreserveunknownfields())
-        errors_.push_back(FieldError::invalid_raw(path + ".x-kubernetes-preserve-unknown-fields",
-                                                  "false", "must be true or undefined"));
+        add_error(&errors_, FieldError::invalid_raw(path + ".x-kubernetes-preserve-unknown-fields",
+                                                    "false", "must be true or undefined"));
     const auto needs_type = [&](bool there, const char* name, const char* type) {
         if (!there || s.type() == type) return;
         const std::string why = fmt::format("must be {} if {} is specified", type, name);
@@ -185,7 +186,7 @@ void Checker::extensions(const Props& s, const std::string& path) {
     const auto one_of = [&](const std::string& value, const char* name,
                             const std::vector<std::string>& all) {
         if (std::find(all.begin(), all.end(), value) == all.end())
-            errors_.push_back(FieldError::not_supported(path + "." + name, value, all));
+            add_error(&errors_, FieldError::not_supported(path + "." + name, value, all));
     };
     needs_type(s.has_xkubernetesmaptype(), "x-kubernetes-map-type", "object");
     needs_type(s.has_xkuberneteslisttype(), "x-kubernetes-list-type", "array");
@@ -210,8 +211,9 @@ void Checker::set_items(const Props& s, const std::string& path) {
     if (!is_list(s, "set") || leniency_.non_atomic_sets) return;
     constexpr auto kWhy = "must be atomic as item of a list with x-kubernetes-list-type=set";
     const auto refuse = [&](const char* name, bool has, const std::string& value) {
-        errors_.push_back(FieldError::invalid_raw(
-            path + ".items." + name, has ? shown(boost::json::string(value)) : "null", kWhy));
+        add_error(&errors_,
+                  FieldError::invalid_raw(path + ".items." + name,
+                                          has ? shown(boost::json::string(value)) : "null", kWhy));
     };
     if (items.type() == "array" && items.has_xkuberneteslisttype() &&
         items.xkuberneteslisttype() != "atomic")
@@ -243,7 +245,7 @@ void Checker::keyed_list(const Props& s, const std::string& path) {
         const auto it = items.properties().find(key);
         const std::string at = path + ".items.properties[" + key + "]";
         const auto refuse_keys = [&](const char* why) {
-            errors_.push_back(FieldError::invalid_raw(keys_path, told(keys), why));
+            add_error(&errors_, FieldError::invalid_raw(keys_path, told(keys), why));
         };
         if (!seen.insert(key).second) refuse_keys("must not contain duplicate entries");
         if (it == items.properties().end()) {
@@ -291,7 +293,7 @@ void Checker::rule_texts(const Props& s, const Node* node, const std::string& pa
                                                   "FieldValueInvalid", "FieldValueRequired"};
         if (rule.has_reason() &&
             std::find(reasons.begin(), reasons.end(), rule.reason()) == reasons.end())
-            errors_.push_back(FieldError::not_supported(at + "reason", rule.reason(), reasons));
+            add_error(&errors_, FieldError::not_supported(at + "reason", rule.reason(), reasons));
         const std::string& field = rule.fieldpath();
         if (field.empty()) continue;
         if (is_blank(field)) invalid(at + "fieldPath", field, "must be non-empty if specified");
@@ -390,7 +392,7 @@ void check_schema(const Props& schema, bool status, const Leniency& leniency,
     Around around;
     around.structural = node != nullptr;
     checker.schema(schema, node.get(), path, around, true);
-    const bool right = errors->size() == before;
+    const bool right = errors->size() == before && has_room(errors);
     for (auto& e : checker.take_rule_errors())
         errors->push_back(std::move(e));
     // Most of it has been told already, and better.

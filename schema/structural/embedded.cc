@@ -5,7 +5,9 @@
 #include <boost/json.hpp>
 #include <optional>
 
+#include "api/codec/duplicates.h"
 #include "api/codec/json.h"
+#include "api/field_errors.h"
 #include "api/names.h"
 #include "api/proto/meta_v1.pb.h"
 #include "base/ascii.h"
@@ -38,9 +40,9 @@ std::string_view required_text(const json::object& object, const char* name, con
                                FieldErrors* errors) {
     const json::value* v = object.if_contains(name);
     if (v == nullptr)
-        errors->push_back(FieldError::required(at.field(name).text(), ""));
+        add_error(errors, FieldError::required(at.field(name).text(), ""));
     else if (v->get_string().empty())
-        errors->push_back(FieldError::invalid(at.field(name).text(), "", "must not be empty"));
+        add_error(errors, FieldError::invalid(at.field(name).text(), "", "must not be empty"));
     if (v == nullptr) return {};
     return {v->get_string().data(), v->get_string().size()};
 }
@@ -49,7 +51,7 @@ void check_metadata(const json::value& value, const std::string& path, FieldErro
     meta::ObjectMeta m;
     if (!from_value(value, &m)) return;  // told by type_fault()
     const auto check = [&](const char* field, std::string_view text, const std::string& wrong) {
-        if (!wrong.empty()) errors->push_back(FieldError::invalid(path + field, text, wrong));
+        if (!wrong.empty()) add_error(errors, FieldError::invalid(path + field, text, wrong));
     };
     if (!m.name().empty()) check(".name", m.name(), bad_path_segment(m.name()));
     if (!m.generatename().empty())
@@ -66,19 +68,19 @@ void check_metadata(const json::value& value, const std::string& path, FieldErro
 
 void check_resource(const json::object& object, const Path& at, FieldErrors* errors) {
     if (auto fault = type_fault(object, at)) {
-        errors->push_back(std::move(*fault));
+        add_error(errors, std::move(*fault));
         return;
     }
     const std::string_view version = required_text(object, "apiVersion", at, errors);
     if (std::count(version.begin(), version.end(), '/') > 1)
-        errors->push_back(
-            FieldError::invalid(at.field("apiVersion").text(), version,
-                                "unexpected GroupVersion string: " + std::string(version)));
+        add_error(errors,
+                  FieldError::invalid(at.field("apiVersion").text(), version,
+                                      "unexpected GroupVersion string: " + std::string(version)));
     const std::string_view kind = required_text(object, "kind", at, errors);
     if (const auto wrong = bad_dns1035_label(base::to_lower(kind)); !kind.empty() && !wrong.empty())
-        errors->push_back(
-            FieldError::invalid(at.field("kind").text(), kind,
-                                "may have mixed case, but should otherwise match: " + wrong));
+        add_error(errors,
+                  FieldError::invalid(at.field("kind").text(), kind,
+                                      "may have mixed case, but should otherwise match: " + wrong));
     if (const json::value* m = object.if_contains("metadata"))
         check_metadata(*m, at.field("metadata").text(), errors);
 }
@@ -128,7 +130,7 @@ void check_embedded(const json::value& value, const Node& node, const std::strin
     });
     for (auto& e : found) {
         e.path = path + "." + e.path;
-        errors->push_back(std::move(e));
+        add_error(errors, std::move(e));
     }
 }
 
@@ -158,7 +160,7 @@ base::Status Schema::read_embedded(json::object* object, std::vector<std::string
         if (dropped == nullptr) return;
         constexpr std::string_view kUnknown = "unknown field \"";
         for (const auto& problem : problems)
-            if (problem.starts_with(kUnknown))
+            if (problem.starts_with(kUnknown) && dropped->size() < kMaxProblems)
                 dropped->push_back(std::string(kUnknown) + path + "." +
                                    problem.substr(kUnknown.size()));
     });

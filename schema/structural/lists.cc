@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "api/field_errors.h"
 #include "schema/structural/checks.h"
 #include "schema/structural/path.h"
 
@@ -37,15 +38,15 @@ void check_list(const json::array& list, const Node& node, const Path& at, Field
     std::vector<json::value> values;
     for (std::size_t i = 0; i < list.size(); ++i) {
         if (keyed && !list[i].is_object() && !list[i].is_null()) {
-            errors->push_back(
-                FieldError::invalid_raw(at.index(i).text(), shown(list[i]),
-                                        "must be an object for an array of list-type map"));
+            add_error(errors,
+                      FieldError::invalid_raw(at.index(i).text(), shown(list[i]),
+                                              "must be an object for an array of list-type map"));
             return;
         }
         values.push_back(keyed ? keys_of(list[i], node) : list[i]);
     }
     for (const std::size_t i : duplicates(values))
-        errors->push_back({FieldError::Type::kDuplicate, at.index(i).text(), shown(values[i]), ""});
+        add_error(errors, {FieldError::Type::kDuplicate, at.index(i).text(), shown(values[i]), ""});
 }
 
 void check(const json::value& value, const Node* node, const Path& at, FieldErrors* errors);

@@ -22,12 +22,15 @@ class Path {
         if (parent_ == nullptr) return std::string();
         std::string out = parent_->text();
         if (index_ != kNoIndex) return out + '[' + std::to_string(index_) + ']';
-        if (key_) return (out.append("[").append(name_) + ']');
+        // Each error below a long key would repeat it.
+        const std::string_view name = name_.substr(0, kLongestName);
+        if (key_) return (out.append("[").append(name) + ']');
         if (!out.empty()) out += '.';
-        return out.append(name_);
+        return out.append(name);
     }
 
   private:
+    static constexpr std::size_t kLongestName = 1024;
     static constexpr std::size_t kNoIndex = static_cast<std::size_t>(-1);
     Path(const Path* parent, std::string_view name, std::size_t index, bool key)
         : parent_(parent), name_(name), index_(index), key_(key) {}

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "api/codec/duplicates.h"
 #include "schema/structural/node.h"
 #include "schema/structural/path.h"
 
@@ -41,7 +42,7 @@ class Pruner {
                 value(v, known, false, at.field(name));
                 return false;
             }
-            if (!keep && dropped_ != nullptr)
+            if (!keep && dropped_ != nullptr && dropped_->size() < kMaxProblems)
                 dropped_->push_back("unknown field \"" + at.field(name).text() + "\"");
             return !keep;
         });

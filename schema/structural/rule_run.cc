@@ -4,6 +4,7 @@
 
 #include <boost/json.hpp>
 
+#include "api/field_errors.h"
 #include "schema/structural/checks.h"
 #include "schema/structural/path.h"
 #include "schema/structural/rules.h"
@@ -93,7 +94,8 @@ class Runner {
         return text.empty() ? prefix_ : prefix_ + "." + text;
     }
     void fault(const Place& place, const Path& at, std::string what) {
-        errors_.push_back(FieldError::invalid(path(at), type_names(*place.node), std::move(what)));
+        add_error(&errors_,
+                  FieldError::invalid(path(at), type_names(*place.node), std::move(what)));
     }
 
     void run_rule(const Rule& rule, const Place& place, const Place& parent, const Path& at) {
@@ -161,13 +163,13 @@ class Runner {
         const bool compound = kind == Node::Type::kObject || kind == Node::Type::kArray;
         const std::string value = compound ? "" : shown(*place.value);
         if (rule.reason == "FieldValueForbidden")
-            errors_.push_back(FieldError::forbidden(where, std::move(message)));
+            add_error(&errors_, FieldError::forbidden(where, std::move(message)));
         else if (rule.reason == "FieldValueRequired")
-            errors_.push_back(FieldError::required(where, std::move(message)));
+            add_error(&errors_, FieldError::required(where, std::move(message)));
         else if (rule.reason == "FieldValueDuplicate")
-            errors_.push_back({FieldError::Type::kDuplicate, where, value, ""});
+            add_error(&errors_, {FieldError::Type::kDuplicate, where, value, ""});
         else
-            errors_.push_back(FieldError::invalid_raw(where, value, std::move(message)));
+            add_error(&errors_, FieldError::invalid_raw(where, value, std::move(message)));
     }
 
     std::string prefix_;

@@ -46,7 +46,8 @@ class Schema {
     // (`dropped` as above). BadRequest when it is none. Before validate().
     base::Status read_embedded(boost::json::object* object,
                                std::vector<std::string>* dropped = nullptr) const;
-    // Sets defaults, also where the schema allows no null and there is one. Idempotent.
+    // Sets defaults, also where the schema allows no null and there is one. Idempotent. It stops
+    // when the defaults exceed a Budget. Such an object can be read, but is too large to store.
     void set_defaults(boost::json::object* object) const;
 
     // All that upstream checks of a custom object but its own metadata, its type and its scale:

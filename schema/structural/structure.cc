@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/field_errors.h"
 #include "api/proto/apiextensions_v1.pb.h"
 #include "schema/structural/node.h"
 
@@ -23,13 +24,13 @@ class Checker {
 
   private:
     void required(std::string path, std::string detail) {
-        errors_.push_back(FieldError::required(std::move(path), std::move(detail)));
+        add_error(&errors_, FieldError::required(std::move(path), std::move(detail)));
     }
     void invalid(std::string path, std::string_view value, std::string detail) {
-        errors_.push_back(FieldError::invalid(std::move(path), value, std::move(detail)));
+        add_error(&errors_, FieldError::invalid(std::move(path), value, std::move(detail)));
     }
     void forbidden(std::string path, std::string detail) {
-        errors_.push_back(FieldError::forbidden(std::move(path), std::move(detail)));
+        add_error(&errors_, FieldError::forbidden(std::move(path), std::move(detail)));
     }
 
     void children(const Props& s, Level level, const std::string& path);
@@ -92,8 +93,9 @@ void Checker::children(const Props& s, Level level, const std::string& path) {
 void Checker::extensions(const Props& s, const std::string& path) {
     if (!s.xkubernetesintorstring()) return;
     const auto must_be_false = [&](const char* name) {
-        errors_.push_back(FieldError::invalid_raw(
-            path + "." + name, "true", "must be false if x-kubernetes-int-or-string is true"));
+        add_error(&errors_,
+                  FieldError::invalid_raw(path + "." + name, "true",
+                                          "must be false if x-kubernetes-int-or-string is true"));
     };
     if (s.xkubernetespreserveunknownfields()) must_be_false("x-kubernetes-preserve-unknown-fields");
     if (s.xkubernetesembeddedresource()) must_be_false("x-kubernetes-embedded-resource");

@@ -30,11 +30,12 @@ struct Result {
     int matches = 0;
 
     bool valid() const { return errors.empty(); }
+    bool is_full() const { return errors.size() >= kMostErrors; }
     void add(FieldError e) {
         const auto same = [&](const FieldError& other) {
             return other.path == e.path && other.type == e.type && other.detail == e.detail;
         };
-        if (errors.size() < kMostErrors && std::none_of(errors.begin(), errors.end(), same))
+        if (!is_full() && std::none_of(errors.begin(), errors.end(), same))
             errors.push_back(std::move(e));
     }
     void merge(Result other) {
@@ -271,7 +272,7 @@ Result Checker::items(const json::array& list, const Node& node, const Before& b
     if (node.items != nullptr) {
         static const Node kNone;
         const KeyIndex index(before.value, before.node == nullptr ? kNone : *before.node);
-        for (std::size_t i = 0; i < list.size(); ++i) {
+        for (std::size_t i = 0; i < list.size() && !out.is_full(); ++i) {
             const json::value* old = index.find(list[i]);
             const Before item = old == nullptr ? Before() : Before{old, before.node->items.get()};
             out.merge(place(list[i], *node.items, item, at.index(i)));
@@ -304,6 +305,7 @@ Result Checker::fields(const json::object& object, const Node& node, const Befor
         const std::string_view name(field.key().data(), field.key().size());
         // The object's own type must be right whatever it was.
         const bool anew = at.is_root() && (name == "apiVersion" || name == "kind");
+        if (out.is_full() && !anew) continue;
         if (const Node* child = node.field(name)) {
             out.merge(
                 place(field.value(), *child, anew ? Before() : before.field(name), at.field(name)));

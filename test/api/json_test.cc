@@ -5,6 +5,7 @@
 
 #include <boost/json.hpp>
 
+#include "api/codec/bounded.h"
 #include "api/codec/duplicates.h"
 #include "api/codec/envelope.h"
 #include "api/proto/apps_v1.pb.h"
@@ -274,9 +275,9 @@ TEST(Json, DuplicatesAreFoundWhereNoTypeIsKnown) {
 
 TEST(Json, StrictParsingReportsDuplicatesAndKeepsTheLast) {
     api::JsonProblems problems;
-    EXPECT_TRUE(api::parse_json_checked(R"({"a":{"a":1},"b":[{"a":1},{"a":1}]})", &problems));
+    EXPECT_TRUE(api::parse_json(R"({"a":{"a":1},"b":[{"a":1},{"a":1}]})", &problems, nullptr));
     EXPECT_TRUE(problems.empty());
-    const auto parsed = api::parse_json_checked(R"([{"a":{"b":1},"\u0061":{"c":2}}])", &problems);
+    const auto parsed = api::parse_json(R"([{"a":{"b":1},"\u0061":{"c":2}}])", &problems, nullptr);
     EXPECT_EQ(api::json_text(parsed.value()), R"([{"a":{"c":2}}])");
     EXPECT_EQ(problems, api::JsonProblems{R"(duplicate field "[0].a")"});
 }

@@ -1,0 +1,17 @@
+#pragma once
+// The bound on the decoded size of what is stored. The memory budget counts stored bytes, but the
+// scheduler, the controllers and every other client hold objects decoded. Pure.
+
+#include <string_view>
+
+#include "api/budget.h"
+#include "api/object.h"
+
+namespace apiserver {
+
+// 413 if `object` is too large to store. `old` is null for a new object. An object that is stored
+// above a limit already can still be changed, if it does not grow or through a subresource.
+base::Status check_decoded_size(const api::ResourceInfo& resource, const api::Message& object,
+                                const api::Message* old, std::string_view subresource);
+
+}  // namespace apiserver
