@@ -15,7 +15,7 @@ inline constexpr std::string_view kClusterBugs[] = {
     "attach-not-reserved",
 };
 
-// Set only by the simulator.
+// Set only by the simulator, and by the API fuzzer for its own bugs (docs/internals/api-fuzzer.md).
 inline std::string_view planted_cluster_bug;
 
 #ifdef COXSWAIN_PLANTED_BUGS

@@ -421,7 +421,7 @@ base::Task<std::shared_ptr<ResponseStream>> HttpClient::open(Request request, ba
 }
 
 base::Task<std::shared_ptr<DuplexStream>> HttpClient::connect(Request request) {
-    CHECK(!base::in_virtual_time());
+    if (base::in_virtual_time()) co_return base::unavailable("a simulation opens no socket");
     auto impl = impl_;
     CO_TRY_VOID(impl->prepare());
     impl->add_fields(&request);

@@ -22,5 +22,12 @@ if get_option('fuzz')
       args: ['-error_exitcode=1', '-seed=1', '-max_total_time=8', '-timeout=20', '-rss_limit_mb=1024', meson.project_build_root() / 'corpus' / name])
     fuzz_exes += exe
   endforeach
+  api_fuzzer = executable('fuzz_api', 'api_target.cc', 'api/grammar.cc', 'api/requests.cc', 'api/server.cc',
+    link_whole: fuzz_main, link_args: ['-fsanitize=fuzzer'], cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
+    override_options: hot, include_directories: inc_root, dependencies: [apiserver_dep, simulate_store_dep])
+  # Its own oracle bounds memory and CPU time. The server lives on, so a leak check after each input would only take time.
+  test('fuzz_api', api_fuzzer, suite: 'fuzz', timeout: 600, priority: 1,
+    args: ['-error_exitcode=1', '-seed=1', '-max_total_time=60', '-timeout=300', '-detect_leaks=0', meson.project_build_root() / 'corpus' / 'api'])
+  fuzz_exes += api_fuzzer
   alias_target('fuzzers', fuzz_exes)
 endif

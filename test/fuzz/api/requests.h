@@ -1,0 +1,38 @@
+#pragma once
+// The requests of the API fuzzer: valid objects of every kind, which a Grammar then changes.
+
+#include <boost/json/value.hpp>
+#include <string>
+#include <vector>
+
+#include "api/scheme.h"
+#include "test/fuzz/api/grammar.h"
+#include "test/fuzz/api/server.h"
+
+namespace fuzz {
+
+// A resource, and an object of it that is called "a" and is in the namespace "n".
+struct Sample {
+    std::string collection;  // its path
+    std::vector<std::string> subresources;
+    const api::codec::TypeInfo* type = nullptr;  // null for a custom resource
+    boost::json::value object;
+};
+
+class Requests {
+  public:
+    // Creates the tenant's role, a CRD, and the samples. `server` outlives it.
+    explicit Requests(Server* server);
+
+    // One request, or a change of a CRD or a policy and then a write that it applies to.
+    std::vector<net::Request> next(Grammar& grammar) const;
+
+  private:
+    net::Request request_for(const Sample& sample, Grammar& grammar) const;
+    std::string token(Grammar& grammar) const;
+
+    Server& server_;
+    std::vector<Sample> samples_;  // the custom resource is the first
+};
+
+}  // namespace fuzz

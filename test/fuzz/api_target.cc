@@ -1,0 +1,122 @@
+// The whole API server: requests of every form, from every kind of user. It fails on a crash, and
+// on amplification: a request that takes much more memory or CPU time than its size accounts for.
+// See docs/internals/api-fuzzer.md.
+
+#include <fmt/format.h>
+#include <sanitizer/allocator_interface.h>
+
+#include <atomic>
+#include <chrono>
+#include <cstdlib>
+#include <limits>
+
+#include "api/budget.h"
+#include "base/account.h"
+#include "base/check.h"
+#include "base/planted_cluster.h"
+#include "base/random.h"
+#include "test/fuzz/api/requests.h"
+#include "test/fuzz/target.h"
+
+namespace fuzz {
+namespace {
+
+// The size is that of the request and of those before it in the input, whose objects it may read.
+// The fixed parts are what aliases, defaults and CEL may build from a few bytes.
+constexpr std::int64_t kFixedBytes = 6 * api::Budget::kRequest.bytes;
+constexpr std::int64_t kBytesPerByte = 40;
+// In this unoptimized build, a CEL budget alone can take tens of seconds.
+constexpr std::chrono::seconds kFixedTime{60};
+constexpr std::chrono::microseconds kTimePerByte{15};
+
+constexpr int kMaxSteps = 4;
+constexpr std::int64_t kUnlimited = std::numeric_limits<std::int64_t>::max() / 2;
+
+// What the current request may still allocate.
+std::atomic<std::int64_t> bytes_left = kUnlimited;
+
+void on_allocation(const volatile void* /*block*/, std::size_t size) {
+    bytes_left -= static_cast<std::int64_t>(size);
+    if (bytes_left >= 0) return;
+    bytes_left = kUnlimited;
+    CHECK(false, "amplification: the request exceeds its share of memory");
+}
+
+void on_free(const volatile void* block) {
+    if (__sanitizer_get_ownership(block) != 0)
+        bytes_left += static_cast<std::int64_t>(__sanitizer_get_allocated_size(block));
+}
+
+struct Fixture {
+    Fixture() {
+        __sanitizer_install_malloc_and_free_hooks(on_allocation, on_free);
+        if (const char* bug = std::getenv("COXSWAIN_PLANT")) base::planted_cluster_bug = bug;
+    }
+    Server server;
+    Requests requests{&server};
+    const bool verbose = std::getenv("COXSWAIN_VERBOSE") != nullptr;
+};
+
+std::int64_t size_of(const net::Request& request) {
+    return std::ssize(request.target) + std::ssize(request.headers.get("authorization")) +
+           (request.body ? std::ssize(*request.body) : 0);
+}
+
+void print(const net::Request& request) {
+    fmt::print(stderr, "{} {:.200} as {:.40} ({} bytes)\n  {} {:?}\n", request.method,
+               request.target, request.headers.get("authorization"), size_of(request),
+               request.headers.get("content-type"),
+               request.body ? request.body->substr(0, 1500) : "");
+}
+
+}  // namespace
+
+void run(std::string_view input) {
+    // Starting a server takes as long as a thousand requests, so all inputs share one.
+    static Fixture& fixture = *new Fixture;
+    Grammar grammar(input);
+    std::int64_t size = 0;
+    for (int step = 0; step < kMaxSteps && !grammar.exhausted(); ++step) {
+        for (const net::Request& request : fixture.requests.next(grammar)) {
+            if (fixture.verbose) print(request);
+            size += size_of(request);
+            const auto began = base::thread_cpu_time();
+            bytes_left = kFixedBytes + (kBytesPerByte * size);
+            const int status = fixture.server.send(request);
+            bytes_left = kUnlimited;
+            const std::chrono::duration<double> used = base::thread_cpu_time() - began;
+            if (fixture.verbose) fmt::print(stderr, "  {} in {:.3f} s\n", status, used.count());
+            CHECK(used <= kFixedTime + (kTimePerByte * size),
+                  "amplification: {:.1f} s of CPU time for {} bytes", used.count(), size);
+        }
+    }
+    fixture.server.restore();
+}
+
+// Random decisions. None is written for a particular bug.
+std::vector<std::string> seeds() {
+    base::Random random(1);
+    std::vector<std::string> out(16);
+    for (std::string& seed : out)
+        for (int i = 0; i < 48; ++i)
+            seed += static_cast<char>(random.next());
+    return out;
+}
+
+}  // namespace fuzz
+
+extern "C" std::size_t LLVMFuzzerMutate(std::uint8_t* data, std::size_t size, std::size_t max_size);
+
+// A changed decision gives the later bytes other meanings. So half of the mutations keep only the
+// first decisions, and make the others anew.
+extern "C" std::size_t LLVMFuzzerCustomMutator(std::uint8_t* data, std::size_t size,
+                                               std::size_t max_size, unsigned seed) {
+    constexpr std::size_t kDecisions = 96;
+    max_size = std::min(max_size, 2 * kDecisions);
+    base::Random random(seed);
+    if (size <= max_size && random.chance(1, 2)) return LLVMFuzzerMutate(data, size, max_size);
+    const std::size_t end = std::min(max_size, kDecisions);
+    for (std::size_t i = random.below(random.below(std::min(size, end)) + 1); i < end; ++i)
+        data[i] = static_cast<std::uint8_t>(random.next());
+    return end;
+}
