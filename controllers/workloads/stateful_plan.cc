@@ -317,6 +317,25 @@ std::shared_ptr<PersistentVolumeClaim> with_owner(const StatefulSet& set,
     return api::same(*next, claim) ? nullptr : next;
 }
 
+std::shared_ptr<PersistentVolumeClaim> retained(const StatefulView& view,
+                                                const PersistentVolumeClaim& claim) {
+    const StatefulSet& set = *view.set;
+    if (set.spec().persistentvolumeclaimretentionpolicy().whendeleted() == "Delete") return nullptr;
+    const std::string& name = claim.metadata().name();
+    int ordinal = 0;
+    std::from_chars(&name[name.rfind('-') + 1], name.data() + name.size(), ordinal);
+    const auto has_name = [&](const auto& one) { return one->metadata().name() == name; };
+    const auto has_ordinal = [&](const PodPtr& pod) { return ordinal_of(set, *pod) == ordinal; };
+    if (std::ranges::none_of(claims_of(set, ordinal), has_name) ||
+        std::ranges::any_of(view.pods, has_ordinal))
+        return nullptr;
+    auto next = api::copy(claim);
+    auto* owners = next->mutable_metadata()->mutable_ownerreferences();
+    const auto is_set = [&](const auto& owner) { return owner.uid() == set.metadata().uid(); };
+    owners->erase(std::remove_if(owners->begin(), owners->end(), is_set), owners->end());
+    return next;
+}
+
 bool goes_with_another(const PersistentVolumeClaim& claim, const std::string& pod) {
     const auto& owners = claim.metadata().ownerreferences();
     return std::any_of(owners.begin(), owners.end(), [&](const auto& owner) {

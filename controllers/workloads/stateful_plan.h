@@ -64,6 +64,10 @@ std::vector<std::shared_ptr<api::core::PersistentVolumeClaim>> claims_of(
 std::shared_ptr<api::core::PersistentVolumeClaim> with_owner(
     const api::apps::StatefulSet& set, const api::core::PersistentVolumeClaim& claim, int ordinal,
     const api::core::Pod* pod);
+// For a PVC that the set owns and whose pod is gone: the PVC without that owner, if whenDeleted is
+// now Retain. Otherwise null.
+std::shared_ptr<api::core::PersistentVolumeClaim> retained(
+    const StatefulView& view, const api::core::PersistentVolumeClaim& claim);
 // Whether it goes with a pod of this name that is no more.
 bool goes_with_another(const api::core::PersistentVolumeClaim& claim, const std::string& pod);
 

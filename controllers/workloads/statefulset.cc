@@ -24,6 +24,16 @@ using SetPtr = api::Ptr<StatefulSet>;
 constexpr int kWorkers = 8;
 constexpr base::Millis kClaimBatchPeriod{200};
 
+constexpr std::string_view kByOwningSet = "statefulset";
+
+// Kubernetes before 1.31 did not mark these references as controllers.
+std::vector<std::string> owning_sets_of(const api::Message& claim) {
+    std::vector<std::string> out;
+    for (const auto& owner : api::meta_of(claim).ownerreferences())
+        if (owner.kind() == "StatefulSet") out.push_back(owner.uid());
+    return out;
+}
+
 std::string owner_uids_of(const api::Message& object) {
     std::string out;
     for (const auto& owner : api::meta_of(object).ownerreferences())
@@ -71,6 +81,7 @@ class StatefulSets final : public api::Controller {
             revisions_.on_owner(before, now, selector);
             owned_.on_owner(before, now, selector);
         });
+        claims_.add_index(kByOwningSet, owning_sets_of);
         // The retention policy is applied to cached PVCs, which may arrive after their pods.
         claims_.on_change([this](const auto& before, const auto& now) {
             if (before == nullptr || now == nullptr ||
@@ -228,6 +239,9 @@ base::Task<void> StatefulSets::make_claims(SetPtr set, int ordinal, bool for_new
 base::Task<void> StatefulSets::repair(StatefulView view) {
     for (const auto& pod : view.pods)
         CO_TRY_VOID(co_await repair_one(view.set, pod));
+    for (const auto& claim : claims_.by_index(kByOwningSet, view.set->metadata().uid()))
+        if (auto next = retained(view, api::as<PersistentVolumeClaim>(*claim)))
+            CO_TRY_VOID(co_await client_->update<PersistentVolumeClaim>(std::move(next)));
     co_return base::Status();
 }
 

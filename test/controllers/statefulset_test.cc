@@ -213,6 +213,27 @@ TEST_F(StatefulSetTest, GrowsRollsShrinksAndKeepsItsClaims) {
     });
 }
 
+TEST_F(StatefulSetTest, RetainAlsoAppliesToPvcsWhosePodIsGone) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        const auto owned = [this] {
+            return std::ranges::count_if(all<PersistentVolumeClaim>(), [](const auto& claim) {
+                return !claim->metadata().ownerreferences().empty();
+            });
+        };
+        co_await begin(", replicas: 2, persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}");
+        EXPECT_TRUE(co_await test::eventually([&] { return has(2, "v1") && owned() == 2; }));
+        co_await change<StatefulSet>(
+            "default/s", [](StatefulSet* set) { set->mutable_spec()->set_replicas(1); });
+        EXPECT_TRUE(co_await test::eventually([&] { return has(1, "v1") && owned() == 2; }));
+        co_await change<StatefulSet>("default/s", [](StatefulSet* set) {
+            set->mutable_spec()->mutable_persistentvolumeclaimretentionpolicy()->set_whendeleted(
+                "Retain");
+        });
+        EXPECT_TRUE(co_await test::eventually([&] { return owned() == 0; }));
+        co_await stop();
+    });
+}
+
 TEST_F(StatefulSetTest, AllAtOnceWhereItMay) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         co_await begin(
