@@ -70,10 +70,8 @@ void prepare_deployment_update(Deployment* now, const Deployment& old,
                                std::string_view subresource) {
     auto* meta = now->mutable_metadata();
     const auto& before = old.metadata();
-    if (subresource == "status")
-        *meta->mutable_labels() = before.labels();
-    else if (subresource.empty() &&
-             api::labels_text(meta->annotations()) != api::labels_text(before.annotations()))
+    if (subresource.empty() &&
+        api::labels_text(meta->annotations()) != api::labels_text(before.annotations()))
         meta->set_generation(before.generation() + 1);
 }
 
@@ -149,7 +147,7 @@ Rows apps_kinds() {
           .defaults = {.constants = {{"apps.v1.ReplicaSetSpec", "replicas", "1"}}},
           .cells = typed<replica_set_cells>}},
         {"deployments",
-         {.facts = {.generation = true, .status_keeps = "labels"},
+         {.facts = {.generation = true},
           .prepare_update = typed<prepare_deployment_update>,
           .check = typed<check_deployment>,
           .check_update = typed<selector_stands<Deployment>>,

@@ -99,7 +99,6 @@ class BuiltInRules final : public KindRules {
     void prepare_update(const Resource& resource, api::Message* object, const api::Message& old,
                         std::string_view subresource) const override {
         if (subresource == "status") {
-            // Labels and annotations may be set with it: kubelets do.
             take_field(object, old, "spec");
         } else if (resource.subresource("status") != nullptr && subresource != "approval" &&
                    subresource != "binding") {

@@ -53,11 +53,4 @@ void check_conditions(const google::protobuf::RepeatedPtrField<api::meta::Condit
     }
 }
 
-void keep_meta(api::meta::ObjectMeta* now, const api::meta::ObjectMeta& old) {
-    *now->mutable_labels() = old.labels();
-    *now->mutable_annotations() = old.annotations();
-    *now->mutable_finalizers() = old.finalizers();
-    *now->mutable_ownerreferences() = old.ownerreferences();
-}
-
 }  // namespace kinds

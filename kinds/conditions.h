@@ -17,7 +17,4 @@ namespace kinds {
 void check_conditions(const google::protobuf::RepeatedPtrField<api::meta::Condition>& conditions,
                       const Place& at);
 
-// For a write of a status that leaves all else alone: takes back what a client may set.
-void keep_meta(api::meta::ObjectMeta* now, const api::meta::ObjectMeta& old);
-
 }  // namespace kinds

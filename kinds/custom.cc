@@ -31,7 +31,6 @@ class CustomRules final : public KindRules {
                      .unconditional_update = false,
                      .protobuf = false,
                      .strategic_merge = false,
-                     .status_alone = true,
                      .unstructured = true,
                      .plain_finalizers = true}) {}
 
@@ -79,11 +78,9 @@ class CustomRules final : public KindRules {
         auto before = api::custom_fields(old);
         auto* m = api::mutable_meta(object);
         if (subresource == "status") {
-            // The status alone: upstream takes no labels with it, as built-in kinds do.
             auto next = before;
             take_member(&next, fields, "status");
             api::set_custom_fields(object, next);
-            *m = api::meta_of(old);
             return;
         }
         if (has_status(resource)) {

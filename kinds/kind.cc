@@ -7,6 +7,7 @@
 #include "kinds/built_in.h"
 #include "kinds/custom.h"
 #include "kinds/meta.h"
+#include "kinds/status_metadata.h"
 
 namespace kinds {
 
@@ -67,6 +68,8 @@ void prepare_create(const api::ResourceInfo& resource, api::Message* object) {
 void prepare_update(const api::ResourceInfo& resource, api::Message* object,
                     const api::Message& old, std::string_view subresource) {
     keep_server_meta(api::mutable_meta(object), api::meta_of(old));
+    if (subresource == "status")
+        reset_status_metadata(resource, api::meta_of(old), api::mutable_meta(object));
     // Who owns what stays as it is, also where the kind takes all metadata from `old`.
     auto managers = std::move(*api::mutable_meta(object)->mutable_managedfields());
     rules_of(resource).prepare_update(resource, object, old, subresource);

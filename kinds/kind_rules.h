@@ -41,10 +41,6 @@ struct Facts {
     bool protobuf = true;
     // Strategic merge patches go by what a built-in type says of its fields.
     bool strategic_merge = true;
-    // A write of the status changes nothing else, not even labels.
-    bool status_alone = false;
-    // Otherwise, the one field of metadata that such a write does not change, if any.
-    const char* status_keeps = nullptr;
     // Upstream has no Go type for it, which shows in the words of some answers.
     bool unstructured = false;
     // Finalizers need not say whose they are.

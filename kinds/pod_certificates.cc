@@ -202,10 +202,6 @@ void check_status(const Request& now, const Request& old, const Place& root) {
                "PodCertificateRequest");
 }
 
-void prepare_update(Request* now, const Request& old, std::string_view subresource) {
-    if (subresource == "status") keep_meta(now->mutable_metadata(), old.metadata());
-}
-
 Cells cells(const Request& request, const CellContext& /*context*/) {
     const auto& spec = request.spec();
     return {request.metadata().name(),
@@ -221,7 +217,6 @@ Cells cells(const Request& request, const CellContext& /*context*/) {
 
 BuiltIn pod_certificate_rules() {
     return {.facts = {.unconditional_update = false},
-            .prepare_update = typed<prepare_update>,
             .check_new = typed<check_new>,
             .check_update = typed<check_update>,
             .check_status = typed<check_status>,

@@ -63,7 +63,6 @@ std::set<DeviceKey> allocated_devices(const ResourceClaimStatus& status) {
 void prepare_claim_update(ResourceClaim* now, const ResourceClaim& old,
                           std::string_view subresource) {
     if (subresource != "status") return;
-    keep_meta(now->mutable_metadata(), old.metadata());
     // A client that deallocates need not remove what the drivers have reported.
     const auto before = allocated_devices(old.status());
     const auto after = allocated_devices(now->status());

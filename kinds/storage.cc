@@ -51,11 +51,6 @@ void check_attachment(const VolumeAttachment& attachment, const Place& root) {
     (at / "nodeName").obeys(spec.nodename(), api::bad_dns1123_subdomain);
 }
 
-void prepare_attachment_update(VolumeAttachment* now, const VolumeAttachment& old,
-                               std::string_view subresource) {
-    if (subresource == "status") keep_meta(now->mutable_metadata(), old.metadata());
-}
-
 void check_attachment_update(const VolumeAttachment& now, const VolumeAttachment& old,
                              const Place& at) {
     if (!api::equivalent(now.spec(), old.spec())) (at / "spec").changed();
@@ -285,7 +280,6 @@ Rows storage_kinds() {
           .check_update = typed<check_capacity_update>}},
         {"volumeattachments",
          {.facts = kFacts,
-          .prepare_update = typed<prepare_attachment_update>,
           .check = typed<check_attachment>,
           .check_update = typed<check_attachment_update>,
           .check_status = typed<check_attachment_status>,

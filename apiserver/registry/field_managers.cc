@@ -10,6 +10,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "kinds/kind_rules.h"
+#include "kinds/status_metadata.h"
 #include "schema/apply/apply.h"
 #include "schema/apply/element.h"
 #include "schema/apply/fields_text.h"
@@ -38,26 +39,18 @@ const char* not_written(const api::ResourceInfo& resource, std::string_view subr
     return apart && !kept ? "status" : nullptr;
 }
 
-bool is_status_alone(const api::ResourceInfo& resource, std::string_view subresource) {
-    return subresource == "status" && kinds::rules_of(resource).facts().status_alone;
-}
-
-const char* kept_metadata(const api::ResourceInfo& resource, std::string_view subresource) {
-    return subresource == "status" ? kinds::rules_of(resource).facts().status_keeps : nullptr;
-}
-
 void cut_unwritten(const api::ResourceInfo& resource, std::string_view subresource,
                    apply::FieldSet* fields) {
     if (fields->empty()) return;
     if (const char* name = not_written(resource, subresource, false)) fields->cut({.text = name});
+    if (subresource != "status") return;
     const apply::PathElement metadata{.text = "metadata"};
-    if (is_status_alone(resource, subresource)) fields->cut(metadata);
-    if (const char* name = kept_metadata(resource, subresource)) {
-        apply::FieldSet rest = fields->below(metadata);
-        rest.cut({.text = name});
-        fields->cut(metadata);
-        fields->add(metadata, false, std::move(rest));
-    }
+    apply::FieldSet rest = fields->below(metadata);
+    if (rest.empty()) return;
+    for (const std::string_view name : kinds::kept_by_status(resource))
+        rest.cut({.text = std::string(name)});
+    fields->cut(metadata);
+    fields->add(metadata, false, std::move(rest));
 }
 
 api::TypeMeta type_meta(const api::ResourceInfo& resource) {
@@ -307,14 +300,9 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
     make_whole_numbers_integers(&request.config);
     request.left_out = not_written(asked, subresource, live == nullptr);
     if (auto* metadata = request.config.get_object().if_contains("metadata");
-        metadata != nullptr && metadata->is_object()) {
-        if (is_status_alone(asked, subresource))
-            for (const char* name :
-                 {"labels", "annotations", "finalizers", "ownerReferences", "generateName"})
-                metadata->get_object().erase(name);
-        if (const char* name = kept_metadata(asked, subresource))
+        subresource == "status" && metadata != nullptr && metadata->is_object())
+        for (const std::string_view name : kinds::kept_by_status(asked))
             metadata->get_object().erase(name);
-    }
     request.empty = json_of(asked.prototype(), asked);
     if (live != nullptr) request.live = json_of(*live, asked);
     request.author = author_of(asked, configuration.manager, subresource);

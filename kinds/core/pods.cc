@@ -124,7 +124,6 @@ void take_resources(Containers* to, const Containers& from) {
 void prepare_pod_update(core::Pod* pod, const core::Pod& before, std::string_view subresource) {
     if (subresource == "status") {
         complete_pod_status(pod->mutable_status(), before.status());
-        *pod->mutable_metadata()->mutable_ownerreferences() = before.metadata().ownerreferences();
         return;
     }
     if (!pod->spec().has_resources() && before.spec().has_resources())
@@ -176,7 +175,7 @@ void check_subresource(const core::Pod& pod, const core::Pod& old, std::string_v
 BuiltIn pod_rules() {
     Defaults defaults = pod_defaults();
     defaults.completions.push_back({"core.v1.Pod", typed<complete_grace>});
-    return {.facts = {.generation = true, .status_keeps = "ownerReferences"},
+    return {.facts = {.generation = true},
             .prepare = typed<prepare_pod>,
             .prepare_update = typed<prepare_pod_update>,
             .check = typed<check_pod>,
