@@ -45,7 +45,7 @@ WriteAccess access_of(AccessChecks& checks, const AdmittedWrite& write,
     written.group = write.asked->group;
     written.resource = write.asked->plural;
     written.subresource = write.subresource;
-    written.namespace_name = write.namespace_name;
+    written.namespace_name = write.request_namespace();
     written.name = write.name;
     return {api::cel::make_authorizer(judge),
             api::cel::make_resource_check(judge, std::move(written))};

@@ -14,6 +14,7 @@
 #include "apiserver/admission/service_index.h"
 #include "apiserver/admission/webhooks.h"
 #include "apiserver/auth/authorizer.h"
+#include "apiserver/custom/definitions.h"
 #include "base/clock.h"
 #include "base/log.h"
 
@@ -37,6 +38,16 @@ constexpr std::string_view kMissing[] = {
 
 bool is_unimplemented_plugin(std::string_view name) {
     return std::ranges::count(kMissing, name) > 0;
+}
+
+std::set<std::string_view> known_plugins() {
+    std::set<std::string_view> known{"MutatingAdmissionPolicy", "MutatingAdmissionWebhook",
+                                     "ValidatingAdmissionPolicy", "ValidatingAdmissionWebhook"};
+    for (const Plugin& plugin : all_plugins())
+        if (!plugin.name.empty()) known.insert(plugin.name);
+    known.insert(std::begin(kIdle), std::end(kIdle));
+    known.insert(std::begin(kMissing), std::end(kMissing));
+    return known;
 }
 
 const std::string& name_in_errors(const api::Message& object) {
@@ -104,12 +115,7 @@ Admission::~Admission() = default;
 
 base::Status Admission::choose(const std::vector<std::string>& enabled,
                                const std::vector<std::string>& disabled) {
-    std::set<std::string_view> known{"MutatingAdmissionPolicy", "MutatingAdmissionWebhook",
-                                     "ValidatingAdmissionPolicy", "ValidatingAdmissionWebhook"};
-    for (const Plugin& plugin : all_plugins())
-        if (!plugin.name.empty()) known.insert(plugin.name);
-    known.insert(std::begin(kIdle), std::end(kIdle));
-    known.insert(std::begin(kMissing), std::end(kMissing));
+    const auto known = known_plugins();
     for (const auto& [flag, names] : {std::pair("--enable-admission-plugins", &enabled),
                                       {"--disable-admission-plugins", &disabled}})
         for (const auto& name : *names)
@@ -133,8 +139,18 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
                 fmt::format("--enable-admission-plugins: {} is not implemented", name));
         disabled_.erase(name);
     }
+    if (config->event_limiter && disabled_.contains("EventRateLimit"))
+        LOG_WARN("apiserver",
+                 "the limits for EventRateLimit in --admission-control-config-file have no effect: "
+                 "add the plugin to --enable-admission-plugins");
     plugins_by_type_.clear();
     return {};
+}
+
+const api::ResourceInfo* Admission::find_kind(std::string_view api_version,
+                                              std::string_view kind) const {
+    if (const auto* built_in = api::find_kind(api_version, kind)) return built_in;
+    return definitions == nullptr ? nullptr : definitions->find_kind(api_version, kind);
 }
 
 bool Admission::asks_others() const {
@@ -297,6 +313,9 @@ base::Task<void> Admission::ask_others(AdmittedWrite write, const WriteContext& 
 base::Task<void> Admission::admit_request(AdmittedWrite request, const WriteContext& context) {
     CHECK(request.object != nullptr && request.old == nullptr);
     AccessChecks checks(registry_.authorizer());
+    const Admitting admitting{registry_, *request.asked, request, context, checks};
+    if (std::string_view(request.operation) == "CREATE")
+        CO_TRY_VOID(co_await check_namespace(admitting));
     const auto check = [&] { return admit_node_request(registry_, checks, context.user, request); };
     if (enabled("NodeRestriction")) CO_TRY_VOID(co_await checks.run(check));
     Rounds rounds;

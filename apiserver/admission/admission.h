@@ -16,6 +16,7 @@ namespace apiserver {
 
 class AccessChecks;
 struct AdmissionConfig;
+class Definitions;
 class MutatingPolicies;
 struct Plugin;
 class Policies;
@@ -37,6 +38,10 @@ class Admission {
     std::vector<api::AddressRange> service_ranges = *api::parse_ranges(api::kDefaultServiceRange);
     // Not null. To be replaced only before choose().
     std::shared_ptr<const AdmissionConfig> config;
+    // Null: there are no custom resources.
+    Definitions* definitions = nullptr;
+    // The built-in or custom resource that serves this type; null if there is none.
+    const api::ResourceInfo* find_kind(std::string_view api_version, std::string_view kind) const;
     // By upstream's names. What is in both lists is on. InvalidArgument for one that is not known,
     // or that nothing works without.
     base::Status choose(const std::vector<std::string>& enabled,
@@ -56,8 +61,9 @@ class Admission {
     base::Task<void> confirm(const api::ResourceInfo& resource, AdmittedWrite write,
                              const WriteContext& context);
     // Admission for a request that is not stored: a Binding, an Eviction, a TokenRequest, or the
-    // options of a CONNECT. First NodeRestriction and mutating admission, which may change
-    // `request.object`; the caller must act on the changed object. Then validating admission.
+    // options of a CONNECT. First NamespaceLifecycle, NodeRestriction and mutating admission, which
+    // may change `request.object`; the caller must act on the changed object. Then validating
+    // admission.
     base::Task<void> admit_request(AdmittedWrite request, const WriteContext& context);
     base::Task<void> confirm_request(AdmittedWrite request, const WriteContext& context);
     // Gives back what is not held by `holder`, which is stored; null: nobody.
@@ -100,6 +106,8 @@ class Admission {
 
 // Whether `name` is a plugin of kube-apiserver that cannot be enabled here.
 bool is_unimplemented_plugin(std::string_view name);
+// The names of all plugins of kube-apiserver.
+std::set<std::string_view> known_plugins();
 
 // What errors call an object, which may get its name only after admission.
 const std::string& name_in_errors(const api::Message& object);
@@ -109,8 +117,9 @@ const std::string& name_in_errors(const api::Message& object);
 base::Task<void> admit_service_account(CacheSet& caches, std::shared_ptr<api::Message> pod,
                                        bool mount_tokens);
 
-// Containers that are added to a pod may use what its account lets them.
-base::Status admit_ephemeral_containers(CacheSet& caches, const api::Message& pod);
+// Validates the final pod: its account exists, and allows the Secrets that it uses. For an update,
+// only its ephemeral containers are checked.
+base::Task<void> check_service_account(CacheSet& caches, api::ObjectPtr pod, bool is_update);
 
 // The priority and preemption policy that a new pod's class gives it. Forbidden when there is no
 // such class, or the pod says something else itself.
@@ -120,10 +129,11 @@ void keep_priority(api::Message* pod, const api::Message& old);
 // There is one default class at most.
 base::Status admit_priority_class(CacheSet& caches, const api::Message& object);
 
-// What the namespace's LimitRanges add to a new pod, and have against a pod or a volume claim;
-// other objects pass.
-base::Status admit_limits(CacheSet& caches, const api::ResourceInfo& resource,
-                          api::Message* object);
+// Fills in the default requests and limits of the namespace's LimitRanges.
+void set_limit_defaults(CacheSet& caches, api::Message* pod);
+// Forbidden if the pod or PVC violates a LimitRange of its namespace.
+base::Status check_limits(CacheSet& caches, const api::ResourceInfo& resource,
+                          const api::Message& object);
 
 // Cluster IPs are IPAddress objects, so that active-active API servers cannot give one out twice;
 // node ports are keys below /registry/ranges/. `service` gets what it does not have; `old` is what

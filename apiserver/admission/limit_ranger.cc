@@ -133,6 +133,18 @@ void set_defaults(const core::LimitRange& range, core::Pod* pod) {
             "LimitRanger plugin set: " + told;
 }
 
+// Pod-level CPU and memory take the place of the containers' sums.
+Usage usage_of_pod(const core::PodSpec& spec) {
+    Usage out = kinds::usage_of_containers(spec);
+    const auto take = [](const Amounts& from, Amounts* to) {
+        for (const auto& [resource, amount] : from)
+            if (resource == "cpu" || resource == "memory") (*to)[resource] = amount;
+    };
+    take(spec.resources().requests(), &out.requests);
+    take(spec.resources().limits(), &out.limits);
+    return out;
+}
+
 void check_pod(const core::LimitRange& range, const core::PodSpec& spec,
                std::vector<std::string>* faults) {
     auto each = [&](const core::LimitRangeItem& item, const auto& containers) {
@@ -144,7 +156,7 @@ void check_pod(const core::LimitRange& range, const core::PodSpec& spec,
             each(item, spec.containers());
             each(item, spec.initcontainers());
         } else if (item.type() == "Pod") {
-            Judge(item, kinds::usage_of_containers(spec), faults).check();
+            Judge(item, usage_of_pod(spec), faults).check();
         }
     }
 }
@@ -156,36 +168,38 @@ void check_claim(const core::LimitRange& range, const core::PersistentVolumeClai
             Judge(item, {spec.resources().requests(), {}}, faults).check();
 }
 
-}  // namespace
-
-base::Status admit_limits(CacheSet& caches, const api::ResourceInfo& resource,
-                          api::Message* object) {
-    auto* pod = object->GetDescriptor() == core::Pod::descriptor() ? static_cast<core::Pod*>(object)
-                                                                   : nullptr;
-    const bool claim = object->GetDescriptor() == core::PersistentVolumeClaim::descriptor();
-    if (pod == nullptr && !claim) return {};
+std::vector<api::Ptr<core::LimitRange>> ranges_for(CacheSet& caches, const api::Message& object) {
     std::vector<api::Ptr<core::LimitRange>> ranges;
     const auto& kind = api::resource_of<core::LimitRange>();
-    caches.of(kind).for_each(kind.storage_key(api::meta_of(*object).namespace_(), ""),
+    caches.of(kind).for_each(kind.storage_key(api::meta_of(object).namespace_(), ""),
                              [&](const CachedPtr& cached) {
                                  ranges.push_back(api::as<core::LimitRange>(cached->object()));
                                  return true;
                              });
-    if (ranges.empty()) return {};
+    return ranges;
+}
+
+}  // namespace
+
+void set_limit_defaults(CacheSet& caches, api::Message* pod) {
+    for (const auto& range : ranges_for(caches, *pod))
+        set_defaults(*range, static_cast<core::Pod*>(pod));
+}
+
+base::Status check_limits(CacheSet& caches, const api::ResourceInfo& resource,
+                          const api::Message& object) {
     std::vector<std::string> faults;
-    for (const auto& range : ranges)
-        if (pod != nullptr) set_defaults(*range, pod);
-    for (const auto& range : ranges) {
-        if (pod != nullptr)
-            check_pod(*range, pod->spec(), &faults);
+    for (const auto& range : ranges_for(caches, object)) {
+        if (object.GetDescriptor() == core::Pod::descriptor())
+            check_pod(*range, api::as<core::Pod>(object).spec(), &faults);
         else
-            check_claim(*range, api::as<core::PersistentVolumeClaim>(*object).spec(), &faults);
+            check_claim(*range, api::as<core::PersistentVolumeClaim>(object).spec(), &faults);
     }
     if (faults.empty()) return {};
     std::string all;
     for (const auto& fault : faults)
         all += (all.empty() ? "" : ", ") + fault;
-    return api::forbidden(resource.qualified(), name_in_errors(*object),
+    return api::forbidden(resource.qualified(), name_in_errors(object),
                           faults.size() == 1 ? all : "[" + all + "]");
 }
 

@@ -17,8 +17,11 @@ base::Task<bool> MutatingPolicies::mutate_by(const MutatingPolicy& policy, const
                                              AdmittedWrite write, const WriteContext& context) {
     const auto wanted = wanted_as(registry_.caches(), policy, binding, write);
     if (wanted && *wanted == nullptr) co_return false;
-    const auto all = wanted ? parameters_of(registry_.caches(), policy, binding, write)
-                            : base::Result<std::vector<json::value>>(wanted.error());
+    base::Result<std::vector<json::value>> all = std::vector<json::value>();
+    if (wanted)
+        all = co_await parameters_of(registry_, policy, binding, write);
+    else
+        all = wanted.error();
     if (!all) {
         if (policy.ignores_failure()) co_return false;
         co_return all.error();
@@ -53,12 +56,13 @@ base::Task<bool> MutatingPolicies::mutate_by(const MutatingPolicy& policy, const
 
 base::Task<bool> MutatingPolicies::mutate(AdmittedWrite write, Round* round,
                                           const WriteContext& context) {
-    if (is_exempt(write) || write.object == nullptr) co_return false;
+    if (is_exempt_from_policies(write) || write.object == nullptr) co_return false;
     const auto all = bound_.current();
     if (all->empty()) co_return false;
     // Others have changed nothing since.
     if (round->is_second && round->left_as == api::stable_bytes(*write.object)) co_return false;
     bool again = false;
+    bool has_changed = false;
     for (const auto& [policy, binding] : *all) {
         if (round->is_second && !round->asked.contains(binding.name)) continue;
         const auto changed = co_await mutate_by(*policy, binding, write, context);
@@ -67,13 +71,15 @@ base::Task<bool> MutatingPolicies::mutate(AdmittedWrite write, Round* round,
                              fmt::format("policy '{}' with binding '{}' denied request: {}",
                                          policy->name(), binding.name, changed.error().message),
                              "Invalid");
+        has_changed = has_changed || *changed;
         again = again || (*changed && !round->asked.empty());
         if (policy->is_reinvoked()) round->asked.insert(binding.name);
     }
     const bool first = !std::exchange(round->is_second, true);
     // Those that were asked before the last change see it in a second round.
     round->left_as = again ? "" : api::stable_bytes(*write.object);
-    co_return (again && first);
+    // So do the built-in plugins.
+    co_return (has_changed && first);
 }
 
 }  // namespace apiserver

@@ -5,12 +5,12 @@
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/core_v1_service.pb.h"
 #include "api/util.h"
+#include "apiserver/admission/admission.h"
 #include "apiserver/admission/plugin.h"
 #include "apiserver/auth/authorizer.h"
 #include "kinds/core/pod_usage.h"
 #include "kinds/core/resources.h"
 #include "kinds/shared.h"
-#include "schema/custom_resource.h"
 
 namespace apiserver {
 namespace {
@@ -18,27 +18,16 @@ namespace {
 // The right to change an owner's finalizers; nullopt for a kind that nobody knows.
 std::optional<AccessRequest> finalizers_of(const Admitting& write,
                                            const api::meta::OwnerReference& owner) {
-    using Definition = api::apiextensions::CustomResourceDefinition;
-    const auto of = [&](std::string_view group, std::string_view plural, bool namespaced) {
-        AccessRequest out;
-        out.verb = "update";
-        out.api_group = group;
-        out.resource = plural;
-        out.subresource = "finalizers";
-        out.name = owner.name();
-        if (namespaced) out.namespace_name = write.write.namespace_name;
-        return out;
-    };
-    if (const auto* kind = api::find_kind(owner.apiversion(), owner.kind()))
-        return of(kind->group, kind->plural, kind->namespaced);
-    for (const auto& [key, cached] : write.caches().of(api::resource_of<Definition>()).objects()) {
-        const auto definition = api::as<Definition>(cached->object());
-        const auto& spec = definition->spec();
-        if (spec.names().kind() == owner.kind() &&
-            owner.apiversion().starts_with(spec.group() + "/"))
-            return of(spec.group(), spec.names().plural(), spec.scope() == "Namespaced");
-    }
-    return std::nullopt;
+    const auto* kind = write.registry.admission().find_kind(owner.apiversion(), owner.kind());
+    if (kind == nullptr) return std::nullopt;
+    AccessRequest out;
+    out.verb = "update";
+    out.api_group = kind->group;
+    out.resource = kind->plural;
+    out.subresource = "finalizers";
+    out.name = owner.name();
+    if (kind->namespaced) out.namespace_name = write.write.namespace_name;
+    return out;
 }
 
 }  // namespace
@@ -56,6 +45,7 @@ base::Status check_owner_rights(const Admitting& write) {
     remove.verb = "delete";
     remove.api_group = write.resource.group;
     remove.resource = write.resource.plural;
+    remove.subresource = write.write.subresource;
     remove.namespace_name = write.write.namespace_name;
     remove.name = write.write.name;
     if (write.write.old && !may(remove))

@@ -22,7 +22,7 @@ bool may_read(const Admitting& write, const policies::ParamKind* kind, AccessReq
     if (kind != nullptr) {
         const auto slash = kind->apiversion().find('/');
         request.api_group = slash == std::string::npos ? "" : kind->apiversion().substr(0, slash);
-        if (const auto resource = find_param_resource(write.caches(), *kind))
+        if (const auto* resource = find_param_resource(write.registry, *kind))
             request.resource = resource->plural;
     }
     return write.access.authorize(write.context.user, request).allowed;

@@ -1,4 +1,5 @@
-// The plug-ins of admission, in upstream's order.
+// The plug-ins of admission, in upstream's order. test/data/admission_plugins.txt has upstream's
+// operations and subresources for each, and a test compares this table with it.
 
 #include "api/proto/certificates_v1.pb.h"
 #include "api/proto/core_v1_config.pb.h"
@@ -30,14 +31,22 @@ const google::protobuf::Descriptor* of() {
     return T::descriptor();
 }
 
+// LimitRanges do not apply to a terminating object, whose finalizers must stay removable.
+bool is_terminating(const Admitting& w) {
+    return w.write.old && api::meta_of(*w.write.old).has_deletiontimestamp();
+}
+base::Status limit_defaults(const Admitting& w) {
+    if (!is_terminating(w)) set_limit_defaults(w.caches(), w.write.object.get());
+    return {};
+}
 base::Status limits(const Admitting& w) {
-    return admit_limits(w.caches(), w.resource, w.write.object.get());
+    return is_terminating(w) ? base::Status() : check_limits(w.caches(), w.resource, w.subject());
 }
 base::Task<void> account(Admitting w) {
     return admit_service_account(w.caches(), w.write.object, w.registry.admission().mount_tokens);
 }
-base::Status ephemeral_containers(const Admitting& w) {
-    return admit_ephemeral_containers(w.caches(), *w.write.object);
+base::Task<void> final_account(Admitting w) {
+    return check_service_account(w.caches(), w.write.object, w.write.old != nullptr);
 }
 base::Status node_create(const Admitting& w) {
     return admit_node_create(w.caches(), w.context.user, w.resource, *w.write.object);
@@ -69,6 +78,7 @@ std::vector<Plugin> make() {
          .on = kDelete,
          .admit = check_immortal},
         {.name = "", .of = of<SigningRequest>(), .admit = sign_request},
+        // Also at the end. Here, so that no other validation error hides this one.
         {.name = "", .of = of<dra::ResourceClaim>(), .admit = check_admin_access},
         {.name = "",
          .of = of<dra::ResourceClaim>(),
@@ -94,17 +104,35 @@ std::vector<Plugin> make() {
          .of = of<dra::DeviceTaintRule>(),
          .on = kCreate | kUpdate,
          .admit = date_rule_taint},
-        {.name = "LimitRanger", .of = of<core::Pod>(), .admit = limits},
+        {.name = "LimitRanger", .of = of<core::Pod>(), .admit = limit_defaults},
+        {.name = "LimitRanger",
+         .of = of<core::Pod>(),
+         .on = kUpdate,
+         .part = "resize",
+         .admit = limit_defaults},
+        {.name = "LimitRanger", .of = of<core::Pod>(), .admit = limits, .at_end = true},
+        {.name = "LimitRanger",
+         .of = of<core::Pod>(),
+         .on = kUpdate,
+         .part = "resize",
+         .admit = limits,
+         .at_end = true},
         {.name = "LimitRanger",
          .of = of<core::PersistentVolumeClaim>(),
          .on = kCreate | kUpdate,
-         .admit = limits},
+         .admit = limits,
+         .at_end = true},
         {.name = "ServiceAccount", .of = of<core::Pod>(), .admit_later = account},
+        {.name = "ServiceAccount",
+         .of = of<core::Pod>(),
+         .admit_later = final_account,
+         .at_end = true},
         {.name = "ServiceAccount",
          .of = of<core::Pod>(),
          .on = kUpdate,
          .part = "ephemeralcontainers",
-         .admit = ephemeral_containers},
+         .admit_later = final_account,
+         .at_end = true},
         {.name = "NodeRestriction", .admit = node_create},
         {.name = "NodeRestriction", .on = kUpdate, .part = kAnyPart, .admit = node_update},
         {.name = "NodeRestriction", .on = kDelete, .admit = node_delete},
@@ -118,15 +146,12 @@ std::vector<Plugin> make() {
          .admit = set_pull_always,
          .is_optional = true},
         {.name = "Priority", .of = of<core::Pod>(), .admit_later = priority},
-        {.name = "Priority",
-         .of = of<core::Pod>(),
-         .on = kUpdate,
-         .part = kAnyPart,
-         .admit = same_priority},
+        {.name = "Priority", .of = of<core::Pod>(), .on = kUpdate, .admit = same_priority},
         {.name = "Priority",
          .of = of<api::scheduling::PriorityClass>(),
          .on = kCreate | kUpdate,
-         .admit = priority_class},
+         .admit = priority_class,
+         .at_end = true},
         {.name = "DefaultTolerationSeconds",
          .of = of<core::Pod>(),
          .on = kCreate | kUpdate,
@@ -220,6 +245,17 @@ std::vector<Plugin> make() {
          .on = kUpdate,
          .part = "status",
          .admit = check_claim_status_access,
+         .at_end = true},
+        {.name = "", .of = of<dra::ResourceClaim>(), .admit = check_admin_access, .at_end = true},
+        {.name = "",
+         .of = of<dra::ResourceClaim>(),
+         .on = kUpdate,
+         .part = "status",
+         .admit = check_admin_access,
+         .at_end = true},
+        {.name = "",
+         .of = of<dra::ResourceClaimTemplate>(),
+         .admit = check_admin_access,
          .at_end = true},
         {.name = "NodeDeclaredFeatureValidator",
          .of = of<core::Pod>(),

@@ -47,45 +47,44 @@ class AuditNotes {
 
 }  // namespace
 
-Judgement Policies::ask(const ValidatingPolicy& policy, const Binding& binding,
-                        const AdmittedWrite& write, const WriteContext& context,
-                        AccessChecks& checks) const {
-    Judgement out;
-    const auto fail = [&](const std::string& why) {
+base::Task<Judgement> Policies::ask(const ValidatingPolicy& policy, const Binding& binding,
+                                    AdmittedWrite write, const WriteContext& context) {
+    const auto failed = [&policy](const base::Error& error) {
+        Judgement out;
         if (!policy.ignores_failure())
-            out.objections.push_back({.message = why, .denies_anyway = true});
+            out.objections.push_back({.message = error.message, .denies_anyway = true});
         return out;
     };
     const auto shown = wanted_as(registry_.caches(), policy, binding, write);
-    if (!shown) return fail(shown.error().message);
-    if (*shown == nullptr) return {};
-    const auto all = parameters_of(registry_.caches(), policy, binding, write);
-    if (!all) return fail(all.error().message);
+    if (!shown) co_return failed(shown.error());
+    if (*shown == nullptr) co_return Judgement();
+    const auto all = co_await parameters_of(registry_, policy, binding, write);
+    if (!all) co_return failed(all.error());
+    CO_TRY(write, co_await seen_as(write, *shown, registry_.converter()));
     const json::value request = review_request(write, **shown, context);
-    const WriteAccess access = access_of(checks, write, context);
     const json::value ns = namespace_of(registry_.caches(), write);
-    for (const auto& params : *all)
-        policy.judge({request.at("object"), request.at("oldObject"), request, params, ns, access},
-                     &out);
-    return out;
+    AccessChecks checks(registry_.authorizer());
+    const WriteAccess access = access_of(checks, write, context);
+    const auto evaluate = [&] {
+        Judgement out;
+        for (const auto& params : *all)
+            policy.judge(
+                {request.at("object"), request.at("oldObject"), request, params, ns, access}, &out);
+        return out;
+    };
+    co_return co_await checks.run(evaluate);
 }
 
 base::Task<void> Policies::judge(AdmittedWrite write, const WriteContext& context) {
-    if (is_exempt(write)) co_return base::Status();
+    if (is_exempt_from_policies(write)) co_return base::Status();
     const auto all = bound_.current();
     base::Status outcome;
     AuditNotes notes;
     for (const auto& [policy, binding] : *all) {
-        CO_TRY(const AdmittedWrite seen,
-               co_await seen_as(write, policy->filter().wanted_as(write), registry_.converter()));
+        CO_TRY(const Judgement judgement, co_await ask(*policy, binding, write, context));
         const auto has = [&actions = binding.actions](std::string_view action) {
             return std::find(actions.begin(), actions.end(), action) != actions.end();
         };
-        AccessChecks checks(registry_.authorizer());
-        const auto evaluate = [&, &p = *policy, &b = binding] {
-            return ask(p, b, seen, context, checks);
-        };
-        const Judgement judgement = co_await checks.run(evaluate);
         notes.add(*policy, binding, judgement);
         for (const auto& one : judgement.objections) {
             if (has("Warn") && !one.denies_anyway && context.warnings != nullptr)

@@ -17,9 +17,8 @@ class Policies {
     base::Task<void> judge(AdmittedWrite write, const WriteContext& context);
 
   private:
-    Judgement ask(const ValidatingPolicy& policy, const Binding& binding,
-                  const AdmittedWrite& write, const WriteContext& context,
-                  AccessChecks& checks) const;
+    base::Task<Judgement> ask(const ValidatingPolicy& policy, const Binding& binding,
+                              AdmittedWrite write, const WriteContext& context);
 
     Registry& registry_;
     PolicyBindings<ValidatingPolicy, api::admissionregistration::ValidatingAdmissionPolicy,

@@ -3,9 +3,10 @@
 #include <fmt/format.h>
 
 #include "api/codec/json.h"
-#include "api/proto/apiextensions_v1.pb.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
+#include "apiserver/admission/admission.h"
+#include "apiserver/custom/converter.h"
 
 namespace apiserver {
 
@@ -14,8 +15,6 @@ namespace json = boost::json;
 namespace {
 
 using api::admissionregistration::ParamKind;
-using Definition =
-    ::k8s::io::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 
 std::int32_t code_of(const std::string& reason) {
     constexpr std::pair<std::string_view, std::int32_t> kCodes[] = {
@@ -28,20 +27,9 @@ std::int32_t code_of(const std::string& reason) {
 
 }  // namespace
 
-std::optional<ParamResource> find_param_resource(CacheSet& caches, const ParamKind& kind) {
-    if (const auto* known = api::find_kind(kind.apiversion(), kind.kind())) {
-        if (known->storage_prefix.empty()) return std::nullopt;
-        return ParamResource{std::string(known->plural), known->namespaced, &caches.of(*known)};
-    }
-    const std::string group = kind.apiversion().substr(0, kind.apiversion().find('/'));
-    for (const auto& [key, cached] : caches.of(api::resource_of<Definition>()).objects()) {
-        const auto definition = api::as<Definition>(cached->object());
-        const auto& spec = definition->spec();
-        if (spec.group() != group || spec.names().kind() != kind.kind()) continue;
-        return ParamResource{spec.names().plural(), spec.scope() == "Namespaced",
-                             &caches.of_custom(group, spec.names().plural())};
-    }
-    return std::nullopt;
+const api::ResourceInfo* find_param_resource(Registry& registry, const ParamKind& kind) {
+    const auto* found = registry.admission().find_kind(kind.apiversion(), kind.kind());
+    return found == nullptr || found->storage_prefix.empty() ? nullptr : found;
 }
 
 base::Result<const api::ResourceInfo*> wanted_as(CacheSet& caches, const Policy& policy,
@@ -53,45 +41,47 @@ base::Result<const api::ResourceInfo*> wanted_as(CacheSet& caches, const Policy&
     return bound == nullptr ? nullptr : wanted;
 }
 
-base::Result<std::vector<json::value>> parameters_of(CacheSet& caches, const Policy& policy,
-                                                     const Binding& binding,
-                                                     const AdmittedWrite& write) {
+base::Task<std::vector<json::value>> parameters_of(Registry& registry, const Policy& policy,
+                                                   const Binding& binding,
+                                                   const AdmittedWrite& write) {
     const auto* kind = policy.param_kind();
-    if (kind == nullptr || !binding.params) return std::vector<json::value>{nullptr};
+    if (kind == nullptr || !binding.params) co_return std::vector<json::value>(1);
     const auto& ref = *binding.params;
-    const auto resource = find_param_resource(caches, *kind);
-    if (!resource)
-        return base::internal_error(
+    const auto* resource = find_param_resource(registry, *kind);
+    if (resource == nullptr)
+        co_return base::internal_error(
             fmt::format("failed to find resource referenced by paramKind: '{}, Kind={}'",
                         kind->apiversion(), kind->kind()));
     // The author of the binding was authorized for paramRef.namespace only.
     std::string ns = ref.namespace_();
     if (!resource->namespaced && !ns.empty())
-        return base::internal_error(
+        co_return base::internal_error(
             "paramRef.namespace must not be provided for a cluster-scoped `paramKind`");
+    if (resource->namespaced && ns.empty()) ns = write.request_namespace();
     if (resource->namespaced && ns.empty())
-        ns = write.asked->qualified() == "namespaces" ? write.name : write.namespace_name;
-    if (resource->namespaced && ns.empty())
-        return base::internal_error(
+        co_return base::internal_error(
             "cannot use namespaced paramRef in policy binding that matches cluster-scoped "
             "resources");
-    const ObjectCache* cache = resource->cache;
-    TRY(const auto selector, api::LabelSelector::from(ref.selector()));
-    std::vector<json::value> out;
-    std::string prefix(cache->resource().storage_prefix);
-    prefix += ns.empty() ? "/" : "/" + ns + "/";
-    TRY_VOID(cache->check_decodable(prefix + ref.name()));
-    cache->for_each(prefix, [&](const CachedPtr& cached) {
-        const auto object = cached->object();
-        const auto& m = api::meta_of(*object);
-        if (ref.name().empty() ? selector.matches(m.labels()) : m.name() == ref.name())
-            out.push_back(api::to_value(*object, {kind->apiversion(), kind->kind()}));
-        return true;
-    });
-    if (out.empty() && ref.parameternotfoundaction() != "Allow")
-        return base::internal_error(
+    CO_TRY(const auto selector, api::LabelSelector::from(ref.selector()));
+    const ObjectCache& cache = registry.caches().of(*resource);
+    const std::string key = resource->storage_key(ns, ref.name());
+    CO_TRY_VOID(cache.check_decodable(key));
+    std::vector<CachedPtr> stored;
+    if (ref.name().empty())
+        cache.for_each(key, [&](const CachedPtr& one) {
+            if (selector.matches(api::meta_of(*one->object()).labels())) stored.push_back(one);
+            return true;
+        });
+    else if (auto named = cache.find(key))
+        stored.push_back(std::move(named));
+    if (stored.empty() && ref.parameternotfoundaction() != "Allow")
+        co_return base::internal_error(
             "no params found for policy binding with `Deny` parameterNotFoundAction");
-    return out;
+    CO_TRY(const auto shown, co_await registry.converter().show(std::move(stored), *resource));
+    std::vector<json::value> out;
+    for (const CachedPtr& one : shown)
+        out.push_back(api::to_value(*one->object(), {kind->apiversion(), kind->kind()}));
+    co_return out;
 }
 
 json::value namespace_of(CacheSet& caches, const AdmittedWrite& write) {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "apiserver/admission/policy.h"
-#include "apiserver/cache/object_cache.h"
+#include "apiserver/registry/registry.h"
 
 namespace apiserver {
 
@@ -19,23 +19,19 @@ struct Binding {
     WriteFilter filter;
 };
 
-struct ParamResource {
-    std::string plural;
-    bool namespaced = false;
-    const ObjectCache* cache = nullptr;
-};
-// The built-in or custom resource that stores a paramKind; nullopt if there is none.
-std::optional<ParamResource> find_param_resource(CacheSet& caches,
-                                                 const api::admissionregistration::ParamKind& kind);
+// The built-in or custom resource that stores a paramKind; null if there is none.
+const api::ResourceInfo* find_param_resource(Registry& registry,
+                                             const api::admissionregistration::ParamKind& kind);
 
 // The version that the policy and its binding want the write in; null: it is none of their affairs.
 base::Result<const api::ResourceInfo*> wanted_as(CacheSet& caches, const Policy& policy,
                                                  const Binding& binding,
                                                  const AdmittedWrite& write);
-// The parameters that a binding names; one null where the policy has none.
-base::Result<std::vector<boost::json::value>> parameters_of(CacheSet& caches, const Policy& policy,
-                                                            const Binding& binding,
-                                                            const AdmittedWrite& write);
+// The parameters that a binding names, as a GET in the version of paramKind returns them; one null
+// where the policy has none. The arguments outlive the task.
+base::Task<std::vector<boost::json::value>> parameters_of(Registry& registry, const Policy& policy,
+                                                          const Binding& binding,
+                                                          const AdmittedWrite& write);
 // What the writer is told who is refused by a policy. `reason`: of the Status.
 base::Error denied(const AdmittedWrite& write, const std::string& message,
                    const std::string& reason);

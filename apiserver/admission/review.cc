@@ -43,6 +43,17 @@ json::value object_of(const api::ObjectPtr& object, const api::ResourceInfo& sho
     return scale ? api::to_value(*scale, type) : json::value();
 }
 
+void add_delete_options(const api::DeleteOptions& options, json::object* out) {
+    if (options.grace_period_seconds) (*out)["gracePeriodSeconds"] = *options.grace_period_seconds;
+    if (!options.propagation_policy.empty())
+        (*out)["propagationPolicy"] = options.propagation_policy;
+    json::object preconditions;
+    if (!options.uid.empty()) preconditions["uid"] = options.uid;
+    if (!options.resource_version.empty())
+        preconditions["resourceVersion"] = options.resource_version;
+    if (!preconditions.empty()) (*out)["preconditions"] = std::move(preconditions);
+}
+
 json::value options_of(const AdmittedWrite& write, const WriteContext& context) {
     const std::string_view operation = write.operation;
     if (operation == "CONNECT") return nullptr;
@@ -52,6 +63,7 @@ json::value options_of(const AdmittedWrite& write, const WriteContext& context) 
                      {"apiVersion", "meta.k8s.io/v1"}};
     if (context.dry_run) out["dryRun"] = json::array{"All"};
     if (!context.manager.empty() && operation != "DELETE") out["fieldManager"] = context.manager;
+    if (write.deletion != nullptr) add_delete_options(*write.deletion, &out);
     return out;
 }
 
@@ -83,7 +95,7 @@ json::object review_request(const AdmittedWrite& write, const api::ResourceInfo&
                      {"oldObject", object_of(write.old, shown, write.subresource)},
                      {"dryRun", context.dry_run},
                      {"options", options_of(write, context)}};
-    if (!write.namespace_name.empty()) out["namespace"] = write.namespace_name;
+    if (!write.request_namespace().empty()) out["namespace"] = write.request_namespace();
     if (!write.subresource.empty()) {
         out["subResource"] = write.subresource;
         out["requestSubResource"] = write.subresource;

@@ -185,6 +185,19 @@ void mount_token(core::PodSpec* spec) {
     if (used && !there) add_token_volume(spec, name);
 }
 
+// Forbidden if it does not exist.
+base::Task<api::Ptr<core::ServiceAccount>> account_of(CacheSet& caches, api::Ptr<core::Pod> pod) {
+    const std::string ns = pod->metadata().namespace_();
+    const std::string name = pod->spec().serviceaccountname();
+    if (name.empty())
+        co_return refuse(*pod, fmt::format("no service account specified for pod {}/{}", ns,
+                                           pod->metadata().name()));
+    auto account = co_await find_account(caches, ns, name);
+    if (account) co_return account;
+    co_return refuse(*pod, fmt::format("error looking up service account {}/{}: {}", ns, name,
+                                       api::to_status(account.error()).message()));
+}
+
 }  // namespace
 
 base::Task<void> admit_service_account(CacheSet& caches, std::shared_ptr<api::Message> object,
@@ -194,13 +207,8 @@ base::Task<void> admit_service_account(CacheSet& caches, std::shared_ptr<api::Me
     auto* spec = pod->mutable_spec();
     if (spec->serviceaccountname().empty()) spec->set_serviceaccountname("default");
     spec->set_serviceaccount(spec->serviceaccountname());
-    const std::string& ns = pod->metadata().namespace_();
-    auto account = co_await find_account(caches, ns, spec->serviceaccountname());
-    if (!account)
-        co_return refuse(*pod, fmt::format("error looking up service account {}/{}: {}", ns,
-                                           spec->serviceaccountname(),
-                                           api::to_status(account.error()).message()));
-    const auto& wanted = **account;
+    CO_TRY(const auto account, co_await account_of(caches, std::static_pointer_cast<core::Pod>(object)));
+    const auto& wanted = *account;
     // The pod's own word comes first.
     const bool automount =
         spec->has_automountserviceaccounttoken()
@@ -209,25 +217,21 @@ base::Task<void> admit_service_account(CacheSet& caches, std::shared_ptr<api::Me
     if (mount_tokens && automount) mount_token(spec);
     if (spec->imagepullsecrets().empty())
         *spec->mutable_imagepullsecrets() = wanted.imagepullsecrets();
-    if (!limits_secrets(wanted)) co_return base::Status();
-    const std::string unlisted = unlisted_secret(*spec, wanted);
-    if (!unlisted.empty()) co_return refuse(*pod, unlisted);
     co_return base::Status();
 }
 
-base::Status admit_ephemeral_containers(CacheSet& caches, const api::Message& object) {
-    const auto& pod = api::as<core::Pod>(object);
-    const auto& accounts = api::resource_of<core::ServiceAccount>();
-    const auto found = caches.of(accounts).find(
-        accounts.storage_key(pod.metadata().namespace_(), pod.spec().serviceaccountname()));
-    if (!found) return {};
-    const auto account = api::as<core::ServiceAccount>(found->object());
-    if (!limits_secrets(*account)) return {};
-    std::vector<core::EphemeralContainerCommon> containers;
-    for (const auto& c : pod.spec().ephemeralcontainers())
-        containers.push_back(c.ephemeralcontainercommon());
-    const std::string unlisted = unlisted_secret(containers, "ephemeral container", *account);
-    return unlisted.empty() ? base::Status() : refuse(pod, unlisted);
+base::Task<void> check_service_account(CacheSet& caches, api::ObjectPtr object, bool is_update) {
+    const auto pod = api::as<core::Pod>(object);
+    if (!is_update && pod->metadata().annotations().contains(kMirror)) co_return check_mirror(*pod);
+    CO_TRY(const auto account, co_await account_of(caches, pod));
+    if (!limits_secrets(*account)) co_return base::Status();
+    std::vector<core::EphemeralContainerCommon> ephemeral;
+    for (const auto& c : pod->spec().ephemeralcontainers())
+        ephemeral.push_back(c.ephemeralcontainercommon());
+    const std::string unlisted = is_update
+                                     ? unlisted_secret(ephemeral, "ephemeral container", *account)
+                                     : unlisted_secret(pod->spec(), *account);
+    co_return unlisted.empty() ? base::Status() : refuse(*pod, unlisted);
 }
 
 }  // namespace apiserver

@@ -191,7 +191,7 @@ base::Task<std::optional<Verdict>> Webhooks::ask(std::shared_ptr<const Webhook> 
 }
 
 base::Task<bool> Webhooks::mutate(AdmittedWrite write, Round* round, const WriteContext& context) {
-    if (is_exempt(write)) co_return false;
+    if (is_exempt_from_webhooks(write)) co_return false;
     // A copy: configurations may change while one is asked.
     const auto all = current<MutatingWebhookConfiguration>(&mutating_);
     bool changed = false;
@@ -238,7 +238,7 @@ base::Task<void> Webhooks::validate_one(std::shared_ptr<const Webhook> webhook, 
 }
 
 base::Task<void> Webhooks::validate(AdmittedWrite write, const WriteContext& context) {
-    if (is_exempt(write)) co_return base::Status();
+    if (is_exempt_from_webhooks(write)) co_return base::Status();
     const auto& all = current<ValidatingWebhookConfiguration>(&validating_);
     if (all.empty()) co_return base::Status();
     std::vector<base::Task<void>> asked;

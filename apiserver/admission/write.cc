@@ -56,12 +56,14 @@ bool matches(const api::LabelSelector& selector, const api::Message* object) {
            selector.matches(api::meta_of(*object).labels());
 }
 
-// A namespace goes by its own labels; what is in none is not selected by them.
+// A Namespace is selected by its own labels: the stored ones, unless the object itself is written.
 bool in_namespaces(const api::LabelSelector& selector, const AdmittedWrite& write,
                    CacheSet& caches) {
     const auto& namespaces = api::resource_of<api::core::Namespace>();
-    if (write.asked->plural == namespaces.plural && write.asked->group.empty())
-        return matches(selector, write.object != nullptr ? write.object.get() : write.old.get());
+    if (write.is_of_namespace()) {
+        const bool is_written = write.object != nullptr && write.subresource.empty();
+        return matches(selector, is_written ? write.object.get() : write.old.get());
+    }
     if (!write.asked->namespaced) return true;
     const auto found = caches.of(namespaces).find(namespaces.storage_key("", write.namespace_name));
     return found == nullptr || matches(selector, found->object().get());
@@ -69,9 +71,13 @@ bool in_namespaces(const api::LabelSelector& selector, const AdmittedWrite& writ
 
 }  // namespace
 
-bool is_exempt(const AdmittedWrite& write) {
+bool is_exempt_from_webhooks(const AdmittedWrite& write) {
     return write.asked->group == "admissionregistration.k8s.io" ||
            (write.subresource == "binding" && write.old != nullptr);
+}
+
+bool is_exempt_from_policies(const AdmittedWrite& write) {
+    return is_exempt_from_webhooks(write) && !write.asked->kind.ends_with("WebhookConfiguration");
 }
 
 const api::ResourceInfo* WriteFilter::wanted_as(const AdmittedWrite& write) const {

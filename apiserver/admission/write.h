@@ -11,6 +11,10 @@
 #include "api/selector.h"
 #include "schema/cel/program.h"
 
+namespace api {
+struct DeleteOptions;
+}
+
 namespace apiserver {
 
 class CacheSet;
@@ -24,11 +28,20 @@ struct AdmittedWrite {
     std::string namespace_name;
     std::shared_ptr<api::Message> object;  // null: it is deleted
     api::ObjectPtr old;                    // null: it is new
+    const api::DeleteOptions* deletion = nullptr;  // outlives admission; null unless it is deleted
+
+    bool is_of_namespace() const { return asked->group.empty() && asked->plural == "namespaces"; }
+    // `request.namespace` for webhooks and policies. A Namespace counts as being in itself.
+    const std::string& request_namespace() const {
+        return is_of_namespace() ? name : namespace_name;
+    }
 };
 
-// What is shown to none: configurations of webhooks and policies, of which a wrong one could not be
-// mended, and the change of a pod that a Binding makes, which was shown as that.
-bool is_exempt(const AdmittedWrite& write);
+// Policies do not apply to policies and their bindings, so that a broken one can be repaired. They
+// do apply to webhook configurations. Webhooks apply to none of these. Both skip the pod update
+// that carries out a Binding, because they have seen the Binding.
+bool is_exempt_from_policies(const AdmittedWrite& write);
+bool is_exempt_from_webhooks(const AdmittedWrite& write);
 
 // Which writes somebody asks for.
 struct WriteFilter {

@@ -7,6 +7,7 @@
 #include "api/conditions.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "apiserver/admission/admission.h"
 #include "apiserver/registry/registry.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -121,9 +122,11 @@ Definitions::Definitions(base::Loop& loop, Registry& registry)
       registry_(registry),
       cache_(registry.caches().of(definition_resource())) {
     cache_.subscribe(this);
+    registry_.admission().definitions = this;
 }
 
 Definitions::~Definitions() {
+    registry_.admission().definitions = nullptr;
     cache_.unsubscribe(this);
 }
 
@@ -161,6 +164,13 @@ const api::ResourceInfo* Definitions::find(std::string_view group, std::string_v
 
 std::vector<const api::ResourceInfo*> Definitions::all() {
     return table().all();
+}
+
+const api::ResourceInfo* Definitions::find_kind(std::string_view api_version,
+                                                std::string_view kind) {
+    for (const auto* resource : all())
+        if (resource->kind == kind && resource->api_version() == api_version) return resource;
+    return nullptr;
 }
 
 void Definitions::tell_of_change(const CacheEvent& event) const {

@@ -25,7 +25,7 @@ using DefinitionPtr = api::Ptr<CustomResourceDefinition>;
 // The controller accepts names, establishes, and removes the objects of what is being deleted.
 class Definitions final : public api::Controller, private ObjectCache::Subscriber {
   public:
-    // `registry` outlives it.
+    // `registry` outlives it, and its admission looks up custom kinds here.
     Definitions(base::Loop& loop, Registry& registry);
     ~Definitions() override;
     // Without it, as on an API worker, this only keeps the table.
@@ -35,6 +35,8 @@ class Definitions final : public api::Controller, private ObjectCache::Subscribe
     const api::ResourceInfo* find(std::string_view group, std::string_view version,
                                   std::string_view plural);
     std::vector<const api::ResourceInfo*> all();
+    // The same as find(), by the type of the objects.
+    const api::ResourceInfo* find_kind(std::string_view api_version, std::string_view kind);
     // Another number whenever all() may answer something else: what is made from it is made anew.
     std::uint64_t generation() const { return generation_; }
     // Told of a definition that describes its objects otherwise than before, or is gone.

@@ -78,7 +78,9 @@ base::Task<void> handle_binding(ApiServer& server, std::shared_ptr<RequestContex
             context->resource,           "",     "CREATE", pod, info.namespace_,
             api::clone(*decoded.object), nullptr};
         const WriteContext writer = context->write_context();
+        CO_TRY_VOID(co_await server.registry().admission().admit_request(request, writer));
         CO_TRY_VOID(co_await server.registry().admission().confirm_request(request, writer));
+        decoded.object->CopyFrom(*request.object);
     }
     CO_TRY_VOID(co_await bind_pod(server.registry(), info.namespace_, pod,
                                   std::move(decoded.object), context->write_context()));

@@ -210,13 +210,6 @@ base::Task<void> handle_proxy(ApiServer& server, std::shared_ptr<RequestContext>
     const std::string kind = info.resource.substr(0, info.resource.size() - 1);
     if (!name)
         co_return api::bad_request(fmt::format("invalid {} request \"{}\"", kind, info.name));
-    Destination found;
-    if (info.resource == "nodes") {
-        CO_TRY(found, co_await find_node(&server, *name));
-    } else {
-        CO_TRY(found, info.resource == "pods" ? find_pod(server, info.namespace_, *name)
-                                              : find_service(server, info.namespace_, *name));
-    }
 
     auto exchange = context->exchange;
     // "/api/v1/nodes/n/proxy", "/api/v1/namespaces/x/pods/p/proxy"
@@ -226,16 +219,23 @@ base::Task<void> handle_proxy(ApiServer& server, std::shared_ptr<RequestContext>
     // The route was chosen by the decoded path, whose segments these would not be.
     if (path.find("%2F") != path.npos || path.find("%2f") != path.npos)
         co_return api::no_such_path();
+    // Policies see the path as the backend will read it.
+    const std::size_t query_at = std::min(rest.find('?'), rest.size());
+    CO_TRY(const std::string decoded, net::percent_decode(rest.substr(0, query_at)));
+    CO_TRY(const auto options, co_await admit_connection(server, context, decoded));
+    Destination found;
+    if (info.resource == "nodes") {
+        CO_TRY(found, co_await find_node(&server, *name));
+    } else {
+        CO_TRY(found, info.resource == "pods" ? find_pod(server, info.namespace_, *name)
+                                              : find_service(server, info.namespace_, *name));
+    }
     const auto& request = exchange->request();
     const bool is_page = request.method == "GET" || request.method == "HEAD";
     if (is_page && !rest.starts_with('/') && net::wanted_upgrade(request).empty()) {
         redirect_to_slash(*exchange, path, rest);
         co_return base::Status();
     }
-    // Policies see the path as the backend will read it.
-    const std::size_t query_at = std::min(rest.find('?'), rest.size());
-    CO_TRY(const std::string decoded, net::percent_decode(rest.substr(0, query_at)));
-    CO_TRY(const auto options, co_await admit_connection(server, context, decoded));
     const auto* field = options.if_contains("path");
     const std::string admitted(field != nullptr ? std::string_view(field->as_string()) : "");
     Passage passage;

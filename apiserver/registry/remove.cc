@@ -45,18 +45,14 @@ api::ObjectPtr with_metadata(const api::ObjectPtr& old, const api::ObjectPtr& se
 
 }  // namespace
 
-// What admission and the user are shown of an object that goes. One that nobody can convert goes,
-// too: of that it is the metadata.
+// The object as a GET would return it, or null if its conversion webhook fails.
 base::Awaitable<api::ObjectPtr> Registry::last_seen(CachedPtr current,
                                                     const api::ResourceInfo& asked) {
-    if (!asked.converted_by_webhook) co_return current->object();
-    const auto shown = co_await converter_->show(current, asked);
+    const auto shown = co_await converter_->show(current, api::stored_as(asked));
     if (shown) co_return (*shown)->object();
     LOG_WARN("apiserver", "deleting {} without converting it: {}", current->key(),
              shown.error().message);
-    std::shared_ptr<api::Message> out(asked.prototype().New());
-    *api::mutable_meta(out.get()) = api::meta_of(*current->object());
-    co_return api::ObjectPtr(std::move(out));
+    co_return nullptr;
 }
 
 base::Task<Removed> Registry::remove_stored(const api::ResourceInfo& resource,
@@ -72,10 +68,18 @@ base::Task<Removed> Registry::remove_stored(const api::ResourceInfo& resource,
         // It stays in the version that it is stored in: nobody has to convert it for that.
         const api::ResourceInfo& form = current->stored_in(resource);
         const api::ObjectPtr old = Cached::in_version(current, form)->object();
-        const api::ObjectPtr seen = co_await last_seen(current, asked);
+        api::ObjectPtr seen = co_await last_seen(current, asked);
         const auto& before = api::meta_of(*old);
         CO_TRY_VOID(check_preconditions(asked, before, options.uid, options.resource_version));
-        const AdmittedWrite told{&asked, "", "DELETE", name, before.namespace_(), nullptr, seen};
+        AdmittedWrite told{&asked, "", "DELETE", name, before.namespace_(), nullptr, seen, &options};
+        if (seen == nullptr) {
+            // Admission gets the whole object, in its stored version. The client gets its metadata.
+            told.asked = &form;
+            told.old = old;
+            const std::shared_ptr<api::Message> bare(asked.prototype().New());
+            *api::mutable_meta(bare.get()) = before;
+            seen = bare;
+        }
         CO_TRY_VOID(co_await admission_->admit(resource, told, context));
         CO_TRY_VOID(co_await admission_->confirm(resource, told, context));
 

@@ -2,8 +2,13 @@
 
 #include <fmt/format.h>
 
+#include <sstream>
+
 #include "api/proto/core_v1_pod.pb.h"
 #include "apiserver/admission/admission.h"
+#include "apiserver/admission/plugin.h"
+#include "base/file.h"
+#include "kinds/kind.h"
 #include "test/apiserver/object_fixture.h"
 
 namespace apiserver {
@@ -23,13 +28,67 @@ class AdmissionTest : public ObjectTest {
     // The pod with its account, or why it is refused.
     std::string account(const std::string& spec, bool tokens = true) {
         std::shared_ptr<api::Message> pod = object(kPod + spec);
-        const auto done = run(admit_service_account(caches_, pod, tokens));
+        auto done = run(admit_service_account(caches_, pod, tokens));
+        if (done) done = run(check_service_account(caches_, pod, false));
         return done ? api::to_json(*pod) : error_of(done);
     }
 };
 
 bool has(const std::string& text, std::string_view part) {
     return text.find(part) != std::string::npos;
+}
+
+TEST(AdmissionTable, PluginsRunWhereUpstreamsDo) {
+    std::map<std::string, unsigned> operations;  // by "PLUGIN PHASE RESOURCE"
+    for (const Plugin& plugin : all_plugins())
+        if (!plugin.name.empty())
+            operations[fmt::format(
+                "{} {} {}{}{}", plugin.name, plugin.at_end ? "validating" : "mutating",
+                plugin.of == nullptr ? "*" : api::resource_of(plugin.of).plural,
+                plugin.part.empty() ? "" : "/", plugin.part)] |= plugin.on;
+    std::string ours;
+    for (const auto& [cell, on] : operations)
+        ours += fmt::format("{}{}{}{}\n", cell, (on & Plugin::kCreate) != 0 ? " CREATE" : "",
+                            (on & Plugin::kUpdate) != 0 ? " UPDATE" : "",
+                            (on & Plugin::kDelete) != 0 ? " DELETE" : "");
+    std::istringstream file(base::read_file(SOURCE_ROOT "/test/data/admission_plugins.txt").value());
+    std::string upstream;
+    for (std::string line; std::getline(file, line);)
+        if (!line.empty() && !line.starts_with('#')) upstream += line + "\n";
+    EXPECT_EQ(ours, upstream);
+}
+
+// From the status strategies in upstream's pkg/registry.
+TEST(AdmissionTable, StatusChangesOnlyTheMetadataThatUpstreamAllows) {
+    std::map<std::string, std::set<std::string_view>> by_changes;
+    for (const auto& resource : api::all_resources()) {
+        if (resource.subresource("status") == nullptr) continue;
+        const auto& stored = api::stored_as(resource);
+        const auto written = api::clone(stored.prototype());
+        auto* m = api::mutable_meta(written.get());
+        (*m->mutable_labels())["a"] = (*m->mutable_annotations())["a"] = "b";
+        m->add_finalizers("example.com/a");
+        m->add_ownerreferences()->set_uid("a");
+        kinds::prepare_update(stored, written.get(), stored.prototype(), "status");
+        by_changes[fmt::format("{}{}{}{}", m->labels().contains("a") ? "labels " : "",
+                               m->annotations().contains("a") ? "annotations " : "",
+                               m->finalizers().empty() ? "" : "finalizers ",
+                               m->ownerreferences().empty() ? "" : "owners")]
+            .insert(resource.plural);
+    }
+    const decltype(by_changes) upstream{
+        {"",
+         {"apiservices", "csinodes", "devicetaintrules", "flowschemas", "podcertificaterequests",
+          "prioritylevelconfigurations", "resourceclaims", "servicecidrs",
+          "storageversionmigrations", "validatingadmissionpolicies", "volumeattachments"}},
+        {"annotations finalizers owners", {"deployments"}},
+        {"labels annotations finalizers ", {"pods"}},
+        {"labels annotations finalizers owners",
+         {"certificatesigningrequests", "cronjobs", "customresourcedefinitions", "daemonsets",
+          "horizontalpodautoscalers", "ingresses", "jobs", "namespaces", "nodes",
+          "persistentvolumeclaims", "persistentvolumes", "poddisruptionbudgets", "replicasets",
+          "replicationcontrollers", "resourcequotas", "services", "statefulsets"}}};
+    EXPECT_EQ(by_changes, upstream);
 }
 
 TEST_F(AdmissionTest, EveryContainerGetsTheToken) {
@@ -88,7 +147,7 @@ TEST_F(AdmissionTest, AnAccountMayLimitItsPodsToItsSecrets) {
     const auto pod = object(std::string(kPod) +
                             "{serviceAccountName: strict, ephemeralContainers: [{name: d, envFrom: "
                             "[{secretRef: {name: t}}]}]}");
-    EXPECT_PRED2(has, error_of(admit_ephemeral_containers(caches_, *pod)),
+    EXPECT_PRED2(has, error_of(run(check_service_account(caches_, api::clone(*pod), true))),
                  "ephemeral container d with envFrom");
 }
 
@@ -186,7 +245,9 @@ class LimitsTest : public AdmissionTest {
     // The object with what is added to it, or why it is refused.
     std::string limited(const std::string& yaml) {
         const auto o = object(yaml);
-        const auto done = admit_limits(caches_, api::resource_of(o->GetDescriptor()), o.get());
+        const auto& resource = api::resource_of(o->GetDescriptor());
+        if (resource.kind == "Pod") set_limit_defaults(caches_, o.get());
+        const auto done = check_limits(caches_, resource, *o);
         return done ? api::to_json(*o) : error_of(done);
     }
     std::string pod(const std::string& resources) {
