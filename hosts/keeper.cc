@@ -86,8 +86,14 @@ base::Awaitable<void> Keeper::run() {
     using base::Millis;
     const Millis often = options_.lifetimes.certificate / 30;
     const Millis pause = std::clamp(often, Millis(1000), Millis(30'000));
+    Clock::time_point next_warning;
     while (!tasks_.stopping()) {
         auto keyring = co_await follow();
+        if (keyring && Clock::now() >= next_warning) {
+            next_warning = Clock::now() + std::chrono::hours(24);
+            for (const auto& text : expiring_adopted_cas(*keyring, options_.lifetimes, Clock::now()))
+                LOG_WARN("keys", "{}", text);
+        }
         base::Status done =
             keyring ? refresh_from(*keyring, options_) : base::Status(keyring.error());
         if (done && keyring->restart_serial > started_at_serial_) {

@@ -1,6 +1,9 @@
 #include "hosts/keyring.h"
 
+#include <fmt/chrono.h>
+
 #include <algorithm>
+#include <array>
 #include <boost/json.hpp>
 
 #include "base/bytes.h"
@@ -14,6 +17,16 @@ namespace hosts {
 namespace json = boost::json;
 
 namespace {
+
+constexpr const char* kMasters = "coxswain-ca";
+constexpr const char* kUsers = "coxswain-users-ca";
+constexpr const char* kProxy = "coxswain-proxy-ca";
+
+// By its name, because keyrings do not record it for each CA.
+bool is_adopted_ca(const net::CertificateInfo& ca) {
+    return std::ranges::none_of(std::array{kMasters, kUsers, kProxy},
+                                [&](const char* kind) { return ca.common_name.starts_with(kind); });
+}
 
 // Each has a name of its own: who looks for the one that signed finds it by that.
 std::string new_name(const char* kind) {
@@ -110,7 +123,7 @@ base::Result<bool> repair_dates(Authorities* all, Clock::time_point now) {
     for (std::size_t i = all->size(); i-- > 0;) {
         Authority& ca = (*all)[i];
         TRY(const auto info, net::parse_certificate(ca.pair.certificate));
-        if (info.not_before <= now) continue;
+        if (info.not_before <= now || is_adopted_ca(info)) continue;
         TRY(ca.pair.certificate, net::redate_ca(ca.pair, now));
         if (i + 1 < all->size()) {
             TRY(ca.by_last, net::cross_sign((*all)[i + 1].pair, ca.pair.certificate));
@@ -124,10 +137,7 @@ base::Result<bool> renew(Authorities* all, const char* kind, const Lifetimes& li
                          Clock::time_point now, bool at_once) {
     TRY(bool changed, repair_dates(all, now));
     TRY(auto newest, net::parse_certificate(all->front().pair.certificate));
-    // An adopted CA stays for as long as it can sign a certificate of the full lifetime.
-    const auto margin =
-        newest.common_name.starts_with(kind) ? lifetimes.authority / 2 : lifetimes.certificate;
-    if (at_once || now >= newest.not_after - margin) {
+    if (at_once || (!is_adopted_ca(newest) && now >= newest.not_after - lifetimes.authority / 2)) {
         Authority next;
         TRY(next.pair, net::make_ca(new_name(kind), lifetimes.authority));
         if (newest.not_after > now) {
@@ -148,9 +158,6 @@ base::Result<bool> renew(Authorities* all, const char* kind, const Lifetimes& li
     }
     return changed;
 }
-
-constexpr const char* kMasters = "coxswain-ca";
-constexpr const char* kUsers = "coxswain-users-ca";
 
 std::string chain_of(const Authorities& authorities) {
     std::string out;
@@ -231,8 +238,23 @@ base::Result<bool> renew(Keyring* k, const Lifetimes& lifetimes, Clock::time_poi
     TRY(const bool masters, renew(&k->masters, kMasters, lifetimes, now, at_once));
     TRY(const bool users, renew(&k->users, kUsers, lifetimes, now, at_once));
     if (k->front_proxy.empty()) return masters || users;
-    TRY(const bool proxy, renew(&k->front_proxy, "coxswain-proxy-ca", lifetimes, now, at_once));
+    TRY(const bool proxy, renew(&k->front_proxy, kProxy, lifetimes, now, at_once));
     return masters || users || proxy;
+}
+
+std::vector<std::string> expiring_adopted_cas(const Keyring& k, const Lifetimes& lifetimes,
+                                              Clock::time_point now) {
+    std::vector<std::string> out;
+    for (const Authorities* all : {&k.users, &k.front_proxy}) {
+        if (all->empty()) continue;
+        const auto ca = net::parse_certificate(all->front().pair.certificate);
+        if (ca && is_adopted_ca(*ca) && now >= ca->not_after - lifetimes.certificate)
+            out.push_back(fmt::format(
+                "kubeadm's CA {:?} expires on {:%F}, and is not rotated automatically; run coxctl "
+                "certs renew --authority before then",
+                ca->common_name, fmt::gmtime(Clock::to_time_t(ca->not_after))));
+    }
+    return out;
 }
 
 std::string believed(const Authorities& authorities) {
@@ -265,7 +287,7 @@ bool is_due(const Authorities& authorities, std::string_view certificate,
     if (info->not_before > now) return true;
     // Or has a longer one than it should: the lifetime was changed.
     const auto slack = spec.validity / 10;
-    return now >= info->not_after - spec.validity / 2 ||
+    return (now >= info->not_after - spec.validity / 2 && info->not_after < authority->not_after) ||
            now + spec.validity + slack < info->not_after;
 }
 

@@ -74,14 +74,20 @@ base::Result<Keyring> open_keyring(std::string_view sealed, std::string_view clu
 // Its Keyring::handover.
 std::string_view handover_of(std::string_view sealed);
 
-// Makes each CA that is not valid yet, because a wrong clock dated it, valid from `now`. It keeps
+// Makes each of our own CAs that is not valid yet, because a wrong clock dated it, valid from `now`. It keeps
 // its key and name, so members may do this independently of each other.
 base::Status repair_dates(Keyring* keyring, Clock::time_point now);
 
 // Repairs dates, drops authorities that have ended, and puts a new one before one that has less
 // than half of its time left, or before any with `at_once`. Answers whether anything changed.
+// An adopted CA is replaced only with `at_once`: it may be unable to cross-sign a successor, and a
+// rollback of the migration needs it.
 base::Result<bool> renew(Keyring* keyring, const Lifetimes& lifetimes, Clock::time_point now,
                          bool at_once = false);
+
+// A warning for each adopted CA that still signs, and expires within a certificate's lifetime.
+std::vector<std::string> expiring_adopted_cas(const Keyring& keyring, const Lifetimes& lifetimes,
+                                              Clock::time_point now);
 
 // The certificates of those that are not revoked.
 std::string believed(const Authorities& authorities);
@@ -91,8 +97,8 @@ base::Result<std::string> issue_for(const Authorities& authorities,
                                     const net::CertificateSpec& spec, std::string_view request);
 
 // Whether a certificate is to be replaced: it is another authority's than the newest, less than
-// half of spec.validity is left of its time, or more than all of it, it is not valid yet, or it
-// does not say what `spec` says.
+// half of spec.validity is left of its time and the authority lasts longer, more than all of it is
+// left, it is not valid yet, or it does not say what `spec` says.
 bool is_due(const Authorities& authorities, std::string_view certificate,
             const net::CertificateSpec& spec, Clock::time_point now);
 

@@ -87,6 +87,26 @@ TEST(Keyring, ANewAuthorityIsBelievedByThoseWhoKnowTheOldOne) {
     EXPECT_EQ(believed(keyring.masters).find(old), std::string::npos);
 }
 
+TEST(Keyring, AnAdoptedCaIsRotatedOnlyOnRequest) {
+    Keyring keyring = make_keyring(kLives).value();
+    keyring.is_adopted = true;
+    keyring.users = {{net::make_ca("kubernetes", hours(2)).value(), ""}};
+    keyring.front_proxy = {{net::make_ca("front-proxy-ca", hours(24 * 20)).value(), ""}};
+    const std::string adopted = believed(keyring.users);
+    const auto now = Clock::now();
+    for (const auto at : {now, now + hours(3), now - hours(1)}) {
+        ASSERT_TRUE(renew(&keyring, kLives, at));
+        EXPECT_EQ(believed(keyring.users), adopted);
+    }
+    // It ends with the CA, so a new one would be no better.
+    EXPECT_FALSE(is_due(keyring.users, issue(keyring.users, spec())->certificate, spec(), now));
+    EXPECT_EQ(expiring_adopted_cas(keyring, kLives, now).size(), 1U);
+    EXPECT_EQ(expiring_adopted_cas(keyring, kLives, now + hours(24 * 20)).size(), 2U);
+    EXPECT_TRUE(renew(&keyring, kLives, now, true).value());
+    EXPECT_EQ(keyring.users.size(), 2U);
+    EXPECT_TRUE(expiring_adopted_cas(keyring, kLives, now + hours(24 * 20)).empty());
+}
+
 TEST(Keyring, ACertificateIsDueBeforeItEndsAndWhenItSaysSomethingElse) {
     Keyring keyring = make_keyring(kLives).value();
     const auto now = Clock::now();
