@@ -90,7 +90,9 @@ RunbookPage lost_all(const RunbookFacts& facts) {
     page.steps = {
         {kNewHost, "", "",
          fmt::format("Fetch the newest snapshot and the cluster key from your backups. Each node "
-                     "kept its snapshots in {}/snapshots and the key in {}/cluster.key.",
+                     "kept its snapshots in {}/snapshots and the key in {}/cluster.key. A snapshot "
+                     "from before coxctl revoke keys or revoke node needs the earlier key, "
+                     "cluster.key.before-N.",
                      facts.state, facts.directory)},
         {kNewHost, "coxctl restore SNAPSHOT --cluster-key KEY", "ready: ", ""},
         balance(kNewHost)};
