@@ -77,8 +77,7 @@ ApiServer::ApiServer(base::Loop& loop, std::shared_ptr<kvstore::Client> store,
 
 ApiServer::~ApiServer() = default;
 
-base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
-    workers_ = std::move(workers);
+base::Status ApiServer::configure() {
     TRY_VOID(authenticator_.load_tokens(options_.tokens_csv));
     TRY(tokens_, ServiceAccountTokens::open(std::move(options_.service_accounts)));
     TRY_VOID(configure_access());
@@ -90,6 +89,12 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
     registry_.admission().mount_tokens = tokens_.can_sign();
     registry_.admission().service_ranges = options_.service_ranges;
     registry_.set_event_ttl(options_.event_ttl);
+    return {};
+}
+
+base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
+    workers_ = std::move(workers);
+    TRY_VOID(configure());
     const auto start_sequencer = [this] {
         std::vector<CacheSet*> caches;
         std::vector<ApiServices*> api_services;

@@ -95,6 +95,8 @@ class ApiServer {
     ApiServer(const ApiServer&) = delete;
     ApiServer& operator=(const ApiServer&) = delete;
 
+    // Loads every setting and file of its options, as start() does first. Call only one of them.
+    base::Status configure();
     // Binds and serves; the bound port. Requests for objects wait until the caches are loaded
     // (readyz tells). A worker binds nothing and returns 0. `workers` have been started; they leave
     // and stop with this one.

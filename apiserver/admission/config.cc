@@ -8,6 +8,7 @@
 #include "apiserver/config/config_file.h"
 #include "apiserver/config/files.pb.h"
 #include "base/file.h"
+#include "base/log.h"
 
 namespace apiserver {
 namespace {
@@ -98,8 +99,10 @@ base::Status read_plugin_config(const files::Plugin& plugin, AdmissionConfig* ou
     std::string text = plugin.configuration().raw();
     if (text.empty() && plugin.path().empty()) return {};
     if (text.empty()) {
-        const auto directory = std::filesystem::path(out->options.config_file).parent_path();
-        TRY(text, base::read_file(directory / plugin.path()));
+        const auto file =
+            std::filesystem::path(out->options.config_file).parent_path() / plugin.path();
+        TRY(text, base::read_file(file));
+        warn_of_extra_documents(file, text);
     }
     if (name == "PodSecurity") return read_pod_security(text, &out->pod_security);
     if (name == "EventRateLimit") return read_event_limits(text, out);
@@ -108,9 +111,10 @@ base::Status read_plugin_config(const files::Plugin& plugin, AdmissionConfig* ou
         return read_webhook_users(text, &out->mutating_webhook_users);
     if (name == "ValidatingAdmissionWebhook")
         return read_webhook_users(text, &out->validating_webhook_users);
-    return base::invalid_argument(
-        "only PodSecurity, EventRateLimit, ResourceQuota, MutatingAdmissionWebhook and "
-        "ValidatingAdmissionWebhook take a configuration");
+    if (!known_plugins().contains(name)) return base::invalid_argument("no such plugin");
+    LOG_WARN("config", "{}: the plugin {} takes no configuration, so its entry is ignored",
+             out->options.config_file, name);
+    return {};
 }
 
 base::Status read_admission_file(AdmissionConfig* out) {
@@ -119,10 +123,14 @@ base::Status read_admission_file(AdmissionConfig* out) {
     auto types = config_versions("AdmissionConfiguration");
     types.back().api_version = "apiserver.k8s.io/v1alpha1";
     TRY_VOID(parse_config(text, types, &file));
+    warn_of_extra_documents(out->options.config_file, text);
     std::set<std::string> seen;
     for (const auto& plugin : file.plugins()) {
-        // As upstream, the first entry of a plugin counts.
-        if (!seen.insert(plugin.name()).second) continue;
+        if (!seen.insert(plugin.name()).second) {
+            LOG_WARN("config", "{}: only the first entry of the plugin {} is read; merge them",
+                     out->options.config_file, plugin.name());
+            continue;
+        }
         if (const auto read = read_plugin_config(plugin, out); !read)
             return read.error().with_context("plugin " + plugin.name());
     }

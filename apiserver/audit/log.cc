@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "api/status.h"
+#include "apiserver/config/config_file.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -41,6 +42,7 @@ base::Result<std::unique_ptr<Log>> Log::open(const Options& options, const Egres
     if (!text) return text.error().with_context("--audit-policy-file");
     auto policy = Policy::read(*text);
     if (!policy) return policy.error().with_context("--audit-policy-file " + options.policy_file);
+    warn_of_extra_documents(options.policy_file, *text);
     std::optional<LogFile> file;
     if (!options.path.empty())
         if (auto made = file.emplace(options).append(""); !made)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <unordered_map>
 
+#include "apiserver/cache/stored_object.h"
 #include "base/check.h"
 #include "kvstore/mvcc/record.h"
 
@@ -99,10 +100,12 @@ void PastEvents::move_to(RecentEvents* out, const api::ResourceInfo& resource, s
         }
         if (!event->is_delete) {
             const auto there = now.find(event->key);
-            made->object =
-                there != now.end() && there->second->revision() == made->revision
-                    ? there->second
-                    : Cached::make(resource, event->key, made->revision, std::string(record.value));
+            // After a key rotation, it is normal that earlier revisions cannot be decrypted.
+            if (there != now.end() && there->second->revision() == made->revision)
+                made->object = there->second;
+            else if (!is_encrypted(record.value))
+                made->object =
+                    Cached::make(resource, event->key, made->revision, std::string(record.value));
         }
         if (!event->is_delete && !made->object) {
             // An undecodable value is not a deletion, and no watch can resume across it.

@@ -193,14 +193,14 @@ base::Error missing_key(std::string_view key, std::string_view bytes) {
                 fmt::format("{} is not encrypted; add the provider `identity: {{}}` to "
                             "--encryption-provider-config",
                             key)};
-    // "k8s:enc:PROVIDER:VERSION:NAME:"
-    std::size_t end = 0;
-    for (int part = 0; part < 5; ++part)
-        end = std::max(end, bytes.substr(0, 128).find(':', end) + 1);
+    // "k8s:enc:PROVIDER:VERSION:NAME:", where NAME may contain colons. The rest is binary.
+    const auto is_text = [](char c) { return c >= ' ' && c <= '~'; };
+    const std::string_view start = bytes.substr(0, 256);
+    const std::string_view text(start.begin(), std::ranges::find_if_not(start, is_text));
     return {base::Code::kUnimplemented,
             fmt::format("{} is encrypted with {}, and that key is missing or wrong; add it to "
                         "--encryption-provider-config",
-                        key, bytes.substr(0, end - 1))};
+                        key, text.substr(0, text.rfind(':')))};
 }
 
 bool is_written_by_go(const api::Message& object) {

@@ -20,6 +20,12 @@ base::Status parse_config(std::string_view text, const std::vector<api::TypeMeta
     return api::read_settings(text, is_known ? *found : types.front(), out);
 }
 
+void warn_of_extra_documents(const std::string& path, std::string_view text) {
+    if (const auto all = api::parse_yaml_documents(text); !all || all->size() > 1)
+        LOG_WARN("config", "{}: only the first YAML document is read; merge the others into it",
+                 path);
+}
+
 base::Status first_error(const kinds::FieldErrors& errors) {
     if (errors.empty()) return {};
     return base::invalid_argument(errors.front().to_string());
@@ -73,11 +79,13 @@ void ReloadedFile::report(const base::Status& applied) const {
                "1 if the file of this flag is in effect, and 0 if its last change was rejected.",
                {{"flag", flag_}})
         .set(applied ? 1 : 0);
-    if (applied)
-        LOG_INFO("apiserver", "loaded {} {}", flag_, path_);
-    else
+    if (!applied) {
         LOG_ERROR("apiserver", "cannot reload {} {}; keeping the previous configuration: {}", flag_,
                   path_, applied.error().message);
+        return;
+    }
+    LOG_INFO("apiserver", "loaded {} {}", flag_, path_);
+    warn_of_extra_documents(path_, last_tried_);
 }
 
 }  // namespace apiserver

@@ -7,7 +7,7 @@
 #include <set>
 
 #include "api/codec/scalars.h"
-#include "api/codec/yaml.h"
+#include "apiserver/config/config_file.h"
 #include "apiserver/encryption/aes.h"
 #include "apiserver/encryption/messages.pb.h"
 #include "base/ascii.h"
@@ -184,8 +184,10 @@ GroupResource GroupResource::parse(std::string_view text) {
 base::Result<std::vector<Rule>> parse_configuration(std::string_view yaml) {
     if (yaml.empty()) return base::invalid_argument("the file is empty");
     messages::Configuration file;
-    TRY_VOID(
-        api::read_settings(yaml, {"apiserver.config.k8s.io/v1", "EncryptionConfiguration"}, &file));
+    TRY_VOID(parse_config(
+        yaml,
+        {{"apiserver.config.k8s.io/v1", "EncryptionConfiguration"}, {"v1", "EncryptionConfig"}},
+        &file));
     kinds::FieldErrors errors;
     const Place root("resources", &errors);
     if (file.resources().empty()) root.required("at least one resources is required");

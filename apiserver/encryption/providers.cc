@@ -95,6 +95,17 @@ bool is_stored_like_secret(std::string_view key) {
     return key.starts_with(kSecretsPrefix) || key == kFrontProxyKey;
 }
 
+bool can_match_resource(std::string_view name) {
+    const GroupResource wanted = GroupResource::parse(name);
+    bool is_built_in_group = false;
+    for (const auto& [prefix, known] : built_in_prefixes()) {
+        if (wanted.group != known.group && wanted.group != "*") continue;
+        if (wanted.resource == known.resource || wanted.resource == "*") return true;
+        is_built_in_group = true;
+    }
+    return !is_built_in_group && wanted.group.find('.') != std::string_view::npos;
+}
+
 std::optional<GroupResource> resource_of_key(std::string_view key) {
     if (key == kFrontProxyKey) key = kSecretsPrefix;
     const auto& prefixes = built_in_prefixes();

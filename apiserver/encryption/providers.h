@@ -20,6 +20,9 @@ inline constexpr std::string_view kFrontProxyKey = "/coxswain/front-proxy";
 // The resource whose object is stored at `key`; nullopt for other keys. It may point into `key`.
 std::optional<GroupResource> resource_of_key(std::string_view key);
 bool is_stored_like_secret(std::string_view key);
+// Whether a name in a rule, such as "secrets" or "*.apps", can match a resource. A group that is
+// not built in can if it is a valid group of a CRD.
+bool can_match_resource(std::string_view name);
 
 // By provider name.
 using KmsPlugins = std::map<std::string, std::shared_ptr<KmsPlugin>>;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "apiserver/config/config_file.h"
+#include "apiserver/encryption/readability.h"
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -25,6 +27,18 @@ void mark_config(const std::string& text, bool is_in_use) {
                "1 for the hash of the encryption configuration that is in use.",
                {{"hash", config_hash(text)}})
         .set(is_in_use ? 1 : 0);
+}
+
+void warn_of_ineffective_settings(const std::string& path, const std::string& text,
+                                  const std::vector<Rule>& rules) {
+    warn_of_extra_documents(path, text);
+    for (const Rule& rule : rules)
+        for (const std::string& name : rule.resources)
+            if (!can_match_resource(name))
+                LOG_WARN("encryption",
+                         "{}: \"{}\" encrypts nothing, because there is no such resource; use the "
+                         "plural and the group, as in secrets or deployments.apps",
+                         path, name);
 }
 
 void count_reload(const char* status) {
@@ -82,7 +96,10 @@ base::Result<Transformer::File> Transformer::parse(std::string text, DekCaches d
 void Transformer::adopt(File file) {
     if (!is_worker() && !file_.text.empty()) mark_config(file_.text, false);
     file_ = std::move(file);
-    if (!is_worker()) mark_config(file_.text, true);
+    if (!is_worker()) {
+        mark_config(file_.text, true);
+        warn_of_ineffective_settings(options_.file, file_.text, file_.rules);
+    }
     rebuild();
     update_health();
 }
@@ -103,6 +120,13 @@ base::Task<bool> Transformer::reload() {
         co_await plugin->probe();
         if (!plugin->health()) co_return plugin->health().error();
     }
+    // Without them, Secrets that they encrypt are unreadable before and after.
+    if (!options_.stored.key.empty()) (void)co_await load_stored_keys(true);
+    ReadabilityScan scan{std::make_shared<const Providers>(file.rules, stored_, file.plugins),
+                         providers_, blocking_key_};
+    CO_TRY(const auto lost, co_await find_unreadable(&store_, std::move(scan)));
+    blocking_key_ = lost ? lost->key : "";
+    if (lost) co_return lost->error;
     adopt(std::move(file));
     co_return true;
 }

@@ -65,7 +65,7 @@ class Transformer {
     void rebuild();
     void update_health();
     bool is_worker() const { return sequencer_ != this; }
-    // False if the file is unchanged.
+    // False if the file is unchanged. Fails if an object would become unreadable.
     base::Task<bool> reload();
     base::Awaitable<void> reload_for(const std::vector<Transformer*>* workers);
 
@@ -76,6 +76,7 @@ class Transformer {
     std::atomic<bool> kms_healthy_ = true;  // read by the workers
     File file_;
     std::string reload_error_;  // the last one that was logged
+    std::string blocking_key_;  // the object that the last rejected file could not decrypt
     std::vector<ProviderConfig> stored_;
     std::int64_t stored_revision_ = 0;
     std::shared_ptr<const Providers> providers_;

@@ -1,6 +1,8 @@
 // What every cluster has from its first start on. Written so that any number of API servers may do
 // it at once: each object is created if it is not there, and found if another was faster.
 
+#include <fmt/ranges.h>
+
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_service.pb.h"
 #include "api/proto/networking_v1.pb.h"
@@ -107,8 +109,14 @@ base::Task<void> ensure_service_range(Registry& registry) {
     // The only change that a ServiceCIDR allows: from single-stack to dual-stack.
     const auto present = api::as<api::networking::ServiceCIDR>(stored->object());
     if (range->spec().cidrs_size() != 2 || present->spec().cidrs_size() != 1 ||
-        present->spec().cidrs(0) != range->spec().cidrs(0))
+        present->spec().cidrs(0) != range->spec().cidrs(0)) {
+        if (!std::ranges::equal(present->spec().cidrs(), range->spec().cidrs()))
+            co_return base::invalid_argument(fmt::format(
+                "it has {}, so --service-cluster-ip-range={} has no effect; restore the flag, or "
+                "replace that ServiceCIDR",
+                fmt::join(present->spec().cidrs(), ","), fmt::join(range->spec().cidrs(), ",")));
         co_return base::Status();
+    }
     Registry::Transform add_family =
         [range](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
         auto out = api::clone(current);
@@ -183,6 +191,17 @@ base::Task<void> ensure_authentication_config(ApiServer& server) {
                               "kube-system", config);
 }
 
+// When the cluster's contents reject a write, the repair needs the API, so the server must become
+// ready regardless. The next round tries again.
+base::Task<void> unless_rejected(const char* object, base::Task<void> step) {
+    const base::Status done = co_await std::move(step);
+    if (done) co_return done;
+    const int status = api::http_status(done.error());
+    if (status != 400 && status != 403 && status != 422) co_return done;
+    LOG_WARN("apiserver", "cannot create or update {}: {}", object, done.error().message);
+    co_return base::Status();
+}
+
 }  // namespace
 
 base::Task<void> bootstrap_cluster(ApiServer& server) {
@@ -193,17 +212,22 @@ base::Task<void> bootstrap_cluster(ApiServer& server) {
             co_await ensure(server.registry(), &api::resource_of<core::Namespace>(), "", ns));
     }
     CO_TRY_VOID(co_await ensure_policy(server.registry()));
-    CO_TRY_VOID(co_await ensure_priority_classes(server.registry()));
-    CO_TRY_VOID(co_await ensure_service_range(server.registry()));
-    CO_TRY_VOID(co_await ensure_kubernetes_service(server));
-    CO_TRY_VOID(co_await ensure_authentication_config(server));
+    CO_TRY_VOID(co_await unless_rejected("the system PriorityClasses",
+                                         ensure_priority_classes(server.registry())));
+    CO_TRY_VOID(co_await unless_rejected("the ServiceCIDR kubernetes",
+                                         ensure_service_range(server.registry())));
+    CO_TRY_VOID(
+        co_await unless_rejected("the Service kubernetes", ensure_kubernetes_service(server)));
+    CO_TRY_VOID(co_await unless_rejected("the ConfigMap extension-apiserver-authentication",
+                                         ensure_authentication_config(server)));
     // The server works without these, and an admission webhook may be rejecting them.
     auto ensured = co_await flow::ensure_defaults(server.registry());
     if (ensured) ensured = co_await flow::update_conditions(server.registry());
     if (!ensured)
         LOG_WARN("apiserver", "cannot update the objects of API Priority and Fairness: {}",
                  ensured.error().message);
-    co_return co_await server.endpoints().publish();
+    co_return co_await unless_rejected("the endpoints of the Service kubernetes",
+                                       server.endpoints().publish());
 }
 
 }  // namespace apiserver

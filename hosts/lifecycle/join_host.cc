@@ -9,6 +9,7 @@
 
 #include "base/file.h"
 #include "hosts/join.h"
+#include "hosts/lifecycle/config_check.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/progress.h"
@@ -241,6 +242,8 @@ base::Status join_host(const JoinOptions& options) {
     TRY(const net::CertificateRequest own, own_request(host));
     TRY(const hosts::JoinAnswer answer, ask(host, api, options.token, authority, own));
     auto done = write_files(host, answer, own.key, options.standby);
+    // Before the member is added: the cluster's settings may name files that this host lacks.
+    if (done) done = check_config(host.config_file());
     if (!done) return (void)host.forget(), done;
     TRY(const Target store, host_target(host, answer.stores));
     const auto id = add_member(host, options, store);

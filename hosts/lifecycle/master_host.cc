@@ -15,11 +15,11 @@
 #include "hosts/api_names.h"
 #include "hosts/fence.h"
 #include "hosts/join.h"
+#include "hosts/lifecycle/config_check.h"
 #include "hosts/lifecycle/config_lines.h"
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/settings.h"
-#include "hosts/lifecycle/shell.h"
 #include "hosts/lifecycle/systemd_unit.h"
 #include "kvstore/admin/known_peers.h"
 
@@ -48,16 +48,6 @@ base::Error refused(std::string text) {
     return {base::Code::kFailedPrecondition, std::move(text)};
 }
 
-// Of this program: coxswain stands beside coxctl.
-fs::path program_directory() {
-    std::error_code ignored;
-    return fs::read_symlink("/proc/self/exe", ignored).parent_path();
-}
-
-std::string server_program() {
-    return program_directory() / "coxswain";
-}
-
 // The same from every working directory. A control character could not be put into a unit file.
 base::Result<std::string> absolute_path(const std::string& path, const char* flag) {
     TRY_VOID(check_storable_path(flag, path));
@@ -67,7 +57,7 @@ base::Result<std::string> absolute_path(const std::string& path, const char* fla
 // The one that was installed with the programs, by a package or by meson install, and that systemd
 // finds: it looks below these two only.
 bool has_installed_unit() {
-    const fs::path prefix = program_directory().parent_path();
+    const fs::path prefix = fs::path(server_program()).parent_path().parent_path();
     std::error_code ignored;
     return (prefix == "/usr" || prefix == "/usr/local") &&
            fs::exists(prefix / "lib/systemd/system/coxswain.service", ignored);
@@ -366,15 +356,9 @@ base::Status MasterHost::drop_shadowed_settings() const {
     });
 }
 
-base::Status MasterHost::check_config(const std::string& file) {
-    if (run_in_shell(shell_word(server_program()) + " __check-config " + shell_word(file)))
-        return {};
-    return base::invalid_argument("coxswain rejects " + file + "; see the error above");
-}
-
-base::Status MasterHost::configure_service() const {
+base::Status MasterHost::configure_service(const std::string& data) const {
     TRY_VOID(drop_shadowed_settings());
-    TRY_VOID(check_config(config_file()));
+    TRY_VOID(check_config(config_file(), data));
     if (!has_systemd()) return {};
     // Replacing the unit of other programs disables the service; start() enables it again.
     if (has_own_unit()) TRY_VOID(write_unit(server_program()));
@@ -390,7 +374,7 @@ bool MasterHost::runs() const {
 
 base::Status MasterHost::restart() const {
     // First: a member that could not start again keeps running.
-    TRY_VOID(configure_service());
+    TRY_VOID(configure_service(kRunningDatastore));
     if (!has_systemd() || (!has_own_unit() && fs::exists(unit_file()))) {
         TRY_VOID(stop());
         return start();

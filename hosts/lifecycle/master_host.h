@@ -71,8 +71,6 @@ class MasterHost {
     // take precedence over the default addresses.
     base::Status write(const hosts::Keyring& keyring, const std::string& cluster_key,
                        const std::string& how) const;
-    // InvalidArgument, after the server has printed why, if it rejects the keys or values in `file`.
-    static base::Status check_config(const std::string& file);
     // Changes where this stopped master listens, and its certificate.
     base::Status set_address(const std::string& address);
     // From its next start on a stopped standby is a master like others.
@@ -81,8 +79,9 @@ class MasterHost {
     base::Status start() const;
     base::Status stop() const;
     // Brings config.yaml and the systemd unit up to date with this release, and the unit's sandbox
-    // with config.yaml. start() and restart() do this too.
-    base::Status configure_service() const;
+    // with config.yaml. start() and restart() do this too. First it runs check_config(), with
+    // `data`.
+    base::Status configure_service(const std::string& data = "") const;
     // Stops and starts one that runs.
     base::Status restart() const;
     // Stops the process, replaces config.yaml and starts it again, as fast as possible: it checks

@@ -4,7 +4,7 @@
 from configured_api import NS, ConfiguredApi, bearer, certificate, config, write
 from harness import COXSWAIN, contains, equal, eventually, main
 from https_server import Json, serve
-from stores import Store
+from stores import Store, spawn
 
 CLIENT = certificate("client")
 SECURITY = config("PodSecurityConfiguration", "pod-security.admission.config.k8s.io/v1alpha1")
@@ -172,6 +172,32 @@ def tolerations_privileges_and_bootstrap_tokens_have_flags():
     equal((before["username"], api.whoami(bearer("abcdef." + "0" * 16))), ("system:bootstrap:abcdef", 401))
 
 
+def settings_without_effect_are_reported():
+    api.configure(
+        config_flag(
+            {"name": "PodSecurity", "configuration": SECURITY},
+            PodSecurity=None,
+            NodeRestriction={},
+            EventRateLimit={**LIMITS, "limits": [{"type": "Server", "qps": 1, "burst": 1}]},
+        ),
+        "--service-cluster-ip-range=10.200.0.0/16",
+    )
+    for text in (
+        "only the first entry of the plugin PodSecurity is read",
+        "NodeRestriction takes no configuration",
+        "EventRateLimit in --admission-control-config-file have no effect",
+        "it has 10.96.0.0/12, so --service-cluster-ip-range=10.200.0.0/16 has no effect",
+    ):
+        contains(api.log(), text)
+    api.expect(200, "DELETE", NS + "/services/kubernetes")
+    api.process.terminate()
+    api.process.wait(60)
+    api.process = spawn(api.command, api.name + ".log")
+    eventually("it is ready without that Service", lambda: api.answers("/readyz"))
+    contains(api.log(), "cannot create or update the Service kubernetes")
+    api.configure()
+
+
 def errors_name_the_plugin():
     api.rejects("EventRateLimit requires limits", "--enable-admission-plugins=EventRateLimit")
     api.rejects(
@@ -206,6 +232,7 @@ main(
         limited_resources_need_a_quota,
         webhooks_get_their_own_credentials,
         tolerations_privileges_and_bootstrap_tokens_have_flags,
+        settings_without_effect_are_reported,
         errors_name_the_plugin,
         the_datastore_has_its_own_certificates,
     ]

@@ -6,6 +6,7 @@ import base64
 import json
 import os
 import pathlib
+import re
 import urllib.error
 import urllib.request
 
@@ -132,6 +133,28 @@ def a_value_with_an_unknown_key_is_an_error_until_the_key_arrives():
     b.wait(SECRETS + "/two")
 
 
+def a_file_that_drops_a_key_in_use_waits_for_the_rewrite():
+    b.reload(aes("k2", "k1"))
+    eventually("the front-proxy CA is rewritten", lambda: ":k2:" in stored("/coxswain/front-proxy"))
+    reloads = a.log().count("reloaded")
+    a.configure(aes("k2"))
+    eventually("the error", lambda: "in use: /registry/secrets/default/one is encrypted with" in a.log())
+    equal(a.log().count("reloaded"), reloads)
+    equal(a.replace("one"), True)
+    eventually("the reload", lambda: a.log().count("reloaded") > reloads)
+
+
+def settings_without_effect_are_reported_and_the_legacy_kind_is_read():
+    reloads, text = a.log().count("reloaded"), a.file.read_text()
+    rules = [{"resources": ["secrets", "configmap", "deployments.app", "a.example.com"], "providers": [aes("k2")]}]
+    a.file.write_text(
+        json.dumps({"apiVersion": "v1", "kind": "EncryptionConfig", "resources": rules}) + "\n---\n" + text
+    )
+    eventually("the reload", lambda: a.log().count("reloaded") > reloads)
+    contains(a.log(), "a.yaml: only the first YAML document is read")
+    equal(re.findall(r'"(\S+)" encrypts nothing', a.log()), ["configmap", "deployments.app"])
+
+
 def a_file_with_an_unreachable_plugin_is_not_loaded():
     global kms
     a.configure(KMS, aes("k2", "k1"))
@@ -188,6 +211,8 @@ main(
         an_unchanged_update_rewrites_only_a_stale_object,
         a_missing_key_keeps_the_server_unready,
         a_value_with_an_unknown_key_is_an_error_until_the_key_arrives,
+        a_file_that_drops_a_key_in_use_waits_for_the_rewrite,
+        settings_without_effect_are_reported_and_the_legacy_kind_is_read,
         a_file_with_an_unreachable_plugin_is_not_loaded,
         a_new_key_id_makes_objects_stale,
         a_hanging_plugin_affects_only_the_values_that_need_it,

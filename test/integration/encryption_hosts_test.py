@@ -82,6 +82,41 @@ def a_new_cluster_never_stores_plaintext():
     b.join(a, "--standby")
 
 
+def restart_and_join_check_every_file_before_they_change_anything():
+    first, second = Host("e", 25), Host("f", 26)
+    secret = base64.b64encode(os.urandom(32)).decode()
+    rule = {"resources": ["configmaps"], "providers": [{"aesgcm": {"keys": [{"name": "t10:00", "secret": secret}]}}]}
+    files = {
+        "encryption-provider-config": json.dumps({"apiVersion": "v1", "kind": "EncryptionConfig", "resources": [rule]}),
+        "token-auth-file": "token,ann,1\n",
+        "trusted-ca-file": (a.dir / "ca.crt").read_text(),
+    }
+    for flag, text in files.items():
+        (root / flag).write_text(text)
+    settings = [*(f"{flag}: {root / flag}" for flag in files), "shutdown-delay-duration: 0s"]
+    first.coxctl("init", *first.where, "--masters", 1, *(word for line in settings for word in ("--set", line)))
+    pid = (first.dir / "state/pid").read_text()
+    for flag, old, new, reason in (
+        ("encryption-provider-config", secret, secret[4:], "not of the expected length"),
+        ("encryption-provider-config", "t10:00", "other", "is encrypted with k8s:enc:aesgcm:v1:t10:00"),
+        ("encryption-provider-config", "configmaps", "secrets", "/registry/configmaps/"),
+        ("token-auth-file", ",", ";", "token-auth-file"),
+        ("trusted-ca-file", "CERTIFICATE", "TEXT", "trusted-ca-file"),
+    ):
+        (root / flag).write_text(files[flag].replace(old, new))
+        contains(first.coxctl("restart", check=False)[1], reason)
+        (root / flag).write_text(files[flag])
+    equal((first.dir / "state/pid").read_text(), pid)
+    join = [*first.coxctl("token", "create").split()[1:], *second.where]
+    (root / "token-auth-file").unlink()
+    contains(second.coxctl(*join, check=False)[1], "--token-auth-file")
+    equal(first.coxctl("member", "list").count("127.0.0.26"), 0)
+    (root / "token-auth-file").write_text(files["token-auth-file"])
+    second.coxctl(*join)
+    for host in (first, second):
+        host.signal(signal.SIGKILL)
+
+
 def enabling_needs_every_member_and_leaves_no_plaintext_in_the_history():
     encrypting = (a.dir / "keyring").read_bytes()
     a.coxctl("secrets", "disable")
@@ -171,6 +206,7 @@ def keys_that_the_datastore_loses_are_restored_from_the_node():
 main(
     [
         a_new_cluster_never_stores_plaintext,
+        restart_and_join_check_every_file_before_they_change_anything,
         enabling_needs_every_member_and_leaves_no_plaintext_in_the_history,
         earlier_releases_are_kept_out,
         a_rotation_survives_a_kill_of_the_command_and_the_server,

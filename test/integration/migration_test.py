@@ -96,13 +96,17 @@ def blockers_stop_it_before_any_change():
         (PKI + "/ca.key", None, other_key, "ca.key does not match"),
         (PKI + "/sa.key", None, other_key, "sa.key does not match"),
         ("/etc/encryption/config.yaml", "key1", "key2", "/registry/secrets/default/password"),
-        ("/etc/encryption/config.yaml", "aescbc", "rot13", '"rot13" is not supported'),
+        ("/etc/encryption/config.yaml", "aescbc", "rot13", 'unknown field "resources[0].providers[0].rot13"'),
+        ("/etc/encryption/config.yaml", "secret: ", "secret: YWJj", "keys[0].secret: Invalid value"),
+        (MANIFEST, "--allow-privileged=true", "--oidc-username-prefix=sso:", "is not a string; quote it"),
     ):
         with edited(path, old, new):
             is_rejected(MIGRATE, reason)
     with edited(MANIFEST, "--allow-privileged=true", "--authentication-config=/etc/encryption/config.yaml"):
         code, output = nodes[0].run("bash", "-c", CHECK, check=False)
         equal((code, "AuthenticationConfiguration" in output), (1, True), output)
+    with edited(MANIFEST, "hostNetwork: true", "hostNetwork: true\n  hostAliases: [{ip: 192.0.2.7, hostnames: [a]}]"):
+        contains(execute(nodes[0], CHECK), "kube-apiserver: its hostAliases")
     with edited("/etc/kubernetes/manifests/etcd.yaml", "--snapshot-count=", "--max-request-bytes=400"):
         contains(nodes[0].run("bash", "-c", CHECK), 'max-request-bytes: "400')
     nodes[0].run("cp", MANIFEST, MANIFEST + ".bak")
@@ -193,6 +197,9 @@ def the_offline_form_gives_a_whole_cluster():
     on_each(nodes, lambda node: execute(node, stop_etcd))
     with edited(MANIFEST.replace("manifests", "manifests-before-coxswain"), ":v1.34.3", ":v1.30.0"):
         is_rejected(init, "Coxswain needs 1.34")
+    with edited("/etc/encryption/config.yaml", "key1", "key2"):
+        code, output = first.run("bash", "-c", init.strip() + " --dry-run", check=False)
+        equal((code, "/registry/secrets/default/password is encrypted" in output), (1, True), output)
     other = DISKS / "other"
     first.run("cp", "-r", "/etc/kubernetes", other)
     shutil.rmtree(other / "pki")

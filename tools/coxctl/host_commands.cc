@@ -13,6 +13,7 @@
 #include "base/random.h"
 #include "base/seal.h"
 #include "hosts/api_names.h"
+#include "hosts/lifecycle/config_check.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/join_host.h"
@@ -88,7 +89,11 @@ base::Result<hosts::Keyring> first_keyring(const MasterHost& host) {
         keyring.settings.push_back(line);
     }
     keyring.admin_group = hosts::kAdminGroup;
-    if (!keyring.is_adopted) keyring.secrets.add_key();
+    if (keyring.is_adopted)
+        TRY_VOID(check_adopted_config(flags.host, {keyring.settings, ""},
+                                      std::filesystem::absolute(flags.snapshot)));
+    else
+        keyring.secrets.add_key();
     return keyring;
 }
 
@@ -132,7 +137,8 @@ base::Status init() {
     }
     bind_administrators(host);
     end_well(host);
-    say("back up {} to another host: restoring a snapshot and its Secrets requires it",
+    say("back up {} to another host: restoring a snapshot and its Secrets requires it. Do so again "
+        "after coxctl revoke keys or revoke node",
         host.files().path("cluster.key"));
     if (flags.masters < 2) return {};
     TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
@@ -173,7 +179,8 @@ base::Status leave_store(const MasterHost& host) {
     if (flags.yes) return {};
     return base::Error(base::Code::kFailedPrecondition,
                        "this is the cluster's only control-plane node; add --delete-cluster to "
-                       "delete it and all cluster data");
+                       "delete it and all cluster data. That also deletes cluster.key: save it "
+                       "first, or no snapshot can be restored");
 }
 
 base::Status leave() {
@@ -182,7 +189,8 @@ base::Status leave() {
     if (flags.dry_run) {
         fmt::print(
             "remove member {} from the datastore\n"
-            "stop it, and delete {} and the files that coxctl created in {}\n",
+            "stop it, and delete {} and the files that coxctl created in {}, including "
+            "cluster.key\n",
             host.name(), host.data_dir(), host.files().directory());
         return {};
     }
@@ -191,7 +199,8 @@ base::Status leave() {
     std::error_code missing;
     if (const std::string snapshots = host.state() + "/snapshots";
         !std::filesystem::is_empty(snapshots, missing) && !missing)
-        say("its snapshots remain in {}; any taken without encryption hold Secrets in plaintext",
+        say("its snapshots remain in {}. Restoring one needs cluster.key, which is now deleted from "
+            "this host. Any taken without encryption hold Secrets in plaintext",
             snapshots);
     return {};
 }

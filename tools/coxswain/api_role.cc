@@ -15,6 +15,7 @@
 #include "hosts/join_service.h"
 #include "kvstore/history_compactor.h"
 #include "kvstore/remote_client.h"
+#include "net/tls_session.h"
 #include "tools/coxswain/role_listener.h"
 
 namespace tools {
@@ -201,11 +202,7 @@ struct ApiLoop {
     }
 
     base::Status encrypt_store(const ApiLoop* sequencer) {
-        auto options = config.api.encryption;
-        if (!config.host_dir.empty()) {
-            options.stored.key = hosts::kKeyringKey;
-            TRY(options.stored.to_configuration, host_files(config).secret_keys_reader());
-        }
+        TRY(const auto options, encryption_options(config));
         if (!options.is_set()) return {};
         TRY(store, EncryptingStore::open(loop, store, options,
                                          sequencer ? sequencer->encrypting : nullptr));
@@ -279,6 +276,15 @@ struct ApiLoop {
 
 }  // namespace
 
+base::Result<apiserver::encryption::Options> encryption_options(const Config& config) {
+    auto options = config.api.encryption;
+    if (!config.host_dir.empty()) {
+        options.stored.key = hosts::kKeyringKey;
+        TRY(options.stored.to_configuration, host_files(config).secret_keys_reader());
+    }
+    return options;
+}
+
 struct ApiRole::Impl {
     explicit Impl(Config c) : config(std::move(c)) {}
 
@@ -305,6 +311,23 @@ base::Result<std::unique_ptr<ApiRole>> ApiRole::start(const Config& config, Stor
     }
     TRY_VOID(impl.main.run([&] { return impl.main.start(impl.workers); }));
     return role;
+}
+
+base::Status ApiRole::check(Config config) {
+    // A running server may be writing the audit log.
+    if (!config.api.audit.path.empty()) config.api.audit.path = "-";
+    config.api.compaction_interval = "0s";
+    config.store_endpoints = {client_url(config)};
+    TRY(const auto options, server_options(config));
+    const ApiRole role(std::make_unique<Impl>(std::move(config)));
+    ApiLoop& main = role.impl_->main;
+    return main.run([&]() -> base::Status {
+        TRY_VOID(main.open(nullptr, options, nullptr));
+        TRY_VOID(main.server->configure());
+        if (const auto& tls = main.server->options().http.tls)
+            TRY_VOID(net::TlsContext::for_server(*tls));
+        return {};
+    });
 }
 
 std::shared_ptr<api::Client> ApiRole::client(const ElectedRole& role, std::string_view account) {

@@ -12,10 +12,16 @@
 
 namespace tools {
 
+// The EncryptionConfiguration, and on a host the keys in the cluster's keyring.
+base::Result<apiserver::encryption::Options> encryption_options(const Config& config);
+
 class ApiRole {
   public:
     // `store`: the one of this process, or null for the one at --store.
     static base::Result<std::unique_ptr<ApiRole>> start(const Config& config, StoreRole* store);
+    // The errors that start() would return for the flags and their files, from the same code. It
+    // listens nowhere, writes nothing and does not use the datastore.
+    static base::Status check(Config config);
     ~ApiRole();
     // In process, acting as `role`, or as its service account `account`. This outlives it.
     std::shared_ptr<api::Client> client(const ElectedRole& role, std::string_view account = {});

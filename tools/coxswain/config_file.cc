@@ -6,11 +6,7 @@
 #include <algorithm>
 #include <map>
 
-#include "apiserver/config/check_files.h"
-#include "base/file.h"
 #include "hosts/lifecycle/settings.h"
-#include "scheduler/configuration.h"
-#include "tools/coxswain/config.h"
 
 namespace tools {
 namespace {
@@ -116,26 +112,6 @@ void add_config_file_flag(CLI::App& app, std::shared_ptr<FlagAdapter> upstream) 
         "YAML configuration file. Its keys are the flag names without the leading dashes.");
     app.config_formatter(std::make_shared<YamlConfig>(&app, std::move(upstream)));
     app.allow_config_extras(CLI::config_extras_mode::error);
-}
-
-base::Status check_server_config_file(const std::string& file) {
-    CLI::App app{"", "coxswain server"};
-    Config config;
-    add_flags(app, config, {.store = true, .api = true, .election = true, .controllers = true});
-    try {
-        app.parse(std::vector<std::string>{"--config=" + file});
-    } catch (const CLI::Error& e) {
-        return base::invalid_argument(e.what());
-    }
-    if (config.standby) return {};
-    if (const std::string& path = config.election.scheduler_config; !path.empty()) {
-        TRY(const std::string text, base::read_file(path));
-        if (const auto read = scheduler::read_configuration(text); !read)
-            return read.error().with_context(path);
-    }
-    const ApiConfig& api = config.api;
-    return apiserver::check_config_files(api.authentication, api.authorization, api.admission,
-                                         api.audit, api.egress_file);
 }
 
 }  // namespace tools

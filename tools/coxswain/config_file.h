@@ -4,7 +4,6 @@
 #include <memory>
 #include <string>
 
-#include "base/result.h"
 #include "hosts/upstream_flags/arguments.h"
 
 namespace CLI {
@@ -17,8 +16,5 @@ namespace tools {
 // would otherwise be dropped: an unknown key, a key with two different values, a second document.
 void add_config_file_flag(CLI::App& app,
                           std::shared_ptr<hosts::upstream_flags::FlagAdapter> upstream);
-
-// Whether `coxswain server` can read `file`, and the configuration files that it names.
-base::Status check_server_config_file(const std::string& file);
 
 }  // namespace tools

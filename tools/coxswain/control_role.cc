@@ -3,6 +3,7 @@
 #include <map>
 #include <vector>
 
+#include "apiserver/config/config_file.h"
 #include "base/blocking.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -143,6 +144,7 @@ struct ControlRole::Impl {
         TRY(const std::string text, base::read_file(config.election.scheduler_config));
         auto read = scheduler::read_configuration(text);
         if (!read) return read.error().with_context(config.election.scheduler_config);
+        apiserver::warn_of_extra_documents(config.election.scheduler_config, text);
         return read;
     }
 

@@ -18,8 +18,8 @@
 #include "hosts/lifecycle/role_supervisor.h"
 #include "hosts/lifecycle/systemd_notify.h"
 #include "tools/coxswain/api_role.h"
+#include "tools/coxswain/check_config.h"
 #include "tools/coxswain/config.h"
-#include "tools/coxswain/config_file.h"
 #include "tools/coxswain/control_role.h"
 #include "tools/coxswain/envtest_programs.h"
 #include "tools/coxswain/host_role.h"
@@ -275,9 +275,10 @@ int main(int argc, char** argv) {
     if (first == "--version") return fmt::print("{}\n", kVersion), 0;
     if (tools::asks_for_description(argc, argv)) return describe_all(argc, argv);
     if (first == "--help" || first == "-h" || first == "help") return usage(stdout);
-    if (first == "__check-config" && argc == 3) {
-        const auto valid = tools::check_server_config_file(argv[2]);
-        return valid ? 0 : fail(valid.error());
+    if (first == "__check-config" && argc == 4) {
+        std::signal(SIGPIPE, SIG_IGN);
+        const auto valid = tools::check_server_config(argv[2], argv[3]);
+        return valid ? 0 : (fmt::print("{}", valid.error().message), 1);
     }
     if (first == "simulate") {
         base::use_huge_pages_when_busy();

@@ -29,6 +29,7 @@
 #include "kvstore/server/leader_calls.h"
 #include "kvstore/server/membership_watch.h"
 #include "kvstore/server/store_metrics.h"
+#include "net/tls_session.h"
 #include "net/client.h"
 #include "net/grpc.h"
 
@@ -374,6 +375,14 @@ struct StoreRole::Impl {
 StoreRole::StoreRole(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 StoreRole::~StoreRole() {
     stop();
+}
+
+base::Status StoreRole::check(const Config& config) {
+    if (config.insecure) return {};
+    TRY_VOID(net::TlsContext::for_server(peer_port_tls(config)));
+    TRY_VOID(net::TlsContext::for_server(client_port_tls(config)));
+    TRY_VOID(net::TlsContext::for_client(config.peer_files().client(), {}));
+    return {};
 }
 
 base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) {

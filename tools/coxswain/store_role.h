@@ -16,6 +16,8 @@ class StoreRole {
   public:
     // Recovers, binds and serves.
     static base::Result<std::unique_ptr<StoreRole>> start(const Config& config);
+    // The errors that start() would return for the TLS files of its ports.
+    static base::Status check(const Config& config);
     ~StoreRole();
     // For use on `home`. The role outlives it.
     std::shared_ptr<kvstore::Client> client(base::Loop& home);

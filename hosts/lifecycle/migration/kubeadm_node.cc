@@ -167,7 +167,8 @@ base::Result<KubeadmNode> KubeadmNode::read(const StaticPods& pods, const std::s
         TRY(StaticPod pod, pods.read(name));
         if (all.empty()) original_pki = fs::path(pod.value("client-ca-file")).parent_path();
         if (!pki.empty()) pod.move_paths(original_pki, pki);
-        if (pod.has_environment) out.notes.push_back(name + ": its environment variables");
+        for (const auto& what : pod.pod_only)
+            out.notes.push_back(name + ": " + what);
         const std::string port = pod.value("secure-port", kDefaultPorts[all.size()]);
         out.listens.push_back({pod.value("bind-address", "0.0.0.0"),
                                std::uint16_t(std::strtoul(port.c_str(), nullptr, 10))});
@@ -180,6 +181,8 @@ base::Result<KubeadmNode> KubeadmNode::read(const StaticPods& pods, const std::s
         out.listens[0].host = "::";
     TRY(out.keyring, adopt_keys(all[0], all[1]));
     TRY(out.keyring.names, api_names(pods, all[0]));
+    for (const auto& warning : hosts::expiring_adopted_cas(out.keyring, {}, hosts::Clock::now()))
+        out.notes.push_back(warning);
     auto translated = hosts::upstream_flags::translate_control_plane(
         {{Component::kApiServer, all[0].arguments},
          {Component::kControllerManager, all[1].arguments},

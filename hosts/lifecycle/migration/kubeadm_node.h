@@ -28,7 +28,7 @@ struct KubeadmNode {
 
     // Each of these adds to `blockers`.
     void check_version(const std::string& version);
-    // Whether the objects belong to this CA, and can be decrypted and decoded.
+    // Whether the objects belong to this CA, and those in plaintext can be decoded.
     base::Status check_objects(ImportSource& source);
     // The versions of the Nodes that check_objects() has seen.
     void check_kubelets();

@@ -3,6 +3,7 @@
 #include <boost/json.hpp>
 #include <filesystem>
 
+#include "api/codec/quote.h"
 #include "hosts/fence.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/own_address.h"
@@ -67,14 +68,28 @@ base::Status MigratingNode::save_step(MigrationStep next) {
                                    json::serialize(state), 0600);
 }
 
-base::Result<MasterHost> MigratingNode::plan_host() const {
+HostOptions MigratingNode::host_options() const {
     HostOptions host = options.host;
     const std::string member = etcd_pod.value("name");
     if (host.name.empty()) host.name = member.substr(0, member.find('.'));
     host.address = kubeadm.api_server.value("advertise-address");
     host.api_port = kubeadm.listens[0].port;
     host.replaces_api_server = true;
-    return MasterHost::plan(host, kubeadm.keyring.settings, "");
+    return host;
+}
+
+base::Result<MasterHost> MigratingNode::plan_host() const {
+    return MasterHost::plan(host_options(), kubeadm.keyring.settings, "");
+}
+
+std::string MigratingNode::own_settings() const {
+    std::string lines = kubeadm.own_settings +
+                        "migration-etcd-server: " + api::json_quote(etcd.endpoints[0].to_string()) +
+                        "\n";
+    for (const char* flag : {"etcd-cafile", "etcd-certfile", "etcd-keyfile"})
+        lines += fmt::format("migration-{}: {}\n", flag,
+                             api::json_quote(kubeadm.api_server.value(flag)));
+    return lines;
 }
 
 base::Status MigratingNode::wait_for_free_ports() const {

@@ -41,7 +41,10 @@ struct MigratingNode {
     static base::Result<MigratingNode> open(const MigrateOptions& options);
 
     base::Status save_step(MigrationStep next);
+    HostOptions host_options() const;
     base::Result<MasterHost> plan_host() const;
+    // The lines of config.yaml that only this node has, while it serves from etcd.
+    std::string own_settings() const;
     // Adds to kubeadm.blockers.
     base::Status check_cluster();
     // Until neither the stateless pods nor Coxswain listen on their ports.

@@ -1,12 +1,11 @@
 // The checks before an online or offline migration.
 
-#include <unistd.h>
-
 #include <boost/json.hpp>
 #include <filesystem>
 #include <set>
 
 #include "hosts/join.h"
+#include "hosts/lifecycle/config_check.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/migration/migrating_node.h"
@@ -23,16 +22,6 @@ base::Status check_no_etcd_users(ImportSource& source) {
     TRY(const Accounts accounts, source.accounts());
     if (accounts.users.empty()) return {};
     return base::invalid_argument("etcd has users; disable its authentication and delete them");
-}
-
-base::Status check_server_accepts(const KubeadmNode& node) {
-    std::string text = node.own_settings;
-    for (const auto& line : node.keyring.settings)
-        text += line + "\n";
-    TRY(const auto file, base::UnnamedFile::open("/tmp"));
-    TRY_VOID(base::write_all(file->fd(), text, file->path()));
-    if (MasterHost::check_config(fmt::format("/proc/{}/fd/{}", ::getpid(), file->fd()))) return {};
-    return base::invalid_argument("coxswain rejects a flag or its file; see the error above");
 }
 
 base::Status check_etcd_members(const MigratingNode& node) {
@@ -76,9 +65,11 @@ base::Status MigratingNode::check_cluster() {
         for (const auto& file : pods.copies_of(name))
             kubeadm.blockers.push_back(fmt::format(
                 "{} also defines the pod {}; move it out of that directory", file, name));
-    if (const auto host = plan_host(); require(host))
+    if (const auto host = plan_host(); require(host)) {
         require(check_disk_space(host->state(), status->dbsize()));
-    require(check_server_accepts(kubeadm));
+        require(check_adopted_config(host_options(), {kubeadm.keyring.settings, own_settings()},
+                                     kRunningDatastore));
+    }
     const auto source = make_api_source(*session, "/registry/");
     require(check_no_etcd_users(*source));
     TRY_VOID(kubeadm.check_objects(*source));

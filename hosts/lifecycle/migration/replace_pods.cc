@@ -1,6 +1,5 @@
 // The first stage of a migration: `coxswain server` takes the place of the stateless pods.
 
-#include "api/codec/quote.h"
 #include "base/random.h"
 #include "base/seal.h"
 #include "base/sha256.h"
@@ -86,12 +85,7 @@ base::Status write_host_files(const MigratingNode& node, const MasterHost& host)
     hosts::Keyring keyring;
     TRY(const std::string cluster_key, share_keyring(node, host.name(), &keyring));
     keyring.settings = node.kubeadm.keyring.settings;
-    std::string lines = node.kubeadm.own_settings + "migration-etcd-server: " +
-                        api::json_quote(node.etcd.endpoints[0].to_string()) + "\n";
-    for (const char* flag : {"etcd-cafile", "etcd-certfile", "etcd-keyfile"})
-        lines += fmt::format("migration-{}: {}\n", flag,
-                             api::json_quote(node.kubeadm.api_server.value(flag)));
-    return host.write(keyring, cluster_key, lines);
+    return host.write(keyring, cluster_key, node.own_settings());
 }
 
 base::Status start_on_etcd(MigratingNode* node) {
@@ -106,6 +100,8 @@ base::Status start_on_etcd(MigratingNode* node) {
         TRY_VOID(host.start());
     }
     TRY_VOID(host.wait_ready(base::Millis(120'000)));
+    // As a client that has only kubeadm's CA.
+    TRY_VOID(node->kubeadm.get("/readyz"));
     say("Coxswain serves {} from etcd", host.api_url());
     return {};
 }

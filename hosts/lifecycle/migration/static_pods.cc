@@ -1,5 +1,7 @@
 #include "hosts/lifecycle/migration/static_pods.h"
 
+#include <fmt/format.h>
+
 #include <filesystem>
 #include <map>
 
@@ -19,7 +21,12 @@ bool move_path(std::string* argument, std::string from, const std::string& to) {
     return true;
 }
 
-void resolve_mounts(const boost::json::value& pod, std::vector<std::string>* arguments) {
+bool is_system_ca_path(const std::string& path) {
+    return path.starts_with("/etc/ssl") || path.starts_with("/etc/pki") ||
+           path.find("/ca-certificates") != path.npos;
+}
+
+void resolve_mounts(const boost::json::value& pod, StaticPod* out) {
     std::map<std::string, std::string, std::greater<>> mounts;  // inner ones first
     for (const auto& mount : array_at(pod, "/spec/containers/0/volumeMounts"))
         for (const auto& volume : array_at(pod, "/spec/volumes")) {
@@ -28,7 +35,11 @@ void resolve_mounts(const boost::json::value& pod, std::vector<std::string>* arg
             if (!path.empty() && string_at(volume, "/name") == string_at(mount, "/name"))
                 mounts[string_at(mount, "/mountPath")] = below.empty() ? path : path + "/" + below;
         }
-    for (std::string& argument : *arguments)
+    for (const auto& [inside, outside] : mounts)
+        if (inside != outside && is_system_ca_path(inside))
+            out->pod_only.push_back(fmt::format(
+                "its mount of {} at {}; add those CAs to the host's trust store", outside, inside));
+    for (std::string& argument : out->arguments)
         for (const auto& [inside, outside] : mounts)
             if (move_path(&argument, inside, outside)) break;
 }
@@ -66,10 +77,16 @@ base::Result<StaticPod> StaticPods::read(const std::string& name) const {
         return base::invalid_argument(file + ": expected one container, with the command " + name);
     StaticPod out;
     out.image = string_at(*pod, "/spec/containers/0/image");
-    out.has_environment = !array_at(*pod, "/spec/containers/0/env").empty();
+    if (!array_at(*pod, "/spec/containers/0/env").empty())
+        out.pod_only.emplace_back("its environment variables");
+    if (!array_at(*pod, "/spec/hostAliases").empty())
+        out.pod_only.emplace_back("its hostAliases; add them to /etc/hosts");
     auto& words = out.arguments;
     for (const char* list : {"/spec/containers/0/command", "/spec/containers/0/args"})
         for (const auto& item : array_at(*pod, list)) {
+            if (!item.is_string())
+                return base::invalid_argument(fmt::format(
+                    "{}: the argument {} is not a string; quote it", file, api::json_text(item)));
             const std::string word = string_at(item, "");
             if (word.find("$(") != word.npos)
                 return base::invalid_argument(file + ": replace the variable in " + word);
@@ -79,7 +96,7 @@ base::Result<StaticPod> StaticPods::read(const std::string& name) const {
                 words.push_back(word);
         }
     words.erase(words.begin());
-    resolve_mounts(*pod, &words);
+    resolve_mounts(*pod, &out);
     out.move_paths(kKubernetesDirectory, directory_);
     return out;
 }

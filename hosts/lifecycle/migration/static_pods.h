@@ -17,7 +17,8 @@ struct StaticPod {
     std::string image;
     // As "--flag=value", with paths as this host sees them.
     std::vector<std::string> arguments;
-    bool has_environment = false;
+    // What the pod gives the process besides its arguments, and a service on the host lacks.
+    std::vector<std::string> pod_only;
 
     std::vector<std::string> values(const std::string& flag) const;
     // The last of them, or `fallback`.

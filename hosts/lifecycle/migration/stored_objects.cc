@@ -3,51 +3,17 @@
 #include <fmt/format.h>
 
 #include <map>
-#include <set>
 
 #include "api/codec/envelope.h"
-#include "api/codec/yaml.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/scheme.h"
-#include "base/file.h"
-#include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/migration/kubeadm_node.h"
 
 namespace tools {
 namespace {
 
-// The prefixes of the values that an EncryptionConfiguration can decrypt.
-base::Result<std::set<std::string>> decryptable_prefixes(const std::string& file) {
-    std::set<std::string> out;
-    if (file.empty()) return out;
-    TRY(const std::string text, base::read_file(file));
-    const auto config = api::parse_yaml(text);
-    if (!config) return config.error().with_context(file);
-    for (const auto& rule : array_at(*config, "/resources"))
-        for (const auto& provider : array_at(rule, "/providers")) {
-            const bool is_named = provider.is_object() && !provider.get_object().empty();
-            const std::string kind(is_named ? provider.get_object().begin()->key() : "");
-            if (string_at(provider, "/kms/apiVersion") == "v2")
-                out.insert("k8s:enc:kms:v2:" + string_at(provider, "/kms/name") + ":");
-            else if (kind == "aescbc" || kind == "aesgcm" || kind == "secretbox")
-                for (const auto& key : array_at(provider, "/" + kind + "/keys"))
-                    out.insert("k8s:enc:" + kind + ":v1:" + string_at(key, "/name") + ":");
-            else if (kind != "identity")
-                return base::invalid_argument(
-                    fmt::format("{}: the provider \"{}\" is not supported; use aescbc, aesgcm, "
-                                "secretbox or KMS v2",
-                                file, kind));
-        }
-    return out;
-}
-
-// Why Coxswain could not read the value, or "".
-std::string problem_of(std::string_view value, const std::set<std::string>& prefixes) {
-    if (value.starts_with("k8s:enc:")) {
-        if (std::ranges::any_of(prefixes, [&](const auto& p) { return value.starts_with(p); }))
-            return "";
-        return "encrypted with a key that kube-apiserver's --encryption-provider-config lacks";
-    }
+// Why Coxswain could not decode the value, or "".
+std::string problem_of(std::string_view value) {
     if (!api::is_envelope(value)) return "";
     const auto envelope = api::decode_envelope(value);
     if (!envelope) return "corrupt; delete them";
@@ -75,8 +41,6 @@ std::string_view pem_body(std::string_view pem) {
 }  // namespace
 
 base::Status KubeadmNode::check_objects(ImportSource& source) {
-    const auto prefixes = decryptable_prefixes(api_server.value("encryption-provider-config"));
-    if (!prefixes) return blockers.push_back(prefixes.error().message), base::Status();
     std::map<std::string, std::pair<std::size_t, std::string>> problems;  // count and example
     std::string published_cas;
     for (;;) {
@@ -86,7 +50,7 @@ base::Status KubeadmNode::check_objects(ImportSource& source) {
             if (kv.key() == "/registry/configmaps/kube-system/extension-apiserver-authentication")
                 published_cas = kv.value();
             if (kv.key().starts_with("/registry/minions/")) note_kubelet(kv.value(), &kubelets);
-            const std::string problem = problem_of(kv.value(), *prefixes);
+            const std::string problem = problem_of(kv.value());
             if (!problem.empty() && problems[problem].first++ == 0)
                 problems[problem].second = kv.key();
         }

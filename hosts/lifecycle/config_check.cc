@@ -1,0 +1,59 @@
+#include "hosts/lifecycle/config_check.h"
+
+#include <absl/cleanup/cleanup.h>
+#include <fmt/format.h>
+
+#include <array>
+#include <cstdio>
+#include <cstdlib>
+#include <filesystem>
+
+#include "base/file.h"
+#include "base/random.h"
+#include "base/seal.h"
+#include "hosts/lifecycle/shell.h"
+
+namespace tools {
+
+std::string server_program() {
+    std::error_code ignored;
+    return std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path() / "coxswain";
+}
+
+base::Status check_config(const std::string& file, const std::string& data) {
+    const std::string command = fmt::format("{} __check-config {} {}", shell_word(server_program()),
+                                            shell_word(file), shell_word(data));
+    std::FILE* output = ::popen(command.c_str(), "r");
+    if (output == nullptr) return base::errno_error(errno, command);
+    std::string reason;
+    std::array<char, 4096> buffer{};
+    while (const std::size_t size = std::fread(buffer.data(), 1, buffer.size(), output))
+        reason.append(buffer.data(), size);
+    if (::pclose(output) == 0) return {};
+    if (reason.empty()) return base::unavailable(command + " failed");
+    return base::invalid_argument("coxswain rejects the configuration: " + reason);
+}
+
+base::Status check_adopted_config(HostOptions options, const AdoptedSettings& settings,
+                                  const std::string& data) {
+    std::string directory = "/tmp/coxswain-check-XXXXXX";
+    if (::mkdtemp(directory.data()) == nullptr) return base::errno_error(errno, directory);
+    const absl::Cleanup remove_directory = [&directory] {
+        std::error_code ignored;
+        std::filesystem::remove_all(directory, ignored);
+    };
+    options.directory = directory;
+    options.state.clear();
+    TRY(const MasterHost host, MasterHost::plan(std::move(options), settings.shared, ""));
+    TRY(hosts::Keyring keyring, hosts::make_keyring(host.lifetimes()));
+    TRY(const hosts::Keyring another, hosts::make_keyring(host.lifetimes()));
+    keyring.is_adopted = true;
+    keyring.front_proxy = another.users;
+    keyring.front_proxy_user = "front-proxy-client";
+    keyring.account_public_keys = keyring.accounts;
+    keyring.settings = settings.shared;
+    TRY_VOID(host.write(keyring, base::random_bytes(base::kSealKeyBytes), settings.own));
+    return check_config(host.config_file(), data);
+}
+
+}  // namespace tools

@@ -1,0 +1,32 @@
+#pragma once
+// Asks the server whether it would start with a configuration, so that no second parser can
+// disagree with it. The server's warnings go to standard error. Blocking; main thread.
+
+#include <string>
+#include <vector>
+
+#include "hosts/lifecycle/master_host.h"
+
+namespace tools {
+
+// The coxswain beside this program.
+std::string server_program();
+
+// For `data` below: this node's running member, or etcd during a migration.
+inline constexpr const char* kRunningDatastore = "datastore";
+
+// InvalidArgument, with the server's reason, if it rejects `file` or a file that this names. It
+// must also be able to decrypt the objects in `data`: kRunningDatastore, a snapshot's path, or
+// none.
+base::Status check_config(const std::string& file, const std::string& data = "");
+
+struct AdoptedSettings {
+    std::vector<std::string> shared;  // Keyring::settings
+    std::string own;                  // lines of this node's config.yaml
+};
+// The same for a node that would be migrated with these options. It is set up in a temporary
+// directory, with throwaway keys.
+base::Status check_adopted_config(HostOptions options, const AdoptedSettings& settings,
+                                  const std::string& data);
+
+}  // namespace tools

@@ -1,0 +1,89 @@
+#include "tools/coxswain/check_config.h"
+
+#include <CLI/CLI.hpp>
+
+#include "apiserver/encryption/readability.h"
+#include "apiserver/encryption/transformer.h"
+#include "base/blocking.h"
+#include "base/log.h"
+#include "kvstore/admin/import.h"
+#include "kvstore/remote_client.h"
+#include "tools/coxswain/control_role.h"
+#include "tools/coxswain/host_role.h"
+
+namespace tools {
+namespace {
+
+namespace encryption = apiserver::encryption;
+using ProvidersPtr = std::shared_ptr<const encryption::Providers>;
+
+// This node's member, or etcd during a migration.
+base::Result<kvstore::RemoteClientOptions> running_datastore(const Config& config) {
+    const bool is_etcd = !config.store.etcd_server.empty();
+    TRY(const auto endpoint,
+        net::Endpoint::parse(is_etcd ? config.store.etcd_server : client_url(config)));
+    kvstore::RemoteClientOptions out;
+    out.endpoints = {endpoint};
+    if (!config.insecure) out.tls = (is_etcd ? config.store.etcd_tls : config.tls).client();
+    return out;
+}
+
+base::Task<void> check_snapshot(ProvidersPtr providers, std::string path) {
+    CO_TRY(const auto source, open_snapshot_source(path, "/registry/"));
+    for (;;) {
+        CO_TRY(const auto page, source->next());
+        if (page.empty()) co_return base::Status();
+        for (const auto& kv : page)
+            CO_TRY_VOID(co_await encryption::check_readable(providers, kv.key(), kv.value()));
+    }
+}
+
+base::Task<void> check_data(base::Loop* loop, const Config* config, std::string data) {
+    CO_TRY(auto endpoint, running_datastore(*config));
+    const auto store = kvstore::make_remote_client(*loop, std::move(endpoint));
+    CO_TRY(auto options, encryption_options(*config));
+    encryption::Transformer transformer(*loop, *store, std::move(options));
+    // ApiRole::check() has logged the warnings about this file.
+    base::set_log_level(base::LogLevel::kError);
+    CO_TRY_VOID(transformer.open(nullptr));
+    base::set_log_level(base::LogLevel::kWarn);
+    if (data != "datastore") co_return co_await check_snapshot(transformer.providers(), data);
+    // Before a migration, etcd has no keyring.
+    if (!config->host_dir.empty()) (void)co_await transformer.load_stored_keys(true);
+    encryption::ReadabilityScan scan;
+    scan.providers = transformer.providers();
+    const auto unreadable = co_await encryption::find_unreadable(store.get(), std::move(scan));
+    if (!unreadable)
+        LOG_WARN("config", "cannot check whether the stored objects can be decrypted: {}",
+                 unreadable.error().message);
+    else if (const auto& found = *unreadable)
+        co_return found->error;
+    co_return base::Status();
+}
+
+}  // namespace
+
+base::Status check_server_config(const std::string& file, const std::string& data) {
+    constexpr FlagGroups kGroups{.store = true, .api = true, .election = true, .controllers = true};
+    CLI::App app{"", "coxswain server"};
+    Config config;
+    add_flags(app, config, kGroups);
+    try {
+        app.parse(std::vector<std::string>{"--config=" + file});
+    } catch (const CLI::Error& error) {
+        return base::invalid_argument(error.what());
+    }
+    base::set_log_level(base::LogLevel::kWarn);
+    TRY_VOID(complete(&config, kGroups));
+    TRY_VOID(HostRole::prepare(config));
+    TRY_VOID(validate(config, kGroups));
+    TRY_VOID(StoreRole::check(config));
+    if (config.standby) return {};
+    TRY_VOID(ApiRole::check(config));
+    TRY_VOID(ControlRole::check(config));
+    if (data.empty()) return {};
+    return base::run_blocking<void>(
+        [&](base::Loop& loop) { return check_data(&loop, &config, data); });
+}
+
+}  // namespace tools

@@ -1,0 +1,20 @@
+#pragma once
+// `coxswain __check-config FILE DATA`, with which coxctl finds out whether `coxswain server`
+// would start with a configuration, before it stops a server or adds a member. It runs the server's
+// own loaders, so it has no list of files. Blocking; main thread.
+
+#include <string>
+
+#include "base/result.h"
+
+namespace tools {
+
+// Returns the error with which the server would exit, and logs the warnings that it would log.
+// Like the server, it renews the certificates in --host-dir that are due. It changes nothing else.
+//
+// `data` names the objects that the server must be able to decrypt: none if it is empty, those of
+// the running datastore if it is "datastore", and otherwise those of the snapshot at that path.
+// A datastore that cannot be read causes only a warning, because a restart may be the remedy.
+base::Status check_server_config(const std::string& file, const std::string& data);
+
+}  // namespace tools
