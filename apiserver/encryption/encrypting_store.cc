@@ -6,6 +6,7 @@
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/encryption/transformer.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "kvstore/mvcc/record.h"
 
@@ -102,11 +103,15 @@ class DecryptingWatcher final : public kvstore::Watcher {
         if (std::exchange(checked_generation_, transformer_.generation()) ==
             transformer_.generation())
             co_return out;
-        for (auto it = missed_.begin(); it != missed_.end();) {
+        // Calls to a failing KMS plugin hold up the watch, so the next round does the rest.
+        const auto deadline = base::steady_now() + std::chrono::milliseconds(100);
+        for (auto it = missed_.upper_bound(std::exchange(failed_last_, "")); it != missed_.end();) {
             std::string value(parse(it->second->record).value);
             const auto readable = co_await transformer_.decrypt(it->first, std::move(value));
-            // Each further call to a failing KMS plugin would hold up the watch.
-            if (!readable && readable.error().code == base::Code::kUnavailable) break;
+            if (!readable && base::steady_now() > deadline) {
+                if (std::next(it) != missed_.end()) failed_last_ = it->first;
+                break;
+            }
             const auto entry = it++;
             if (!readable) continue;
             EventPtr event = std::move(missed_.extract(entry).mapped());
@@ -121,6 +126,7 @@ class DecryptingWatcher final : public kvstore::Watcher {
     // The events whose values were delivered as unreadable and are still current, by key.
     std::map<std::string, EventPtr> missed_;
     std::uint64_t checked_generation_ = 0;
+    std::string failed_last_;  // the key after which retry_missed() resumes
 };
 
 }  // namespace

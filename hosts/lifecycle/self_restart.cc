@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <fstream>
 
+#include "base/abandon.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "hosts/fence.h"
@@ -38,7 +39,7 @@ base::Status configure_as_standby(const std::string& file) {
 
 void restart_self() {
     static std::atomic<bool> requested{false};
-    if (requested.exchange(true)) return;
+    if (base::g_is_exiting || requested.exchange(true)) return;
     if (!has_service_manager()) (void)std::atexit(execute_own_command_line);
     ::kill(::getpid(), SIGTERM);
 }

@@ -6,6 +6,8 @@
 #include <filesystem>
 
 #include "base/file.h"
+#include "base/log.h"
+#include "kvstore/backup/salvage.h"
 
 namespace tools {
 
@@ -42,18 +44,6 @@ base::Status rename_identity(const std::string& directory, const char* from, con
                            : base::errno_error(errno, "rename " + directory + from);
 }
 
-base::Status discard_if_requested(const std::string& directory) {
-    TRY(const bool is_requested, is_present(directory + kRepairIdentity));
-    if (!is_requested) return {};
-    for (const char* name : {"/log", "/db", kIdentity}) {
-        std::error_code ec;
-        fs::remove_all(directory + name, ec);
-        if (ec) return base::errno_error(ec.value(), "remove " + directory + name);
-    }
-    TRY_VOID(base::sync_directory(directory));
-    return rename_identity(directory, kRepairIdentity, kNewIdentity);
-}
-
 base::Result<std::optional<Identity>> read_identity(const std::string& path) {
     const auto text = base::read_file(path);
     if (!text && text.error().code == base::Code::kNotFound) return std::optional<Identity>();
@@ -63,12 +53,51 @@ base::Result<std::optional<Identity>> read_identity(const std::string& path) {
     return std::optional(std::move(*identity));
 }
 
+kvstore::SnapshotSeries::Options diverged_series(const std::string& directory) {
+    return {.directory = directory, .name = "diverged"};
+}
+
+base::Status save_diverged(const std::string& directory, const Identity& identity) {
+    // A member that keeps diverging has a fault that no repair cures, and would fill its disk.
+    constexpr std::size_t kMaxSaved = 3;
+    if (diverged_snapshots(directory).size() >= kMaxSaved)
+        return base::unavailable(
+            "it has diverged repeatedly; check this host's memory and disk, "
+            "then move away " +
+            directory + "/diverged-*.db");
+    TRY(const auto saved, kvstore::salvage({.directory = directory,
+                                            .cluster_id = identity.cluster,
+                                            .id = raft::NodeId(identity.id),
+                                            .snapshots = diverged_series(directory)}));
+    LOG_ERROR("store", "saved this member's data in {}; fetching the cluster's", saved.file);
+    return {};
+}
+
+base::Status discard_if_requested(const std::string& directory) {
+    TRY(const bool is_requested, is_present(directory + kRepairIdentity));
+    if (!is_requested) return {};
+    // The identity is deleted first, so it exists exactly until the data is saved.
+    TRY(const auto identity, read_identity(directory + kIdentity));
+    if (identity)
+        if (const auto saved = save_diverged(directory, *identity); !saved)
+            return saved.error().with_context(
+                "this member's data differs from the cluster's, and must be saved before it is "
+                "replaced");
+    for (const char* name : {kIdentity, "/log", "/db"}) {
+        std::error_code ec;
+        fs::remove_all(directory + name, ec);
+        if (ec) return base::errno_error(ec.value(), "remove " + directory + name);
+        TRY_VOID(base::sync_directory(directory));
+    }
+    return rename_identity(directory, kRepairIdentity, kNewIdentity);
+}
+
 base::Error incomplete(const std::string& directory, const char* missing) {
     return {base::Code::kFailedPrecondition,
-            fmt::format("the data directory {} is incomplete: {} is missing. If the other members "
-                        "have a quorum, move the directory away and start again to fetch their "
-                        "data. Otherwise, restore a snapshot with coxctl restore, or with coxctl "
-                        "snapshot restore if coxctl init did not create the cluster",
+            fmt::format("the data directory {} is incomplete: {} is missing. If this member never "
+                        "ran, or the other members have a quorum, move the directory away and "
+                        "start again. Otherwise, restore a snapshot with coxctl restore, or with "
+                        "coxctl snapshot restore if coxctl init did not create the cluster",
                         directory, missing)};
 }
 
@@ -113,8 +142,13 @@ base::Status confirm_data_directory(const std::string& directory) {
 }
 
 base::Status discard_at_next_start(const std::string& directory, Identity identity) {
+    TRY_VOID(confirm_data_directory(directory));
     identity.joined = true;
     return base::write_file_atomic(directory + kRepairIdentity, encode(identity), 0600);
+}
+
+std::vector<std::string> diverged_snapshots(const std::string& directory) {
+    return kvstore::SnapshotSeries(diverged_series(directory)).files();
 }
 
 }  // namespace tools

@@ -4,12 +4,13 @@
 //
 //   identity.new     the member is about to start for the first time, and may have no log yet
 //   identity         the member has run, so it must have a log
-//   identity.repair  the log and the database are to be discarded, and fetched from the peers
+//   identity.repair  the data is to be saved in a file, and replaced by that of the peers
 //
 // Blocking. The caller holds the directory's base::PlaceInUse.
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "kvstore/admin/identity.h"
 
@@ -26,7 +27,11 @@ base::Status create_data_directory(const std::string& directory, const Identity&
 // Ends the first start. Call it once the log is durable. Does nothing after later starts.
 base::Status confirm_data_directory(const std::string& directory);
 
-// The next start deletes the log and the database, and joins `identity.others`.
+// The next start saves the data as the snapshot diverged-TIME.db, deletes the log and the database,
+// and joins `identity.others`. Every start fails until the snapshot is saved.
 base::Status discard_at_next_start(const std::string& directory, Identity identity);
+
+// The paths of those snapshots.
+std::vector<std::string> diverged_snapshots(const std::string& directory);
 
 }  // namespace tools

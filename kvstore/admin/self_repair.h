@@ -2,9 +2,9 @@
 // SelfRepair: keeps a running member able to return to its cluster's data.
 //
 // It keeps the files up to date that the next start needs (data_directory.h, known_peers.h). When
-// the member's data turns out to differ from its cluster's, it stops the member, saves that data as
-// the snapshot DATA-DIR/diverged-TIME.db, and requests a restart, which fetches the leader's data.
-// Every start that finds such a snapshot raises the DIVERGED alarm. Store loop only.
+// the member's data turns out to differ from its cluster's, it stops the member and requests a
+// restart, which saves that data in a snapshot and fetches the leader's. Every start that finds
+// such a snapshot raises the DIVERGED alarm. Store loop only.
 
 #include <functional>
 #include <memory>
@@ -12,7 +12,6 @@
 
 #include "base/loop.h"
 #include "kvstore/admin/known_peers.h"
-#include "kvstore/backup/snapshot_series.h"
 #include "kvstore/hash_check.h"
 #include "kvstore/node.h"
 
@@ -31,11 +30,9 @@ class SelfRepair {
   private:
     void update_files();
     void on_diverged();
-    void save_and_restart();
 
     kvstore::Node& node_;
     const Options options_;
-    const kvstore::SnapshotSeries saved_;
     kvstore::HashCheck hash_check_;
     base::Timer timer_;
     KnownPeers written_peers_;

@@ -109,7 +109,8 @@ base::Result<Salvaged> salvage_copy(const SalvageOptions& options, const std::st
 }  // namespace
 
 base::Result<Salvaged> salvage(const SalvageOptions& options) {
-    const std::string copy = options.directory + ".salvage";
+    // Inside, because the directory may be a mount point, and tables are linked.
+    const std::string copy = options.directory + "/salvage";
     std::error_code ec;
     fs::remove_all(copy, ec);
     auto out = salvage_copy(options, copy);

@@ -14,7 +14,7 @@ namespace kvstore {
 
 struct SalvageOptions {
     // With `db` and `log`. No process uses it, and it is left as it is: what is done is done to a
-    // copy beside it, which shares the large files.
+    // temporary copy, which shares the large files.
     std::string directory;
     std::uint64_t cluster_id = 0;
     raft::NodeId id;

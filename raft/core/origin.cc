@@ -37,8 +37,7 @@ void Core::note_origin(const std::vector<Entry>& appended) {
 }
 
 void Core::adopt_origin(const Message& m) {
-    if (m.index >= kOriginIndex && (origin_ == Origin() || !has_committed_origin()))
-        origin_ = m.origin;
+    if (m.index >= kOriginIndex && origin_ <= kUnnamedOrigin) origin_ = std::max(origin_, m.origin);
 }
 
 void Core::append_first_of_term() {
@@ -57,7 +56,12 @@ bool Core::has_committed_origin() const {
 }
 
 bool Core::has_other_origin(const Message& m) const {
-    return origin_ != Origin() && m.origin != Origin() && m.origin != origin_;
+    if (origin_ == Origin() || m.origin == Origin() || m.origin == origin_) return false;
+    // An earlier release drops entry 2 without storing its origin, which then seems unnamed. Two
+    // members that have seen each other run share a history all the same.
+    const Peer* sender = config().find(m.from);
+    const bool know_each_other = m.has_run && sender != nullptr && sender->started;
+    return !know_each_other || (origin_ != kUnnamedOrigin && m.origin != kUnnamedOrigin);
 }
 
 bool Core::matches(Position position, const Message& m) const {

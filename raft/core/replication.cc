@@ -202,7 +202,7 @@ void Core::handle_append(Message& m) {
         answer.log_term = log_.term(answer.hint).value_or(Term(0));
         return send(std::move(answer));
     }
-    if (origin_ == Origin()) adopt_origin(m);
+    adopt_origin(m);
     const Index last = m.index + m.entries.size();
     std::size_t known = 0;
     while (known < m.entries.size() &&
@@ -265,6 +265,7 @@ void Core::handle_snapshot(const Message& m) {
         answer.index = position.index;
     } else {
         ++counters_.snapshots_installed;
+        if (!has_committed_origin()) origin_ = Origin();
         adopt_origin(m);
         log_.restore(position, meta->config);
         entries_.clear();

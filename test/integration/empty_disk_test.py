@@ -186,8 +186,17 @@ def a_member_with_other_data_is_found_by_its_hash():
     restore("differs", odd, f"{root}/odd")
     shutil.rmtree(f"{odd.directory}/db")
     shutil.move(f"{root}/odd/db", odd.directory)
+    # It does not serve again before it has saved its data, for which these files leave no room.
+    earlier = [pathlib.Path(odd.directory, f"diverged-2020010{day}T000000Z.db") for day in (1, 2, 3)]
+    for file in earlier:
+        file.touch()
     for member in members:
         member.start()
+    equal(odd.process.wait(60), 1)
+    is_refused(odd, "diverged repeatedly")
+    for file in earlier:
+        file.unlink()
+    odd.start()
     has_repaired_itself(odd, members, "differs")
     equal([m.name for m in members if "differs from that of a quorum" in m.said()], [odd.name])
 

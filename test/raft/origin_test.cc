@@ -13,7 +13,7 @@ constexpr Origin kTheirs{200};
 Config members_up_to(std::uint64_t last) {
     Config config;
     for (std::uint64_t id = 1; id <= last; ++id)
-        config.peers.push_back({NodeId(id)});
+        config.peers.push_back({.id = NodeId(id), .started = true});
     return config;
 }
 
@@ -112,6 +112,23 @@ TEST(Origin, AnUnknownOriginIsLearnedFromTheLeader) {
     const Position base{Index(50), Term(2)};
     OriginMember member(3, base, Origin());
     EXPECT_EQ(member.hear(append_after(base, kTheirs)).origin, kTheirs);
+}
+
+// After a rollback, the earlier release has rebuilt one of the two members from a snapshot.
+TEST(Origin, AnUnnamedOriginIsNoConflictBetweenMembersThatKnowEachOther) {
+    const Position base{Index(50), Term(2)};
+    for (const auto& [own, leaders] :
+         {std::pair(kUnnamedOrigin, kOurs), std::pair(kOurs, kUnnamedOrigin)}) {
+        OriginMember member(3, base, own);
+        Message append = append_after(base, leaders);
+        append.has_run = true;
+        EXPECT_FALSE(member.hear(append).messages.at(0).reject);
+        EXPECT_EQ(member.core.origin(), kOurs);
+    }
+    OriginMember founder(1, base, kOurs);
+    Message append = append_after(base, kUnnamedOrigin);
+    append.has_run = true;
+    EXPECT_TRUE(founder.hear(append).diverged);
 }
 
 // Both logs are from an earlier release, so only their terms tell them apart.
