@@ -24,7 +24,8 @@ base::Task<Finding> find_in(kvstore::Client* store, const ReadabilityScan* scan,
         if (readable) continue;
         if (scan->baseline) {
             const auto before = co_await check_readable(scan->baseline, kv.key(), kv.value());
-            if (!before) continue;
+            // A KMS plugin that is down does not show that the value was lost before.
+            if (!before && before.error().code != base::Code::kUnavailable) continue;
         }
         co_return Finding({kv.key(), readable.error()});
     }

@@ -33,14 +33,28 @@ base::Status check_limits(const api::ResourceInfo& resource, const api::Message&
     return {};
 }
 
+bool exceeds_budget(const api::ResourceInfo& resource, const api::Message& object,
+                    std::size_t margins) {
+    constexpr api::Budget::Size kMargin{.elements = 2000, .bytes = 128 << 10};
+    api::Budget budget;
+    budget.allow_for(resource);
+    budget.extend({.elements = margins * kMargin.elements, .bytes = margins * kMargin.bytes});
+    return !budget.draw_encoded(*object.GetDescriptor(), object.SerializeAsString());
+}
+
 }  // namespace
 
 base::Status check_decoded_size(const api::ResourceInfo& resource, const api::Message& object,
                                 const api::Message* old, std::string_view subresource) {
     base::Status fits = check_limits(resource, object);
     if (fits || old == nullptr || check_limits(resource, *old)) return fits;
-    const bool grows = api::Budget::size_of(object).bytes > api::Budget::size_of(*old).bytes;
-    return grows && subresource.empty() ? fits : base::Status();
+    const auto now = api::Budget::size_of(object);
+    const auto before = api::Budget::size_of(*old);
+    if (now.bytes <= before.bytes && now.elements <= before.elements) return {};
+    // No write reaches the second margin, so only an earlier release can have stored such an
+    // object.
+    const bool may_grow = !exceeds_budget(resource, object, 1) || exceeds_budget(resource, *old, 2);
+    return !subresource.empty() && may_grow ? base::Status() : fits;
 }
 
 }  // namespace apiserver

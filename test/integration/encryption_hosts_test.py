@@ -106,6 +106,14 @@ def restart_and_join_check_every_file_before_they_change_anything():
         (root / flag).write_text(files[flag].replace(old, new))
         contains(first.coxctl("restart", check=False)[1], reason)
         (root / flag).write_text(files[flag])
+    config = (first.dir / "config.yaml").read_text()
+    (root / "audit.yaml").write_text("{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}")
+    for path, reason in ((root, "Is a directory"), (root / "audit.yaml/log", "Not a directory")):
+        (first.dir / "config.yaml").write_text(
+            f"{config}audit-policy-file: {root}/audit.yaml\naudit-log-path: {path}\n"
+        )
+        contains(first.coxctl("restart", check=False)[1], reason)
+    (first.dir / "config.yaml").write_text(config)
     equal((first.dir / "state/pid").read_text(), pid)
     join = [*first.coxctl("token", "create").split()[1:], *second.where]
     (root / "token-auth-file").unlink()

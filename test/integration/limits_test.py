@@ -46,10 +46,10 @@ def field(number, content):
     return bytes([number << 3 | 2]) + length + bytes([size]) + content
 
 
-def define(kind, spec):
+def define(kind, spec, **version):
     """The path of a new custom resource."""
-    schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
-    versions = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
+    schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec, "status": ANY}}}
+    versions = [{"name": "v1", "served": True, "storage": True, "schema": schema, **version}]
     names = {"plural": kind.lower(), "kind": kind}
     spec = {"group": "a.test", "scope": "Cluster", "names": names, "versions": versions}
     api.expect(201, "POST", CRDS, {"metadata": {"name": kind.lower() + ".a.test"}, "spec": spec})
@@ -253,6 +253,15 @@ def an_object_stored_above_the_limits_can_be_read_and_deleted():
     api.expect(404, "GET", path + "/a")
 
 
+def an_object_at_the_limit_cannot_grow_through_its_status():
+    path = define("Full", ANY, subresources={"status": {}})
+    stored = custom("Full", {"a": [0] * 250_000}, uid="u", generation=1, creationTimestamp="2025-01-01T00:00:00Z")
+    api.store.etcdctl("put", "/registry/a.test/full/a", stdin=compact(stored))
+    equal(send("PATCH", path + "/a/status", {"status": {"phase": "Ready"}}, MERGE)[0], 200)
+    rejected(413, ELEMENTS, "PATCH", path + "/a/status", {"status": {"b": [0] * 10_000}}, MERGE)
+    api.expect(200, "DELETE", path + "/a")
+
+
 def none_of_this_took_much_memory():
     status = pathlib.Path(f"/proc/{api.process.pid}/status").read_text()
     peak = int(re.search(r"VmHWM:\s+(\d+)", status)[1]) >> 10
@@ -273,6 +282,7 @@ main(
         policies_and_match_conditions_have_a_total_cost,
         what_is_stored_has_a_bounded_decoded_size,
         an_object_stored_above_the_limits_can_be_read_and_deleted,
+        an_object_at_the_limit_cannot_grow_through_its_status,
         none_of_this_took_much_memory,
     ]
 )

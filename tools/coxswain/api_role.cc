@@ -1,8 +1,11 @@
 #include "tools/coxswain/api_role.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
+#include <filesystem>
 #include <list>
+#include <utility>
 
 #include "api/codec/scalars.h"
 #include "apiserver/admission/config.h"
@@ -313,9 +316,24 @@ base::Result<std::unique_ptr<ApiRole>> ApiRole::start(const Config& config, Stor
     return role;
 }
 
+// Whether the file can be appended to, or created with its parents. Changes nothing.
+static base::Status check_writable(const std::string& path) {
+    namespace fs = std::filesystem;
+    std::error_code ec;
+    const fs::path file = fs::absolute(path, ec);
+    fs::path existing = file;
+    while (!fs::exists(existing, ec) && existing.has_relative_path())
+        existing = existing.parent_path();
+    if (fs::is_directory(existing, ec) == (existing == file))
+        return base::errno_error(existing == file ? EISDIR : ENOTDIR, path);
+    return ::access(existing.c_str(), W_OK) == 0 ? base::Status() : base::errno_error(errno, path);
+}
+
 base::Status ApiRole::check(Config config) {
     // A running server may be writing the audit log.
-    if (!config.api.audit.path.empty()) config.api.audit.path = "-";
+    if (!config.api.audit.path.empty() && config.api.audit.path != "-")
+        if (auto writable = check_writable(std::exchange(config.api.audit.path, "-")); !writable)
+            return writable.error().with_context("--audit-log-path");
     config.api.compaction_interval = "0s";
     config.store_endpoints = {client_url(config)};
     TRY(const auto options, server_options(config));

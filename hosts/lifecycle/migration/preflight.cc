@@ -101,6 +101,9 @@ base::Status check_migration(const MigrateOptions& options, bool as_json) {
     section("settings", "Settings that carry over", found.keyring.settings);
     section("files", "Files that every control-plane node must keep", found.files);
     section("notes", "Not needed or not carried over", found.notes);
+    section(
+        "warnings", "Warnings",
+        hosts::expiring_adopted_cas(found.keyring, options.host.lifetimes, hosts::Clock::now()));
     section("blockers", "Blockers", found.blockers);
     if (as_json) fmt::print("{}\n", json::serialize(report));
     (void)std::fflush(stdout);
