@@ -9,6 +9,7 @@
 #include "apiserver/admission/plugin.h"
 #include "base/file.h"
 #include "kinds/kind.h"
+#include "schema/conversion/conversion.h"
 #include "test/apiserver/object_fixture.h"
 
 namespace apiserver {
