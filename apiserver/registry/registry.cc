@@ -332,11 +332,11 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
     told.name = m->name();
     warn(kinds::drop_gated(shared.get(), nullptr), context);
     kinds::prepare_create(resource, shared.get());
-    CO_TRY_VOID(check_decoded_size(resource, *shared, nullptr, ""));
     CO_TRY(Reserved reserved, co_await admission_->reserve(told, context));
     base::Status right;
     if (auto errors = kinds::validate_create(resource, *shared, asked); !errors.empty())
         right = api::invalid(asked, m->name(), std::move(errors));
+    if (right) right = check_decoded_size(resource, *shared, nullptr, "");
     if (right) {
         warn(kinds::rules_of(resource).warnings(*shared, nullptr), context);
         right = co_await admission_->confirm(resource, told, context);
@@ -409,12 +409,12 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
     CO_TRY_VOID(co_await admission_->admit(resource, told, context));
     warn(kinds::drop_gated(out.object.get(), old.get()), context);
     kinds::prepare_update(resource, out.object.get(), *old, subresource);
-    CO_TRY_VOID(check_decoded_size(resource, *out.object, old.get(), subresource));
     CO_TRY(out.reserved, co_await admission_->reserve(told, context));
     base::Status right;
     if (auto errors = kinds::validate_update(resource, *out.object, *old, subresource, asked);
         !errors.empty())
         right = api::invalid(asked, name, std::move(errors));
+    if (right) right = check_decoded_size(resource, *out.object, old.get(), subresource);
     if (right) {
         warn(kinds::rules_of(resource).warnings(*out.object, old.get()), context);
         right = co_await admission_->confirm(resource, told, context);
