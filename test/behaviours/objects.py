@@ -129,7 +129,8 @@ def has_status(place, things, name, condition_type="StatusUpdate", conditions="c
     patch = {"metadata": {"annotations": {"patchedstatus": "true"}}, "status": {conditions: [{**ready, "reason": "Patched"}]}}
     with things.watch(fieldSelector=f"metadata.name={name}", resourceVersion=updated["metadata"]["resourceVersion"]) as watch:
         patched = things.patch(name, patch, sub="status")
-        equal(patched["metadata"]["annotations"]["patchedstatus"], "true")
+        resets_metadata = patched["kind"] in ("FlowSchema", "PriorityLevelConfiguration", "ServiceCIDR", "ValidatingAdmissionPolicy")
+        equal(patched["metadata"].get("annotations", {}).get("patchedstatus"), None if resets_metadata else "true")
         equal([c["reason"] for c in patched["status"][conditions] if c["type"] == condition_type], ["Patched"])
         watch.until(lambda t: any(c["type"] == condition_type and c["reason"] == "Patched" for c in t["status"].get(conditions, [])))
     # A status that comes with the whole object has no effect, and neither has a spec that comes with a status.
