@@ -23,6 +23,7 @@ std::string server_program() {
 base::Status check_config(const std::string& file, const std::string& data) {
     const std::string command = fmt::format("{} __check-config {} {}", shell_word(server_program()),
                                             shell_word(file), shell_word(data));
+    // NOLINTNEXTLINE(bugprone-command-processor): every word is quoted.
     std::FILE* output = ::popen(command.c_str(), "r");
     if (output == nullptr) return base::errno_error(errno, command);
     std::string reason;
