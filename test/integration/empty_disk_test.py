@@ -1,10 +1,17 @@
 #!/usr/bin/env python3
 """No empty, partial or foreign data directory splits a cluster, and a member whose data differs repairs itself."""
 
+import base64
+import contextlib
+import http.client
+import itertools
+import json
 import pathlib
 import re
 import shutil
+import ssl
 import threading
+import urllib.parse
 
 from harness import COXCTL, contains, equal, eventually, free_port, kubectl, main, run
 from stores import Etcd, Store, coxctl, endpoints, hashes, initial_cluster, root
@@ -26,12 +33,42 @@ class Host:
     def kubectl(self, *args, **kw):
         return kubectl("--request-timeout=5s", *args, config=str(self.dir / "admin.kubeconfig"), **kw)
 
+    def status_of(self, method, path, content_type, body):
+        found = re.findall(r"client-\w+-data: (\S+)", (self.dir / "admin.kubeconfig").read_text())
+        identity = pathlib.Path(root, self.name + ".pem")
+        identity.write_bytes(b"".join(map(base64.b64decode, found)))
+        tls = ssl.create_default_context(cafile=self.dir / "ca.crt")
+        tls.load_cert_chain(identity)
+        with contextlib.closing(http.client.HTTPSConnection(self.address, PORTS[1], context=tls, timeout=10)) as api:
+            api.request(method, path, body, {"Content-Type": content_type, "Accept": "application/yaml"})
+            return api.getresponse().status
+
     def lose_disk(self):
         self.coxctl("stop")
         shutil.rmtree(self.data)
 
     def log(self):
         return (self.dir / "state/log").read_text()
+
+
+def oversized_requests():
+    """(method, path, content type, body, status) of requests that build far more than they send."""
+    deep = "a0: &a0 0\n" + "".join(f"a{i + 1}: &a{i + 1} {'[' * 500}*a{i}{']' * 500}\n" for i in range(200))
+    wide = f"a: &a {'x' * 100_000}\nb: [{','.join(['*a'] * 4000)}]\n"
+    wrap = [
+        {"op": "add", "path": "/b", "value": json.loads("[" * 500 + "]" * 500)},
+        {"op": "move", "from": "/a", "path": "/b" + "/0" * 500},
+        {"op": "move", "from": "/b", "path": "/a"},
+    ]
+    patch = json.dumps([{"op": "add", "path": "/a", "value": 0}, *wrap * 200])
+    pods = "/api/v1/namespaces/default/pods"
+    return [
+        ("GET", "/api/v1/nodes/" + urllib.parse.quote(deep, safe="[]*&:"), "", None, 404),
+        ("POST", pods, "application/yaml", deep, 400),
+        ("POST", pods, "application/yaml", wide, 400),
+        ("PATCH", "/api/v1/namespaces/default", "application/json-patch+json", patch, 413),
+        ("POST", pods, "application/json", '{"spec":{"containers":[' + ",".join(["{}"] * 900_000) + "]}}", 413),
+    ]
 
 
 def a_single_node_without_its_data_stops():
@@ -63,21 +100,34 @@ def each_host_in_turn_loses_its_disk_and_no_write_is_lost():
             if hosts[i % 3].kubectl("create", "configmap", f"write-{i}", check=False)[0] == 0:
                 acknowledged.add(f"configmap/write-{i}")
 
+    requests, rejected = oversized_requests(), set()
+
+    def send_oversized():
+        for host, (i, (*request, status)) in zip(itertools.cycle(hosts), itertools.cycle(enumerate(requests))):
+            if done.wait(0.1):
+                return
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                if host.status_of(*request) == status:
+                    rejected.add(i)
+
     writer = threading.Thread(target=write)
     try:
         told = hosts[0].set_up("init", "--set", "shutdown-delay-duration: 0s")
         for host in hosts[1:]:
             host.set_up(*re.search(r"^coxctl (join .*)$", told, re.M).group(1).split())
         writer.start()
+        threading.Thread(target=send_oversized).start()
         for host in hosts:
             before = len(acknowledged)
             eventually("writes", lambda before=before: len(acknowledged) > before + 3)
             host.lose_disk()
             host.coxctl("start")
             eventually("the repair", lambda host=host: "repair complete" in host.log())
+        eventually("each oversized request is rejected", lambda: len(rejected) == len(requests))
         done.set()
         writer.join()
         for host in hosts:
+            equal(" crash: " in host.log(), False, host.name)
             equal(acknowledged - set(host.kubectl("get", "configmaps", "-o", "name").split()), set(), host.name)
         equal(hosts[0].coxctl("alarm", "list"), "")
     finally:
