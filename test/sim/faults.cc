@@ -143,28 +143,33 @@ namespace {
 
 constexpr std::uint64_t kSegmentBytes = 4096;
 
-// What the member would find in its log if it started now.
-raft::WalRecovered look_at(SimDisk& disk, raft::NodeId id) {
+// What the member would find in its log if it started now. Unless it has initial peers, it knows
+// only those that its log names.
+base::Result<raft::WalRecovered> look_at(SimDisk& disk, raft::NodeId id, bool has_initial_peers) {
     World scratch(1);
     SimDisk copy(scratch);
     copy.files() = disk.files();
     raft::WalOptions options{7, id, kSegmentBytes};
-    for (std::uint64_t i = 1; i <= 3; ++i)
+    for (std::uint64_t i = 1; has_initial_peers && i <= 3; ++i)
         options.fallback.peers.push_back({raft::NodeId(i), false, ""});
     raft::WalRecovered found;
     const auto opened = raft::Wal::open(copy, options, &found, nullptr);
-    CHECK(opened.has_value(), "{}", opened ? "" : opened.error().to_string());
+    CHECK(opened || !has_initial_peers, "{}", opened ? "" : opened.error().to_string());
+    if (!opened) return opened.error();
     return found;
 }
 
-// Damages the log where that can be told from a torn write: not in what was written last.
-void damage_log(SimDisk& disk, raft::NodeId id, bool misdirect) {
+// Damages the log where that can be told from a torn write: not in what was written last. Nor
+// before the entry that names the first peer: the member would stop, and need an operator.
+void damage_log(SimDisk& disk, raft::NodeId id, bool misdirect, bool has_initial_peers) {
     const auto intact = disk.files();
-    const raft::Index last = look_at(disk, id).log.last;
+    const auto before = look_at(disk, id, has_initial_peers);
+    if (!before) return;
     if (!(misdirect ? disk.misdirect() : disk.rot())) return;
     World::cover(misdirect ? "writes of the log in a wrong place" : "logs damaged");
-    const auto found = look_at(disk, id);
-    if (found.damage.empty() && found.log.last < last) disk.files() = intact;
+    const auto found = look_at(disk, id, has_initial_peers);
+    if (!found || (found->damage.empty() && found->log.last < before->log.last))
+        disk.files() = intact;
 }
 
 }  // namespace
@@ -215,7 +220,7 @@ void Cluster::damage() {
         case 1:
         case 5:
             host->damaged = true;
-            return damage_log(host->disk(), host->id(), what == 5);
+            return damage_log(host->disk(), host->id(), what == 5, initial_.size() > 1);
         case 6:
             if (host->disk().rot_vote()) World::cover("copies of votes damaged");
             return;
