@@ -1,5 +1,6 @@
 #include "base/crash.h"
 
+#include <absl/base/config.h>
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
@@ -61,6 +62,8 @@ TEST_F(CrashDeathTest, AFailedAssertionOfTheStandardLibraryIsReported) {
 }
 #endif
 
+// ThreadSanitizer's runtime may be what overflows the stack, and then calls no handler.
+#ifndef ABSL_HAVE_THREAD_SANITIZER
 TEST_F(CrashDeathTest, AStackOverflowInAPoolNamesTheSubmittersActivityInJson) {
     const auto overflow = [] {
         ::setenv("COXSWAIN_FAILPOINT", "overflow:parsing \"x\"", 1);
@@ -73,6 +76,7 @@ TEST_F(CrashDeathTest, AStackOverflowInAPoolNamesTheSubmittersActivityInJson) {
                 R"("msg":"SIGSEGV at address 0x[0-9a-f]+ on thread aside","level":"critical".*)"
                 R"("#63 exe[^"]*overflow_stack.*"msg":"activity: parsing \\"x\\"")");
 }
+#endif
 
 }  // namespace
 }  // namespace base
