@@ -4,9 +4,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
+#include <cstring>
 #include <limits>
 
 #include "api/budget.h"
@@ -34,11 +36,12 @@ namespace {
 // The fixed parts are what aliases, defaults and CEL may build from a few bytes.
 constexpr std::int64_t kFixedBytes = 6 * api::Budget::kRequest.bytes;
 constexpr std::int64_t kBytesPerByte = 40;
-// In this unoptimized build, a CEL budget alone can take tens of seconds.
-constexpr std::chrono::seconds kFixedTime{60};
-constexpr std::chrono::microseconds kTimePerByte{15};
+// With sanitizers, a CEL budget alone takes seconds.
+constexpr int kSlowdown = SERVER_OPTIMIZATION == 0 ? 10 : 1;
+constexpr std::chrono::seconds kFixedTime{8 * kSlowdown};
+constexpr std::chrono::microseconds kTimePerByte{3 * kSlowdown};
 
-constexpr int kMaxSteps = 4;
+constexpr int kMaxSteps = 2;
 constexpr std::int64_t kUnlimited = std::numeric_limits<std::int64_t>::max() / 2;
 
 // What the current request may still allocate.
@@ -84,6 +87,7 @@ void run(std::string_view input) {
     // Starting a server takes as long as a thousand requests, so all inputs share one.
     static Fixture& fixture = *new Fixture;
     Grammar grammar(input);
+    discards_input = grammar.is_scaled();
     std::int64_t size = 0;
     for (int step = 0; step < kMaxSteps && !grammar.exhausted(); ++step) {
         for (const net::Request& request : fixture.requests.next(grammar)) {
@@ -105,7 +109,7 @@ void run(std::string_view input) {
 // Random decisions. None is written for a particular bug.
 std::vector<std::string> seeds() {
     base::Random random(1);
-    std::vector<std::string> out(16);
+    std::vector<std::string> out(16, std::string(Grammar::kScaleBytes, 0));
     for (std::string& seed : out)
         for (int i = 0; i < 48; ++i)
             seed += static_cast<char>(random.next());
@@ -117,15 +121,20 @@ std::vector<std::string> seeds() {
 extern "C" std::size_t LLVMFuzzerMutate(std::uint8_t* data, std::size_t size, std::size_t max_size);
 
 // A changed decision gives the later bytes other meanings. So half of the mutations keep only the
-// first decisions, and make the others anew.
+// first decisions, and replace the others. Few inputs get a scale, because each takes as long as
+// dozens without.
 extern "C" std::size_t LLVMFuzzerCustomMutator(std::uint8_t* data, std::size_t size,
                                                std::size_t max_size, unsigned seed) {
-    constexpr std::size_t kDecisions = 96;
-    max_size = std::min(max_size, 2 * kDecisions);
+    constexpr std::size_t kScale = fuzz::Grammar::kScaleBytes;
+    constexpr std::size_t kDecisions = 128;
+    if (max_size < kScale + kDecisions) return LLVMFuzzerMutate(data, size, max_size);
     base::Random random(seed);
-    if (size <= max_size && random.chance(1, 2)) return LLVMFuzzerMutate(data, size, max_size);
-    const std::size_t end = std::min(max_size, kDecisions);
-    for (std::size_t i = random.below(random.below(std::min(size, end)) + 1); i < end; ++i)
-        data[i] = static_cast<std::uint8_t>(random.next());
-    return end;
+    const std::uint64_t scale = random.chance(1, 6) ? random.next() : 0;
+    std::memcpy(data, &scale, kScale);
+    std::uint8_t* const decisions = data + kScale;
+    const std::size_t count = std::clamp(size, kScale + 1, kScale + kDecisions) - kScale;
+    if (random.chance(1, 2)) return kScale + LLVMFuzzerMutate(decisions, count, kDecisions);
+    for (std::size_t i = random.below(random.below(count) + 1); i < kDecisions; ++i)
+        decisions[i] = static_cast<std::uint8_t>(random.next());
+    return kScale + kDecisions;
 }

@@ -43,5 +43,5 @@ extern "C" int LLVMFuzzerInitialize(int* argc, char*** argv) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     fuzz::run({reinterpret_cast<const char*>(data), size});
-    return 0;
+    return fuzz::discards_input ? -1 : 0;
 }

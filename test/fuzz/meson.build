@@ -10,7 +10,6 @@ fuzz_targets = {
   'snapshot': [kv_node_dep],
   'wal': [raft_wal_dep],
 }
-fuzz_exes = []
 if get_option('fuzz')
   fuzz_main = static_library('fuzz_main', 'libfuzzer_main.cc', include_directories: inc_root, dependencies: [base_dep, dep_protobuf])
   foreach name, parts : fuzz_targets
@@ -20,14 +19,13 @@ if get_option('fuzz')
       # libFuzzer's own code for a crash is 77, which Meson takes for a test that was skipped.
       # One seed, so that a change is judged by what it changed; `tools/dev fuzz` searches on with others.
       args: ['-error_exitcode=1', '-seed=1', '-max_total_time=8', '-timeout=20', '-rss_limit_mb=1024', meson.project_build_root() / 'corpus' / name])
-    fuzz_exes += exe
   endforeach
-  api_fuzzer = executable('fuzz_api', 'api_target.cc', 'api/grammar.cc', 'api/requests.cc', 'api/server.cc',
-    link_whole: fuzz_main, link_args: ['-fsanitize=fuzzer'], cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root())],
+  api_fuzzer = executable('fuzz_api', 'api_target.cc', 'api/examples.cc', 'api/grammar.cc', 'api/requests.cc', 'api/server.cc',
+    link_whole: fuzz_main, link_args: ['-fsanitize=fuzzer'],
+    cpp_args: ['-DSOURCE_ROOT="@0@"'.format(meson.project_source_root()), '-DSERVER_OPTIMIZATION=' + get_option('optimization')],
     override_options: hot, include_directories: inc_root, dependencies: [apiserver_dep, simulate_store_dep])
   # Its own oracle bounds memory and CPU time. The server lives on, so a leak check after each input would only take time.
+  # With this much code, the entropic schedule would take more time than the requests.
   test('fuzz_api', api_fuzzer, suite: 'fuzz', timeout: 600, priority: 1,
-    args: ['-error_exitcode=1', '-seed=1', '-max_total_time=60', '-timeout=300', '-detect_leaks=0', meson.project_build_root() / 'corpus' / 'api'])
-  fuzz_exes += api_fuzzer
-  alias_target('fuzzers', fuzz_exes)
+    args: ['-error_exitcode=1', '-seed=1', '-max_total_time=60', '-entropic=0', '-reduce_inputs=0', '-timeout=300', '-detect_leaks=0', meson.project_build_root() / 'corpus' / 'api'])
 endif

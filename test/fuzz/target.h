@@ -14,6 +14,8 @@ namespace fuzz {
 
 // Returns normally for every input; a broken promise of the code under test is a CHECK.
 void run(std::string_view input);
+// run() sets this to keep its input out of the corpus, whatever code it reached.
+inline bool discards_input = false;
 
 // Inputs that reach deep: what the code under test writes itself.
 std::vector<std::string> seeds();

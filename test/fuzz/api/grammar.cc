@@ -58,6 +58,35 @@ const TypeInfo* type_of(const FieldInfo* field) {
     return is_object ? &field->child() : nullptr;
 }
 
+void collect_lists(json::value* value, std::vector<json::value*>* out) {
+    if (auto* list = value->if_array(); list != nullptr && !list->empty()) {
+        out->push_back(value);
+        for (json::value& element : *list)
+            collect_lists(&element, out);
+    } else if (auto* members = value->if_object()) {
+        for (auto& member : *members)
+            collect_lists(&member.value(), out);
+    }
+}
+
+// Replaces parts of a value with texts that need not be JSON.
+class Edits {
+  public:
+    void replace(json::value* part, std::string text) {
+        *part = fmt::format("@edit{}", texts_.size());
+        texts_.push_back(std::move(text));
+    }
+    std::string text_of(const json::value& whole) const {
+        std::string out = api::json_text(whole);
+        for (std::size_t i = texts_.size(); i-- > 0;)
+            boost::replace_first(out, fmt::format(R"("@edit{}")", i), " " + texts_[i]);
+        return out;
+    }
+
+  private:
+    std::vector<std::string> texts_;
+};
+
 }  // namespace
 
 // Bounds the grammar's own recursion.
@@ -74,11 +103,12 @@ class Grammar::Level {
 };
 
 std::size_t Grammar::count() {
-    constexpr std::array<std::size_t, 4> kSmall{1, 2, 3, 10};
-    constexpr std::array<std::size_t, 8> kLarge{40, 120, 250, 500, 500, 4'000, 90'000, 1'000'000};
-    if (large_counts_left_ == 0 || !one_in(2)) return pick_from(kSmall);
+    constexpr std::array<std::size_t, 4> kSmall{1, 1, 2, 3};
+    constexpr std::array<std::size_t, 8> kLarge{30, 120, 250, 500, 2'000, 10'000, 60'000, kMaxText};
+    const std::size_t small = pick_from(kSmall);
+    if (!scale_ || large_counts_left_ == 0 || scale_->chance(1, 3)) return small;
     --large_counts_left_;
-    return pick_from(kLarge);
+    return kLarge[scale_->below(kLarge.size())];
 }
 
 std::string Grammar::word() {
@@ -161,7 +191,7 @@ std::string Grammar::map_of(const std::string& member) {
 
 // Each round refers to the first value or to the previous round, several times and at some depth.
 std::string Grammar::aliases() {
-    const std::string first = one_in(3) ? value() : std::string(one_in(2) ? 100'000 : 1, 'a');
+    const std::string first = one_in(3) ? value() : std::string(count(), 'a');
     const std::string alias = one_in(2) ? "*a0 " : fmt::format("*a{} ", kPrevious);
     // The round's number must survive the inner repetition.
     std::string round =
@@ -233,7 +263,7 @@ std::string Grammar::field(const FieldInfo& field) {
     return field.repeated ? list_of(one) : one;
 }
 
-// A member that leads to a list, which fills a whole body with the shortest element.
+// A member that leads to a list of the shortest element.
 std::string Grammar::flood(const TypeInfo& type) {
     const Level level(this);
     std::vector<const FieldInfo*> fields;
@@ -244,8 +274,34 @@ std::string Grammar::flood(const TypeInfo& type) {
     const FieldInfo& field = *pick_from(fields);
     if (!field.repeated) return fmt::format(R"("{}": {{{}}})", field.name, flood(field.child()));
     const std::string element = field.message != nullptr ? "{}" : R"("")";
-    return fmt::format(R"("{}": [{}])", field.name,
-                       repeat(element, one_in(4) ? 40'000 : kMaxText, ","));
+    return fmt::format(R"("{}": {})", field.name, list_of(element));
+}
+
+// With the round's number in some of its strings and numbers, so that its copies differ.
+std::string Grammar::numbered(const json::value& element) {
+    std::string out;
+    for (const char c : api::json_text(element) + ",") {
+        const bool ends_scalar = (c == ',' || c == '}' || c == ']') &&
+                                 (out.back() == '"' || (out.back() > '0' && out.back() <= '9'));
+        if (ends_scalar && one_in(2)) out.insert(out.size() - (out.back() == '"' ? 1 : 0), kRound);
+        out += c;
+    }
+    out.pop_back();
+    return out;
+}
+
+// Repeats elements of two of its lists. They stay plausible, and so reach the code that compares
+// each element with the others.
+std::string Grammar::inflated(json::value object) {
+    Edits edits;
+    for (int left = 2; left > 0; --left) {
+        std::vector<json::value*> lists;
+        collect_lists(&object, &lists);
+        if (lists.empty()) break;
+        json::value* list = pick_from(lists);
+        edits.replace(list, list_of(numbered(pick_from(list->get_array()))));
+    }
+    return edits.text_of(object);
 }
 
 std::string Grammar::edited(json::value object, const TypeInfo* type) {
@@ -253,7 +309,8 @@ std::string Grammar::edited(json::value object, const TypeInfo* type) {
         std::string out = api::json_text(object);
         return out.insert(out.size() - 1, "," + flood(*type));
     }
-    std::vector<std::string> edits;
+    if (one_in(3)) return inflated(std::move(object));
+    Edits edits;
     for (std::size_t left = below(3); left > 0; --left) {
         json::value* at = &object;
         const TypeInfo* in = type;
@@ -275,13 +332,9 @@ std::string Grammar::edited(json::value object, const TypeInfo* type) {
             if (at->is_array() && !at->get_array().empty() && at->at(0).is_object() && one_in(2))
                 at = &at->at(0);
         }
-        *at = fmt::format("@edit{}", edits.size());
-        edits.push_back(known != nullptr ? field(*known) : value());
+        edits.replace(at, known != nullptr ? field(*known) : value());
     }
-    std::string out = api::json_text(object);
-    for (std::size_t i = 0; i < edits.size(); ++i)
-        boost::replace_first(out, fmt::format(R"("@edit{}")", i), " " + edits[i]);
-    return out;
+    return edits.text_of(object);
 }
 
 std::string Grammar::pointer(const json::value& object) {

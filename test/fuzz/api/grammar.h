@@ -1,10 +1,14 @@
 #pragma once
 // Grammar: turns a fuzzer's input into texts of the API's languages. Each byte is one decision, so
-// that a mutation changes the structure, and a few bytes can nest, repeat or alias without limit.
-// Zeros, and an exhausted input, choose what is simplest.
+// that a mutation changes the structure. Zeros, and an exhausted input, choose what is simplest.
+//
+// The first bytes are the scale. With a scale of zero, every text is small and cheap, which suits
+// the search for coverage. Any other scale gives the same structure, with some of its parts
+// repeated or nested up to the size limit of a body.
 
 #include <boost/json/value.hpp>
 #include <initializer_list>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -15,10 +19,18 @@ namespace fuzz {
 
 class Grammar {
   public:
-    explicit Grammar(std::string_view input) : in_(input) {}
+    static constexpr std::size_t kScaleBytes = sizeof(std::uint64_t);
 
+    explicit Grammar(std::string_view input) : in_(input) {
+        if (const std::uint64_t scale = in_.number()) scale_.emplace(scale);
+    }
+
+    bool is_scaled() const { return scale_.has_value(); }
     bool exhausted() const { return in_.empty(); }
-    std::size_t below(std::size_t bound) { return in_.byte() % bound; }
+    std::size_t below(std::size_t bound) {
+        const std::size_t high = bound > 256 ? in_.byte() : 0;
+        return ((high * 256) + in_.byte()) % bound;
+    }
     bool one_in(std::size_t times) { return below(times) == times - 1; }
     std::string pick(std::initializer_list<std::string_view> words) {
         return std::string(*(words.begin() + below(words.size())));
@@ -63,10 +75,13 @@ class Grammar {
     std::string message(const api::codec::TypeInfo& type);
     const api::codec::FieldInfo* field_of(const api::codec::TypeInfo& type);
     std::string flood(const api::codec::TypeInfo& type);
+    std::string numbered(const boost::json::value& element);
+    std::string inflated(boost::json::value object);
     std::string pointer(const boost::json::value& object);
     std::string patch_chain();
 
     Reader in_;
+    std::optional<base::Random> scale_;
     bool yaml_ = false;
     int depth_ = 0;
     int large_counts_left_ = 0;

@@ -3,15 +3,13 @@
 #include <fmt/format.h>
 
 #include <boost/json.hpp>
-#include <filesystem>
-#include <fstream>
 #include <map>
-#include <set>
 
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/codec/quote.h"
 #include "base/check.h"
+#include "test/fuzz/api/examples.h"
 
 namespace fuzz {
 namespace {
@@ -45,25 +43,14 @@ std::string versions_with(const std::string& schema) {
            schema + R"(,"status":)" + schema + "}}}}]";
 }
 
-// The first object of each kind in the validation tests, by "apps/v1 Deployment".
-std::map<std::string, json::value> valid_objects() {
-    const std::filesystem::directory_iterator files(SOURCE_ROOT "/test/data/kinds");
-    std::map<std::string, json::value> out;
-    for (const auto& path : std::set<std::filesystem::path>(begin(files), end(files))) {
-        std::ifstream in(path);
-        for (std::string title, object; std::getline(in, title);)
-            if (title.starts_with("== ") && std::getline(in, object))
-                if (auto value = api::parse_json(object)) out.emplace(title.substr(3), *value);
-    }
-    CHECK(out.size() > 30, "test/data/kinds has too few objects");
-    return out;
-}
-
 Sample sample_of(const api::ResourceInfo& resource, json::value object) {
     json::object& members = object.is_object() ? object.get_object() : object.emplace_object();
     members["apiVersion"] = resource.api_version();
     members["kind"] = resource.kind;
-    members["metadata"] = json::object{{"name", "a"}, {"labels", json::object{{"a", "b"}}}};
+    json::object& metadata = members.emplace("metadata", json::object()).first->value().as_object();
+    metadata.emplace("name", "a");
+    metadata.emplace("labels", json::object{{"a", "b"}});
+    metadata.erase("namespace");
     Sample out{.collection = fmt::format(
                    "/{}/{}{}/{}", resource.group.empty() ? "api" : "apis", resource.api_version(),
                    resource.namespaced ? "/namespaces/n" : "", resource.plural),
@@ -72,6 +59,15 @@ Sample sample_of(const api::ResourceInfo& resource, json::value object) {
     for (const auto& subresource : resource.subresources)
         out.subresources.emplace_back(subresource.name);
     return out;
+}
+
+std::string name_of(const Sample& sample) {
+    return std::string(sample.object.at("metadata").at("name").as_string());
+}
+
+Sample renamed(Sample sample, const std::string& name) {
+    sample.object.at("metadata").at("name") = name;
+    return sample;
 }
 
 std::string escaped(std::string_view text) {
@@ -149,7 +145,7 @@ std::string body_of(const Sample& sample, std::string_view type, Grammar& g) {
     const std::unique_ptr<google::protobuf::Message> message(
         api::codec::prototype_of(*sample.type->descriptor).New());
     api::TypeMeta meta;
-    CHECK(api::from_value(sample.object, message.get(), &meta).has_value());
+    if (!api::from_value(sample.object, message.get(), &meta)) message->Clear();
     return api::encode_envelope_raw(meta, message->SerializeAsString() + g.protobuf(*sample.type));
 }
 
@@ -196,20 +192,25 @@ Requests::Requests(Server* server) : server_(*server) {
            R"("scope":"Namespaced","names":{"plural":"widgets","kind":"Widget"},)" +
                versions_with(R"({"type":"object","x-kubernetes-preserve-unknown-fields":true})") +
                "}}");
-    samples_.push_back(
-        {.collection = "/apis/fuzz.test/v1/namespaces/n/widgets",
-         .subresources = {"status", "scale"},
-         .object = json::parse(R"({"apiVersion":"fuzz.test/v1","kind":"Widget",)"
-                               R"("metadata":{"name":"a"},"spec":{"a":[{}],"b":1}})")});
-    create(samples_[0].collection, api::json_text(samples_[0].object));
-    auto objects = valid_objects();
+    const Sample widget{
+        .collection = "/apis/fuzz.test/v1/namespaces/n/widgets",
+        .subresources = {"status", "scale"},
+        .object = json::parse(R"({"apiVersion":"fuzz.test/v1","kind":"Widget",)"
+                              R"("metadata":{"name":"a"},"spec":{"a":[{}],"b":1}})")};
+    create(widget.collection, api::json_text(widget.object));
+    examples_.push_back({widget});
+    auto examples = read_examples();
     for (const auto& resource : api::all_resources()) {
-        samples_.push_back(sample_of(
-            resource, objects[fmt::format("{} {}", resource.api_version(), resource.kind)]));
+        auto& objects = examples[fmt::format("{} {}", resource.api_version(), resource.kind)];
+        if (objects.empty()) objects.emplace_back();
+        std::vector<Sample>& of_kind = examples_.emplace_back();
+        for (const json::value& object : objects)
+            of_kind.push_back(sample_of(resource, object));
+        const Sample stored = renamed(of_kind[0], "a");
         // These would stand in the way of all other requests. Some kinds also reject the name.
         if (resource.group != "admissionregistration.k8s.io" && resource.kind != "ResourceQuota")
-            server_.send(as_administrator("POST", samples_.back().collection,
-                                          api::json_text(samples_.back().object)));
+            server_.send(
+                as_administrator("POST", stored.collection, api::json_text(stored.object)));
     }
     server_.keep();
 }
@@ -238,7 +239,7 @@ net::Request Requests::request_for(const Sample& sample, Grammar& g) const {
         !sample.subresources.empty() && g.one_in(3) ? g.pick_from(sample.subresources) : "";
     out.target = sample.collection;
     if (!subresource.empty() || (out.method == "POST") == g.one_in(6))
-        out.target += "/" + (g.one_in(8) ? escaped(g.text()) : "a");
+        out.target += "/" + (g.one_in(8) ? escaped(g.text()) : escaped(name_of(sample)));
     if (!subresource.empty()) out.target += "/" + subresource;
     if (g.one_in(32))
         out.target = g.pick({"/api/", "/apis/", "/apis/fuzz.test/", "/openapi/v3/apis/fuzz.test/v1",
@@ -252,7 +253,8 @@ net::Request Requests::request_for(const Sample& sample, Grammar& g) const {
     out.target.resize(std::min(out.target.size(), kMaxTarget));
     if (out.method == "GET") return out;
     Sample body = other_body(out.method, subresource).value_or(sample);
-    if (out.method == "POST" && subresource.empty()) body.object.at("metadata").at("name") = "b";
+    if (out.method == "POST" && subresource.empty() && name_of(body) == "a")
+        body = renamed(std::move(body), "b");
     out.headers.add("content-type", type);
     out.body = net::share(body_of(body, type, g));
     return out;
@@ -266,7 +268,16 @@ std::vector<net::Request> Requests::next(Grammar& g) const {
     if (choice == 31)
         out = {as_administrator("PATCH", kCrds + std::string("/widgets.fuzz.test"),
                                 R"({"spec":{)" + versions_with(g.schema()) + "}}")};
-    out.push_back(request_for(choice >= 24 ? samples_[0] : g.pick_from(samples_), g));
+    const std::vector<Sample>& of_kind = choice >= 24 ? examples_[0] : g.pick_from(examples_);
+    std::string name = "a";
+    if (g.one_in(2)) {
+        const Sample& example = g.pick_from(of_kind);
+        name = name_of(example) == "a" ? "b" : name_of(example);
+        g.begin();
+        out.push_back(as_administrator("POST", example.collection,
+                                       g.edited(renamed(example, name).object, example.type)));
+    }
+    out.push_back(request_for(renamed(g.pick_from(of_kind), name), g));
     return out;
 }
 

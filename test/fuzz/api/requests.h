@@ -11,7 +11,7 @@
 
 namespace fuzz {
 
-// A resource, and an object of it that is called "a" and is in the namespace "n".
+// A resource, and an object of it for the namespace "n".
 struct Sample {
     std::string collection;  // its path
     std::vector<std::string> subresources;
@@ -21,10 +21,10 @@ struct Sample {
 
 class Requests {
   public:
-    // Creates the tenant's role, a CRD, and the samples. `server` outlives it.
+    // Creates the tenant's role, a CRD, and an object "a" of each resource. `server` outlives it.
     explicit Requests(Server* server);
 
-    // One request, or a change of a CRD or a policy and then a write that it applies to.
+    // One request, possibly after the creation of its object, or of a CRD or a policy that applies.
     std::vector<net::Request> next(Grammar& grammar) const;
 
   private:
@@ -32,7 +32,7 @@ class Requests {
     std::string token(Grammar& grammar) const;
 
     Server& server_;
-    std::vector<Sample> samples_;  // the custom resource is the first
+    std::vector<std::vector<Sample>> examples_;  // by resource; the custom resource is the first
 };
 
 }  // namespace fuzz

@@ -112,6 +112,11 @@ std::string new_signing_key() {
     return {text, static_cast<std::size_t>(size)};
 }
 
+// These have no timeout, and in virtual time no backend responds.
+bool waits_for_backend(const net::Request& request) {
+    return request.path().ends_with("/proxy") || request.path().ends_with("/log");
+}
+
 base::Awaitable<void> serve(apiserver::ApiServer* api, std::shared_ptr<net::Exchange> exchange,
                             bool* ended) {
     co_await api->serve(std::move(exchange), {});
@@ -141,7 +146,16 @@ Server::~Server() = default;
 int Server::send(const net::Request& request) {
     const auto exchange = std::make_shared<MemoryExchange>(request);
     bool ended = false;
-    time_.loop().post([&] { handlers_.spawn("request", serve(api_.get(), exchange, &ended)); });
+    base::TaskGroup handler(time_.loop());
+    time_.loop().post([&] { handler.spawn("request", serve(api_.get(), exchange, &ended)); });
+    if (waits_for_backend(request) && !time_.run_until([&] { return ended; }, seconds(1))) {
+        time_.loop().post([&] { cleanups_.spawn("cancel", handler.stop()); });
+        // Without a limit, because the resolver's thread runs in real time.
+        while (handler.size() > 0)
+            time_.run_for(milliseconds(1));
+        time_.run_for(milliseconds(20));
+        return exchange->status();
+    }
     CHECK(time_.run_until([&] { return exchange->started(); }, minutes(2)), "no response");
     if (!time_.run_until([&] { return exchange->closed(); }, seconds(1)))
         time_.loop().post([exchange] { exchange->reset(net::ResetCode::kCancel); });

@@ -46,7 +46,7 @@ class Server {
     std::string signing_key_;
     base::JwsKey signer_;
     std::unique_ptr<apiserver::ApiServer> api_;
-    base::TaskGroup handlers_{time_.loop()};
+    base::TaskGroup cleanups_{time_.loop()};
     std::map<std::string, std::optional<std::string>> undo_;  // nullopt: the key did not exist
 };
 
