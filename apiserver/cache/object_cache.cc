@@ -230,10 +230,6 @@ ObjectCache& CacheSet::of(const api::ResourceInfo& resource) {
     return cache_at(std::string(resource.storage_prefix) + "/");
 }
 
-ObjectCache& CacheSet::of_custom(std::string_view group, std::string_view plural) {
-    return cache_at(fmt::format("{}{}/{}/", kRoot, group, plural));
-}
-
 ObjectCache& CacheSet::cache_at(std::string_view prefix) {
     if (const auto it = caches_.find(prefix); it != caches_.end()) return *it->second;
     const auto [entry, added] = custom_.try_emplace(std::string(prefix));

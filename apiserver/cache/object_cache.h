@@ -158,15 +158,13 @@ class CacheSet {
     // Starts the feed: loads everything, then watches; after trouble it loads again. The caches
     // do not become ready while the store holds values that cannot be decrypted.
     // `followers` get every change in order, on their own loops, until stop() has returned. One
-    // with a backlog above kMaxBacklogBytes is reset instead, and gets the content anew.
+    // with a backlog above kMaxBacklogBytes is reset instead, and gets the content again.
     void start(std::vector<CacheSet*> followers = {});
     base::Awaitable<void> stop();
 
-    // CHECKs that the resource is stored.
+    // CHECKs that the resource is stored. Custom resources are cached whether or not their CRD
+    // exists: it may arrive later than they do, or be created again.
     ObjectCache& of(const api::ResourceInfo& resource);
-    // Of the objects of a CustomResourceDefinition, by its group and plural. They are kept whether
-    // or not there is a definition: it may come later than they, or be made anew.
-    ObjectCache& of_custom(std::string_view group, std::string_view plural);
     // Loaded, and told of every revision up to this one. During a reload the caches keep their
     // previous content, so that a request in progress never finds them empty or half loaded.
     bool ready() const { return ready_; }

@@ -37,7 +37,9 @@ base::Status check_config(const std::string& file, const std::string& data) {
 
 base::Status check_adopted_config(HostOptions options, const AdoptedSettings& settings,
                                   const std::string& data) {
-    std::string directory = "/tmp/coxswain-check-XXXXXX";
+    std::error_code ec;
+    std::string directory = std::filesystem::temp_directory_path(ec) / "coxswain-check-XXXXXX";
+    if (ec) return base::errno_error(ec.value(), "the temporary directory");
     if (::mkdtemp(directory.data()) == nullptr) return base::errno_error(errno, directory);
     const absl::Cleanup remove_directory = [&directory] {
         std::error_code ignored;

@@ -51,9 +51,11 @@ void SelfRepair::update_files() {
         if (member.id != replica.id() && !member.learner)
             peers.client_urls.insert(peers.client_urls.end(), member.client_urls.begin(),
                                      member.client_urls.end());
-    if (std::exchange(written_peers_, peers) == peers) return;
-    if (const auto done = write_known_peers(options_.peers_file, peers); !done)
-        LOG_ERROR("store", "{}", done.error().message);
+    if (written_peers_ == peers) return;
+    const auto done = write_known_peers(options_.peers_file, peers);
+    if (done) written_peers_ = std::move(peers);
+    if (!std::exchange(has_failed_to_write_, !done) && !done)
+        LOG_ERROR("store", "{}; retrying", done.error().message);
 }
 
 void SelfRepair::on_diverged() {

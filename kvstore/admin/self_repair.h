@@ -36,6 +36,7 @@ class SelfRepair {
     kvstore::HashCheck hash_check_;
     base::Timer timer_;
     KnownPeers written_peers_;
+    bool has_failed_to_write_ = false;
     bool is_confirmed_ = false;
     bool has_diverged_ = false;
     std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

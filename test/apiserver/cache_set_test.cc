@@ -159,7 +159,9 @@ TEST_F(Recalling, WhatHappenedBeforeTheStartIsKnownWithLastStates) {
     EXPECT_EQ(events_since(caches_, 5), "6 -blue");
     // Of a custom resource that nobody has used yet nothing happened.
     std::vector<CacheEventPtr> none;
-    EXPECT_TRUE(caches_.of_custom("example.com", "widgets").events_since(2, &none));
+    api::ResourceInfo widgets;
+    widgets.storage_prefix = "/registry/example.com/widgets";
+    EXPECT_TRUE(caches_.of(widgets).events_since(2, &none));
 }
 
 TEST_F(Recalling, GoesBackToWhatIsCompactedOnly) {
