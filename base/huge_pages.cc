@@ -1,6 +1,5 @@
 #include "base/huge_pages.h"
 
-#include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -86,7 +85,7 @@ void use_huge_pages_when_busy() {
     // MADV_COLLAPSE itself ignores this setting.
     const auto setting = read_file("/sys/kernel/mm/transparent_hugepage/enabled");
     if (!setting || setting->find("[never]") != std::string::npos) return;
-    if (::dlsym(RTLD_DEFAULT, "mallctl") != nullptr) std::thread(collapse_while_busy).detach();
+    if (uses_jemalloc()) std::thread(collapse_while_busy).detach();
 }
 
 }  // namespace base

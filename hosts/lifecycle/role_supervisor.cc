@@ -7,6 +7,7 @@
 #include "api/proto/coordination_v1.pb.h"
 #include "base/blocking.h"
 #include "base/log.h"
+#include "base/memory.h"
 #include "base/metrics.h"
 #include "hosts/lifecycle/child_process.h"
 #include "hosts/presence.h"
@@ -62,6 +63,13 @@ struct RoleSupervisor::Impl {
         return {};
     }
 
+    void measure_memory() const {
+        std::size_t bytes = 0;
+        for (const auto& s : roles)
+            if (s.process) bytes += base::anonymous_memory_bytes(s.process->pid());
+        base::g_child_memory_bytes = bytes;
+    }
+
     // Returns how the role's process failed; Cancelled when the supervisor stops first.
     base::Task<std::string> run_once(Supervised* s) {
         if (const auto spawned = spawn(s); !spawned)
@@ -72,6 +80,7 @@ struct RoleSupervisor::Impl {
         bool hung = false;
         while (!s->process->poll()) {
             CO_TRY_VOID(co_await base::sleep_for(kPollPeriod));
+            measure_memory();
             const std::uint64_t before = std::exchange(heartbeats, s->channel->heartbeats().load());
             silence = heartbeats == before ? silence + kPollPeriod : 0ms;
             if (heartbeats != before)
@@ -86,6 +95,7 @@ struct RoleSupervisor::Impl {
             failure += fmt::format(" during \"{}\"", activity);
         if (s->role.name == std::string_view(kSchedulerRole.name)) base::metrics().set_appendix("");
         s->process.reset();
+        measure_memory();
         co_return failure;
     }
 

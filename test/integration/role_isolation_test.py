@@ -273,6 +273,28 @@ def separate_controllers_use_service_account_tokens():
     )
 
 
+def what_the_roles_hold_counts_against_the_memory_budget():
+    """Each pod is within the size limits, but decodes to 20 times what the server stores."""
+    small = Cluster("--members=1", "--set=memory-limit: 256Mi")
+    terms = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [{}] * 5000}}
+    spec = {"containers": [{"name": "c", "image": "i", "args": ["a" * 12000]}], "affinity": {"nodeAffinity": terms}}
+    small.kubectl("create", "deployment", "wide", "--image=i", "--replicas=0")
+    small.kubectl("patch", "deployment/wide", "--type=merge", "-p", json.dumps({"spec": {"template": {"spec": spec}}}))
+    small.kubectl("scale", "deployment/wide", "--replicas=5000")
+
+    def is_full():
+        return "coxswain_memory_stored_pressure 1" in small.kubectl("get", "--raw", "/metrics")
+
+    eventually("the budget is used up", is_full, 120, 0.5)
+    children = re.findall(r"process \(pid (\d+)\)", pathlib.Path(small.dir, "m1/log").read_text())
+    status = "".join(pathlib.Path(f"/proc/{pid}/status").read_text() for pid in children)
+    used_mib = sum(map(int, re.findall(r"RssAnon:\s+(\d+)", status))) >> 10
+    equal(85 < used_mib < 700, True, f"{used_mib} MiB in the child processes")
+    small.kubectl("delete", "deployment/wide")
+    eventually("the memory is free again", lambda: not is_full(), 120, 0.5)
+    small.close()
+
+
 main(
     [
         each_controller_acts_as_its_own_service_account,
@@ -282,5 +304,6 @@ main(
         a_hung_controller_is_killed_and_named,
         role_processes_end_with_their_server,
         separate_controllers_use_service_account_tokens,
+        what_the_roles_hold_counts_against_the_memory_budget,
     ]
 )
