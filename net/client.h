@@ -26,11 +26,12 @@ enum class Protocol {
     kHttp2,  // ALPN h2 over TLS; prior knowledge in clear text
 };
 
-// A server that opens connections on request, with HTTP CONNECT.
+// A server that opens connections on request.
 struct Proxy {
     Endpoint endpoint;
     std::optional<ClientTls> tls;  // none: plaintext
     std::string unix_socket;       // if set, instead of the above
+    bool is_konnectivity = false;  // its gRPC protocol on `unix_socket`, instead of HTTP CONNECT
 };
 
 struct ClientOptions {

@@ -10,6 +10,7 @@
 
 #include "net/call_failure.h"
 #include "net/client.h"
+#include "net/konnectivity.h"
 #include "net/tunnel.h"
 
 namespace net {
@@ -93,7 +94,8 @@ class Attempt final : public ConnectAttempt,
     void begin_through(base::Loop& loop, const Proxy& proxy, std::shared_ptr<TlsContext> tls,
                        base::Millis timeout) {
         start_timer(timeout);
-        auto next = std::bind_front(&Attempt::reached_proxy, shared_from_this());
+        auto next = std::bind_front(&Attempt::reached_proxy, shared_from_this(),
+                                    proxy.is_konnectivity ? open_konnectivity_tunnel : open_tunnel);
         proxy_attempt_ = proxy.unix_socket.empty()
                              ? connect(loop, proxy.endpoint, std::move(tls), timeout, next)
                              : connect_unix(loop, proxy.unix_socket, timeout, next);
@@ -127,16 +129,18 @@ class Attempt final : public ConnectAttempt,
         });
     }
 
-    void reached_proxy(base::Result<std::shared_ptr<Transport>> proxy) {
+    void reached_proxy(decltype(&open_tunnel) open,
+                       base::Result<std::shared_ptr<Transport>> proxy) {
         proxy_attempt_.reset();
         if (!proxy) return fail("egress proxy: " + proxy.error().message);
-        transport_ = *proxy;
-        open_tunnel(*proxy, socket_.get_executor(), endpoint_,
-                    [self = shared_from_this()](base::Result<tcp::socket> tunnel) {
-                        if (!tunnel) return self->fail("egress proxy: " + tunnel.error().message);
-                        self->socket_ = std::move(*tunnel);
-                        self->connected({});
-                    });
+        proxy_ = *proxy;
+        open(*proxy, socket_.get_executor(), endpoint_,
+             [self = shared_from_this()](base::Result<tcp::socket> tunnel) {
+                 if (!tunnel) return self->fail("egress proxy: " + tunnel.error().message);
+                 self->proxy_.reset();
+                 self->socket_ = std::move(*tunnel);
+                 self->connected({});
+             });
     }
 
     void connected(const error_code& ec) {
@@ -163,6 +167,7 @@ class Attempt final : public ConnectAttempt,
         timer_.cancel();
         resolver_.cancel();
         if (const auto attempt = std::exchange(proxy_attempt_, nullptr)) attempt->cancel();
+        if (const auto proxy = std::exchange(proxy_, nullptr)) proxy->end(base::cancelled("ended"));
         error_code ec;
         socket_.close(ec);
         if (auto transport = std::move(transport_)) transport->abort();
@@ -176,6 +181,7 @@ class Attempt final : public ConnectAttempt,
     tcp::socket socket_;
     asio::steady_timer timer_;
     std::shared_ptr<ConnectAttempt> proxy_attempt_;
+    std::shared_ptr<Transport> proxy_;  // while the tunnel is being opened
     std::shared_ptr<Transport> transport_;
 };
 

@@ -68,13 +68,10 @@ class TunnelRequest final : public TransportOwner {
         if (end == response_.npos ||
             !(line.starts_with("HTTP/1.1 200") || line.starts_with("HTTP/1.0 200")))
             return finish(base::unavailable(fmt::format("it returned {:?}", line)));
-        int pair[2];
-        if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
-            return finish(base::unavailable(fmt::format("socketpair: {}", std::strerror(errno))));
-        // Transport only reads and writes the descriptor, and ignores failed TCP options.
-        const auto protocol = boost::asio::ip::tcp::v4();
-        TunnelEnd::splice(proxy_, {executor_, protocol, pair[0]}, response_.substr(end + 4));
-        finish(Transport::Socket(executor_, protocol, pair[1]));
+        auto sockets = make_socket_pair(executor_);
+        if (!sockets) return finish(sockets.error());
+        TunnelEnd::splice(proxy_, std::move(sockets->first), response_.substr(end + 4));
+        finish(std::move(sockets->second));
     }
     void on_eof() override { finish(base::unavailable("connection closed")); }
     void on_end(const base::Error& why) override { finish(why); }
@@ -92,6 +89,17 @@ class TunnelRequest final : public TransportOwner {
 };
 
 }  // namespace
+
+base::Result<std::pair<Transport::Socket, Transport::Socket>> make_socket_pair(
+    const Transport::Socket::executor_type& executor) {
+    int pair[2];
+    if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
+        return base::unavailable(fmt::format("socketpair: {}", std::strerror(errno)));
+    // Transport only reads and writes the descriptor, and ignores failed TCP options.
+    const auto protocol = boost::asio::ip::tcp::v4();
+    return std::pair(Transport::Socket(executor, protocol, pair[0]),
+                     Transport::Socket(executor, protocol, pair[1]));
+}
 
 void open_tunnel(const std::shared_ptr<Transport>& proxy,
                  const Transport::Socket::executor_type& executor, const Endpoint& target,

@@ -9,9 +9,13 @@ namespace net {
 
 using TunnelOpened = base::UniqueFunction<void(base::Result<Transport::Socket>)>;
 
+// Two connected Unix sockets, as the type that a Transport takes.
+base::Result<std::pair<Transport::Socket, Transport::Socket>> make_socket_pair(
+    const Transport::Socket::executor_type& executor);
+
 // Takes over the open connection `proxy`, and requests a tunnel to `target`. Calls `done` once,
-// possibly inside this call, unless `proxy` is aborted first. After an error, the caller aborts
-// `proxy`. Otherwise it closes with the socket.
+// possibly inside this call. To give up, and after an error, the caller ends `proxy`. Otherwise it
+// closes with the socket.
 void open_tunnel(const std::shared_ptr<Transport>& proxy,
                  const Transport::Socket::executor_type& executor, const Endpoint& target,
                  TunnelOpened done);

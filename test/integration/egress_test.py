@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""--egress-selector-config-file: which connections go through which HTTP CONNECT proxy."""
+"""--egress-selector-config-file: which connections go through which proxy."""
 
 import asyncio
 import base64
@@ -13,6 +13,7 @@ import time
 from configured_api import NS, ConfiguredApi, bearer, certificate, config, kubeconfig, write
 from harness import contains, equal, eventually, free_port, main, scratch
 from https_server import Json, serve
+from konnectivity import konnectivity
 
 LOG = os.urandom(12 << 20)
 IDENTITY = certificate("egress")
@@ -118,6 +119,10 @@ def logs(name):
 
 def streams_arrive_whole_and_their_tunnels_close():
     pod_at("p", "localhost")
+    check_streams("tcp")
+
+
+def check_streams(route):
     equal(logs("p") == LOG, True)
     for is_abandoned in (False, True):
         plain = socket.create_connection(("127.0.0.1", api.port), 60)
@@ -128,7 +133,7 @@ def streams_arrive_whole_and_their_tunnels_close():
             client.sendall(LOG)
             time.sleep(0.5)  # the buffers fill
             equal(is_abandoned or reader.read(len(LOG)) == LOG, True)
-    equal(seen, {"containerLogs": "tcp", "exec": "tcp"})
+    equal(seen, {"containerLogs": route, "exec": route})
     eventually("no tunnel is left", lambda: not routes)
 
 
@@ -140,6 +145,18 @@ def a_failing_proxy_is_not_bypassed():
     for transport in (tcp(ca=api.ca), {"uds": {"udsName": scratch() + "/missing"}}):
         api.configure(egress_flag(cluster=transport))
         contains(logs("p").decode(), "egress proxy: cannot connect")
+
+
+def konnectivity_relays_in_grpc_mode():
+    path = scratch() + "/konnectivity.sock"
+    api.configure(egress_flag("GRPC", cluster={"uds": {"udsName": path}}))
+    contains(logs("p").decode(), "egress proxy: cannot connect")
+    with konnectivity(path, IDENTITY) as open_tunnels:
+        eventually("the agent has connected", lambda: logs("p") == LOG)
+        check_streams("direct")  # not through the proxies of this file
+        eventually("no tunnel is left", lambda: open_tunnels() == 0)
+        pod_at("closed", "127.0.0.2")
+        contains(logs("closed").decode().lower(), "refused")
 
 
 def each_destination_has_its_selection():
@@ -169,7 +186,7 @@ def each_destination_has_its_selection():
 
 
 def errors_name_the_field():
-    api.rejects("--mode=http-connect", egress_flag("GRPC", cluster=UDS))
+    api.rejects("GRPC requires uds", egress_flag("GRPC", cluster=tcp()))
     api.rejects("egressSelections[0].name", egress_flag(nodes=UDS))
     api.rejects("egressSelections[1].name: Duplicate", egress_flag(master=UDS, controlplane=UDS))
     api.rejects("must be Direct for etcd", egress_flag(etcd=UDS))
@@ -183,6 +200,7 @@ main(
     [
         streams_arrive_whole_and_their_tunnels_close,
         a_failing_proxy_is_not_bypassed,
+        konnectivity_relays_in_grpc_mode,
         each_destination_has_its_selection,
         errors_name_the_field,
     ]
