@@ -272,7 +272,8 @@ struct HollowNodes::Impl {
         else if (!runs(pod) && !api::is_terminal(pod))
             queue.add_after(api::key_of(pod), options.start_delay);
         else if (runs(pod) &&
-                 (course_of(pod).ends || deadline_of(pod).has_value() || !is_reported(pod)))
+                 (course_of(pod, options.only_jobs_end).ends || deadline_of(pod).has_value() ||
+                  !is_reported(pod)))
             queue.add(api::key_of(pod));
     }
 
@@ -362,7 +363,7 @@ struct HollowNodes::Impl {
         } else if (deadline) {
             queue.add_after(key, std::chrono::ceil<base::Millis>(*deadline - now));
         }
-        const HollowCourse course = course_of(*pod);
+        const HollowCourse course = course_of(*pod, options.only_jobs_end);
         if (!course.ends) co_return base::Status();
         const auto run_for =
             course.restarts ? std::max(course.run_for, kRestartPause) : course.run_for;

@@ -24,6 +24,8 @@ struct HollowNodesOptions {
     base::Millis lease_period{10 * 1000};
     // A deleted pod goes after its grace period or this, whichever is less.
     base::Millis max_grace{1000};
+    // Other pods whose restartPolicy is not Always keep running, unless an annotation ends them.
+    bool only_jobs_end = true;
     // Writes under way at one time, at most: one a node, as kubelets have.
     int workers = 256;
     HollowKubeletOptions kubelets;

@@ -168,7 +168,7 @@ bool is_reported(const Pod& pod) {
     return pod.status().observedgeneration() >= pod.metadata().generation();
 }
 
-HollowCourse course_of(const Pod& pod) {
+HollowCourse course_of(const Pod& pod, bool only_jobs_end) {
     HollowCourse out;
     const auto code = api::annotation(pod, kExitCode);
     const auto run_for = api::annotation(pod, kRunFor);
@@ -176,7 +176,7 @@ HollowCourse course_of(const Pod& pod) {
     const bool of_job = owner != nullptr && owner->kind() == "Job";
     const std::string& policy = pod.spec().restartpolicy();
     if (policy == "Always" || policy.empty()) return out;
-    out.ends = of_job || !code.empty() || !run_for.empty();
+    out.ends = of_job || !only_jobs_end || !code.empty() || !run_for.empty();
     out.exit_code = code.empty() ? 0 : std::atoi(std::string(code).c_str());
     out.restarts = policy == "OnFailure" && out.exit_code != 0;
     if (const auto nanos = api::codec::parse_go_duration(run_for); nanos && *nanos > 0)

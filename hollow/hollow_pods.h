@@ -35,7 +35,8 @@ struct HollowCourse {
     // Its containers begin anew when they fail.
     bool restarts = false;
 };
-HollowCourse course_of(const api::core::Pod& pod);
+// `only_jobs_end`: see HollowNodesOptions.
+HollowCourse course_of(const api::core::Pod& pod, bool only_jobs_end = true);
 // Since when it does what it does; of a pod that runs.
 WallTime running_since(const api::core::Pod& pod);
 // When it has been active for as long as it may.

@@ -166,6 +166,24 @@ def ports_are_forwarded():
         process.wait(timeout=10)
 
 
+def ports_are_forwarded_over_websocket_channels():
+    s = connect()
+    s.sendall(b"GET /api/v1/namespaces/default/pods/web/portforward?ports=80,443 HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+              b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: v4.channel.k8s.io\r\n\r\n")
+    stream = s.makefile("rb")
+    contains(stream.readline(), b" 101 ")
+    list(iter(stream.readline, b"\r\n"))
+    for request in b"\0GET /large HTTP/1.0\r\n\r\n", b"\2GET /second HTTP/1.0\r\n\r\n":
+        s.sendall(bytes([0x82, 0x80 | len(request), 0, 0, 0, 0]) + request)
+    channels = [b""] * 4
+    while (head := stream.read(2))[0] != 0x88:
+        message = stream.read(head[1] if head[1] < 126 else int.from_bytes(stream.read(2), "big"))
+        channels[message[0]] += message[1:]
+    equal([channel[:6] for channel in channels], [b"P\0HTTP", b"P\0", b"\xbb\1HTTP", b"\xbb\1"])
+    equal((channels[0].endswith(b"\n" + b"x" * 3_000_000), b"/second" in channels[2]), (True, True))
+    s.close()
+
+
 def kubelets_are_asked_through_their_nodes():
     raw = "/api/v1/nodes/hollow-node-0/proxy"
     equal(c.kubectl("get", "--raw", f"{raw}/healthz"), "ok")
@@ -336,6 +354,7 @@ try:
         commands_run_by_websocket_and_by_spdy,
         files_are_copied,
         ports_are_forwarded,
+        ports_are_forwarded_over_websocket_channels,
         kubelets_are_asked_through_their_nodes,
         pods_and_services_are_reached_by_http,
         who_may_read_may_not_run,

@@ -185,6 +185,7 @@ struct ControlRole::Impl {
         TRY(auto stages, read_stage_files(config.hollow.stages));
         HollowNodesOptions options;
         options.count = config.hollow.count;
+        options.only_jobs_end = config.hollow.only_jobs_end;
         options.prefix = config.hollow.node_prefix;
         options.start_delay = base::Millis(config.hollow.start_delay_ms);
         if (!config.insecure) options.kubelets.authority.file = config.tls.ca;

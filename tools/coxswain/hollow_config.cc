@@ -23,6 +23,8 @@ void add_flags(CLI::App& app, HollowConfig& c) {
          "File whose contents kubectl logs returns for every container.");
     flag(app, "exec-file", c.exec_file,
          "File whose contents kubectl exec and kubectl attach return for every container.");
+    toggle(app, "only-jobs-end", c.only_jobs_end,
+           "Keep pods running that no Job owns, even if their restartPolicy is Never or OnFailure.");
     flag(app, "port-forward-to", c.port_forward_to,
          "Target of kubectl port-forward: a port on this host, or a file whose contents are "
          "returned.");

@@ -20,6 +20,7 @@ struct HollowConfig {
     std::string kubelet_address;  // a loopback address for each node when empty
     std::string logs_file;
     std::string exec_file;
+    bool only_jobs_end = false;
     std::string port_forward_to;      // a port of this host, or a file
     std::vector<std::string> stages;  // files of KWOK's
     std::string adopt;                // a label selector
