@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/ports.h"
+#include "hosts/api_names.h"
 #include "hosts/host_files.h"
 #include "hosts/kubeconfig.h"
 #include "hosts/lifecycle/config_lines.h"
@@ -61,6 +62,18 @@ std::string full_path(const std::string& directory) {
     return path.has_filename() ? path : path.parent_path();
 }
 
+// Earlier releases did not record a cluster's directory, but its first member's settings name it.
+std::string origin_by_config(const std::string& directory) {
+    const auto config =
+        api::parse_yaml(base::read_file(directory + "/m1/config.yaml").value_or(std::string()));
+    const auto* keys = config ? config->if_object() : nullptr;
+    const auto* data = keys != nullptr ? keys->if_contains("data-dir") : nullptr;
+    constexpr std::string_view kEnd = "/m1/data";
+    if (data == nullptr || !data->is_string() || !data->get_string().ends_with(kEnd))
+        return directory;
+    return {data->get_string().data(), data->get_string().size() - kEnd.size()};
+}
+
 base::Result<net::Response> http_get(const std::string& url, std::optional<net::ClientTls> tls) {
     return http_call(url, std::move(tls), kCallTimeout);
 }
@@ -97,27 +110,15 @@ base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
         !std::filesystem::is_empty(options.directory, ec))
         return base::invalid_argument("--dir " + options.directory +
                                       " is not empty and does not contain a cluster");
+    for (const std::string& name : options.api_names)
+        if (const auto valid = hosts::check_host(name); !valid)
+            return valid.error().with_context("--tls-san");
     Cluster cluster(options);
     cluster.options_.directory = full_path(options.directory);
     TRY_VOID(check_storable_path("--dir", cluster.options_.directory));
     TRY_VOID(base::make_directories(cluster.options_.directory, 0700));
-    std::vector<std::uint16_t> ports;
-    const auto count = static_cast<std::size_t>(options.members) * 3 + 1;
-    if (options.base_port == 0) {
-        TRY(ports, base::free_loopback_ports(count));
-    } else {
-        if (options.base_port + count > 65535)
-            return base::invalid_argument("--base-port is too high for the number of members");
-        for (std::size_t i = 0; i < count; ++i)
-            ports.push_back(static_cast<std::uint16_t>(options.base_port + i));
-    }
-    // The load balancer has the first.
-    cluster.haproxy_port_ = ports[0];
-    for (int i = 0; i < options.members; ++i) {
-        const auto at = static_cast<std::size_t>(i) * 3 + 1;
-        cluster.members_.push_back(
-            {"m" + std::to_string(i + 1), ports[at], ports[at + 1], ports[at + 2]});
-    }
+    cluster.origin_ = cluster.options_.directory;
+    TRY_VOID(cluster.choose_ports());
     TRY_VOID(base::make_directories(cluster.pki(""), 0700));
     if (!options.insecure) TRY_VOID(cluster.make_certificates());
     TRY(const net::SigningKey accounts, net::make_signing_key());
@@ -126,6 +127,35 @@ base::Result<Cluster> Cluster::create(const ClusterOptions& options) {
     TRY_VOID(cluster.make_configurations());
     TRY_VOID(cluster.save());
     return cluster;
+}
+
+base::Status Cluster::choose_ports() {
+    std::vector<std::uint16_t> ports;
+    const auto count = static_cast<std::size_t>(options_.members) * 3 + 1;
+    if (options_.base_port == 0) {
+        TRY(ports, base::free_loopback_ports(count));
+    } else {
+        if (options_.base_port + count > 65535)
+            return base::invalid_argument("--base-port is too high for the number of members");
+        for (std::size_t i = 0; i < count; ++i)
+            ports.push_back(static_cast<std::uint16_t>(options_.base_port + i));
+    }
+    // The load balancer has the first.
+    haproxy_port_ = ports[0];
+    members_.clear();
+    for (int i = 0; i < options_.members; ++i) {
+        const auto at = static_cast<std::size_t>(i) * 3 + 1;
+        members_.push_back(
+            {"m" + std::to_string(i + 1), ports[at], ports[at + 1], ports[at + 2]});
+    }
+    return {};
+}
+
+std::vector<std::string> Cluster::initial_cluster() const {
+    std::vector<std::string> out;
+    for (const auto& m : members_)
+        out.push_back(m.name + "=" + member_url(m, "peer"));
+    return out;
 }
 
 base::Status Cluster::make_certificates() const {
@@ -156,6 +186,8 @@ base::Status Cluster::make_certificates() const {
         spec.ip_addresses = {kHost, "::1", "10.96.0.1"};
         if (&m != members_.data())
             spec.ip_addresses.push_back(component_address(&m - members_.data()));
+        for (const std::string& name : options_.api_names)
+            (hosts::canonical_ip(name).empty() ? spec.dns_names : spec.ip_addresses).push_back(name);
         TRY(const net::KeyPair pair, net::issue_certificate(ca, spec));
         TRY_VOID(net::write_key_pair(pair, pki(m.name)));
     }
@@ -177,18 +209,18 @@ std::string Cluster::token() const {
 
 base::Status Cluster::make_configurations() const {
     std::string initial;
-    std::vector<std::string> peers;
-    for (const auto& m : members_)
-        initial += "  - " + peers.emplace_back(m.name + "=" + member_url(m, "peer")) + "\n";
+    std::vector<std::string> peers = initial_cluster();
+    for (const auto& peer : peers)
+        initial += "  - " + peer + "\n";
     for (const auto& m : members_) {
-        TRY_VOID(base::make_directories(options_.directory + "/" + m.name, 0700));
-        std::string text = fmt::format(
+        std::string placement = fmt::format(
             "name: {}\ndata-dir: {}\ncluster-token: \"{}\"\nlisten-peer: {}:{}\nlisten-client: "
             "{}:{}\nlisten-api: {}:{}\n"
             "initial-cluster:\n{}",
             m.name, api::json_quote(path(m.name, "data")), token(), kHost, m.peer_port, kHost,
             m.client_port, kHost, m.api_port, initial);
-        text += fmt::format("bind-address: {}\n", component_address(&m - members_.data()));
+        std::string text =
+            fmt::format("bind-address: {}\n", component_address(&m - members_.data()));
         if (&m == members_.data()) text += disable_component_ports_in_range(options_);
         if (options_.insecure)
             text += "insecure: true\n";
@@ -203,9 +235,12 @@ base::Status Cluster::make_configurations() const {
             "service-account-issuer: https://kubernetes.default.svc.cluster.local\n"
             "service-account-signing-key-file: {}\n",
             api::json_quote(pki("sa.key")));
-        for (const auto& line : options_.extra_flags)
-            text = without_key(text, line.substr(0, line.find(':'))) + line + "\n";
-        TRY_VOID(base::write_file_atomic(path(m.name, "config.yaml"), text));
+        for (const auto& line : options_.extra_flags) {
+            const std::string key = line.substr(0, line.find(':'));
+            placement = without_key(placement, key);
+            text = without_key(text, key) + line + "\n";
+        }
+        TRY_VOID(write_config(m.name, placement, text));
     }
     if (options_.haproxy) {
         TRY_VOID(base::make_directories(options_.directory + "/haproxy", 0700));
@@ -222,9 +257,7 @@ base::Status Cluster::make_configurations() const {
         TRY_VOID(base::write_file_atomic(path("haproxy", "haproxy.cfg"), haproxy_config(options)));
     }
     if (options_.hollow_nodes > 0) {
-        TRY_VOID(base::make_directories(options_.directory + "/hollow-nodes", 0700));
-        std::string text = fmt::format("name: hollow-nodes\ncount: {}\nserver: {}\n",
-                                       options_.hollow_nodes, api_url());
+        std::string text = fmt::format("name: hollow-nodes\ncount: {}\n", options_.hollow_nodes);
         if (options_.insecure)
             text += "insecure: true\n";
         else
@@ -232,7 +265,7 @@ base::Status Cluster::make_configurations() const {
                                 api::json_quote(pki("ca.crt")),
                                 api::json_quote(pki("kubernetes-admin.crt")),
                                 api::json_quote(pki("kubernetes-admin.key")));
-        TRY_VOID(base::write_file_atomic(path("hollow-nodes", "config.yaml"), text));
+        TRY_VOID(write_config("hollow-nodes", "server: " + api_url() + "\n", text));
     }
     std::string authority;
     net::KeyPair user;
@@ -251,10 +284,19 @@ base::Status Cluster::save() const {
     for (const auto& m : members_)
         text += fmt::format("- {{name: {}, client: {}, peer: {}, api: {}}}\n", m.name,
                             m.client_port, m.peer_port, m.api_port);
+    text += "directory: " + api::json_quote(origin_) + "\n";
     return base::write_file_atomic(options_.directory + "/cluster.yaml", text);
 }
 
 base::Result<Cluster> Cluster::open(const std::string& directory) {
+    TRY(Cluster cluster, open_even_if_moved(directory));
+    if (!cluster.has_moved()) return cluster;
+    return base::Error(base::Code::kFailedPrecondition,
+                       fmt::format("{} was moved or copied from {}; run coxctl cluster up on it",
+                                   directory, cluster.origin_));
+}
+
+base::Result<Cluster> Cluster::open_even_if_moved(const std::string& directory) {
     ClusterOptions options;
     options.directory = full_path(directory);
     auto text = base::read_file(options.directory + "/cluster.yaml");
@@ -283,6 +325,9 @@ base::Result<Cluster> Cluster::open(const std::string& directory) {
         cluster.options_.members = static_cast<int>(cluster.members_.size());
         if (cluster.members_.empty())
             return base::data_loss(directory + "/cluster.yaml lists no members");
+        cluster.origin_ = root->as_object().contains("directory")
+                              ? boost::json::value_to<std::string>(field(*root, "directory"))
+                              : origin_by_config(options.directory);
         return cluster;
     } catch (const std::exception&) {
         return base::data_loss(
@@ -393,9 +438,20 @@ base::Status Cluster::wait_ready(base::Millis timeout) const {
 }
 
 base::Status Cluster::wait_api(base::Millis timeout) const {
+    return wait_for_path("/readyz", timeout);
+}
+
+base::Status Cluster::wait_nodes(base::Millis timeout) const {
+    if (options_.hollow_nodes == 0) return {};
+    TRY_VOID(wait_for_path("/api/v1/namespaces/default/serviceaccounts/default", timeout));
+    return wait_for_path(fmt::format("/api/v1/nodes/hollow-node-{}", options_.hollow_nodes - 1),
+                         timeout);
+}
+
+base::Status Cluster::wait_for_path(const std::string& path, base::Millis timeout) const {
     const auto until = std::chrono::steady_clock::now() + timeout;
     for (;;) {
-        const auto ready = http_get(api_url() + "/readyz", admin_tls());
+        const auto ready = http_get(api_url() + path, admin_tls());
         if (ready && ready->status == 200) return {};
         if (options_.haproxy && daemon("haproxy").pid() == 0)
             return base::unavailable("haproxy exited; see " + daemon("haproxy").log() +

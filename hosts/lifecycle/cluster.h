@@ -29,6 +29,7 @@ struct ClusterOptions {
     bool haproxy = false;
     bool insecure = false;
     std::uint16_t base_port = 0;           // 0: free ones are chosen
+    std::vector<std::string> api_names;    // more DNS names and IP addresses for the certificates
     std::vector<std::string> extra_flags;  // "key: value" lines for every member's configuration
 };
 
@@ -53,8 +54,18 @@ class Cluster {
   public:
     // Makes certificates and configurations in a directory that is empty or not there.
     static base::Result<Cluster> create(const ClusterOptions& options);
-    // NotFound when the directory holds no cluster.
+    // NotFound when the directory holds no cluster. FailedPrecondition if has_moved(), because its
+    // ports may be another cluster's.
     static base::Result<Cluster> open(const std::string& directory);
+    static base::Result<Cluster> open_even_if_moved(const std::string& directory);
+
+    // Whether the directory was moved or copied here.
+    bool has_moved() const;
+    // If so, gives the cluster its own ports and datastore identity. It keeps its data, settings,
+    // CAs and keys. A call completes an interrupted one. `base_port`: as in ClusterOptions.
+    base::Status relocate(std::uint16_t base_port);
+    // Copies this running cluster into an empty directory, where it then has_moved().
+    base::Status copy_to(const std::string& directory) const;
 
     const std::vector<ClusterMember>& members() const { return members_; }
     bool insecure() const { return options_.insecure; }
@@ -87,11 +98,23 @@ class Cluster {
     base::Status wait_ready(base::Millis timeout) const;
     // Until api_url() answers: through the load balancer, where there is one.
     base::Status wait_api(base::Millis timeout) const;
+    // Until the last hollow node has registered, and pods can be created in the default namespace.
+    base::Status wait_nodes(base::Millis timeout) const;
 
   private:
     explicit Cluster(ClusterOptions options) : options_(std::move(options)) {}
     // Of the store's cluster: its members' ids follow from it.
     std::string token() const;
+    base::Status wait_for_path(const std::string& path, base::Millis timeout) const;
+    base::Status choose_ports();
+    // "name=URL" of each member.
+    std::vector<std::string> initial_cluster() const;
+    // The newest data of the stopped members, as a snapshot.
+    base::Status salvage_into(const std::string& file) const;
+    // Writes the config.yaml of `what`. `placement` has the keys that depend on the ports. An
+    // existing file keeps its other lines, and a new one gets `rest`.
+    base::Status write_config(const std::string& what, const std::string& placement,
+                              const std::string& rest) const;
     base::Status make_certificates() const;
     // Unless it is there.
     base::Status make_kubelet_client() const;
@@ -102,6 +125,7 @@ class Cluster {
     }
 
     ClusterOptions options_;
+    std::string origin_;  // the directory for which its files were written
     std::vector<ClusterMember> members_;
     std::uint16_t haproxy_port_ = 0;
 };

@@ -25,11 +25,12 @@ base::Result<net::Response> http_call(const std::string& url, std::optional<net:
     request.target = slash == std::string::npos ? "/" : url.substr(slash);
     if (!body.empty()) {
         request.method = "POST";
-        request.headers.add("content-type", method == "PATCH" ? "application/merge-patch+json"
-                                                              : "application/json");
+        request.headers.add("content-type", method == "PATCH"   ? "application/merge-patch+json"
+                                            : method == "APPLY" ? "application/apply-patch+yaml"
+                                                                : "application/json");
         request.body = net::share(std::move(body));
     }
-    if (!method.empty()) request.method = method;
+    if (!method.empty()) request.method = method == "APPLY" ? "PATCH" : method;
     return base::run_blocking<net::Response>([&](base::Loop& loop) {
         return call_task(&loop, std::move(options), std::move(request), timeout);
     });

@@ -9,7 +9,8 @@
 namespace tools {
 
 // `url`: http://host:port/path or https://…; with a `body` it is a POST of JSON. Answers of any
-// status are answers. `method` overrides GET or POST; a PATCH is a merge patch.
+// status are answers. `method` overrides GET or POST; a PATCH is a merge patch, and APPLY
+// is the PATCH of a server-side apply.
 base::Result<net::Response> http_call(const std::string& url, std::optional<net::ClientTls> tls,
                                       base::Millis timeout, std::string body = {}, const std::string& method = {});
 

@@ -69,6 +69,7 @@ class Survivor {
     base::Result<Salvaged> save() {
         Salvaged out;
         out.members = replica_->members();
+        out.last_entry = {replica_->core().log().last_term(), last_};
         out.revision = machine_->store().revision();
         SnapshotExport content(machine_->shared_database());
         TRY(out.file,

@@ -24,6 +24,8 @@ struct SalvageOptions {
 struct Salvaged {
     std::string file;  // a snapshot
     std::int64_t revision = 0;
+    // The end of its log. Of a quorum, the member with the greatest one has every committed write.
+    std::pair<raft::Term, raft::Index> last_entry;
     std::vector<Member> members;  // of the cluster, as far as this member knows
 };
 

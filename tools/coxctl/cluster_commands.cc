@@ -6,8 +6,10 @@
 #include <boost/json.hpp>
 #include <csignal>
 #include <filesystem>
+#include <thread>
 
 #include "hosts/lifecycle/cluster.h"
+#include "hosts/lifecycle/manifests.h"
 
 namespace tools {
 
@@ -32,13 +34,20 @@ std::string shell_word(const std::string& text) {
     return out + "'";
 }
 
-base::Status up(ClusterOptions options) {
-    auto opened = Cluster::open(options.directory);
+base::Status up(const ClusterOptions& options, const std::string& manifest_directory) {
+    std::vector<Manifest> manifests;
+    if (!manifest_directory.empty()) {
+        TRY(manifests, read_manifests(manifest_directory));
+    }
+    auto opened = Cluster::open_even_if_moved(options.directory);
     if (!opened && opened.error().code != base::Code::kNotFound) return opened.error();
     const bool existing = opened.has_value();
     if (!existing) opened = Cluster::create(options);
     if (!opened) return opened.error();
     Cluster& cluster = *opened;
+    if (cluster.has_moved())
+        fmt::print(stderr, "the cluster was moved or copied: it gets new ports and a new kubeconfig\n");
+    TRY_VOID(cluster.relocate(options.base_port));
     fmt::print(
         stderr, "{} a {}-member cluster in {}{}\n", existing ? "starting" : "created",
         cluster.members().size(), options.directory,
@@ -50,12 +59,13 @@ base::Status up(ClusterOptions options) {
     TRY_VOID(cluster.start_haproxy());
     TRY_VOID(cluster.wait_api(kReadyTimeout));
     TRY_VOID(cluster.start_hollow_nodes());
+    TRY_VOID(apply_manifests(cluster, std::move(manifests)));
     fmt::print("export KUBECONFIG={}\nkubectl get nodes\n", shell_word(cluster.kubeconfig_path()));
     return {};
 }
 
 base::Status down(const std::string& directory, bool remove) {
-    TRY(Cluster cluster, Cluster::open(directory));
+    TRY(Cluster cluster, Cluster::open_even_if_moved(directory));
     std::vector<std::string> all{"hollow-nodes", "haproxy"};
     for (const auto& m : cluster.members())
         all.push_back(m.name);
@@ -66,6 +76,39 @@ base::Status down(const std::string& directory, bool remove) {
     std::error_code ec;
     if (remove) std::filesystem::remove_all(directory, ec);
     return {};
+}
+
+volatile std::sig_atomic_t g_is_stopping = 0;
+
+// Until a signal, or until no member runs.
+base::Status serve_until_signal(const ClusterOptions& options, const std::string& manifests) {
+    for (const int signal : {SIGINT, SIGTERM, SIGHUP})
+        std::signal(signal, [](int) { g_is_stopping = 1; });
+    TRY_VOID(up(options, manifests));
+    TRY(const Cluster cluster, Cluster::open(options.directory));
+    TRY_VOID(cluster.wait_nodes(kReadyTimeout));
+    fmt::print("the cluster is ready\n");
+    std::fflush(stdout);
+    const auto runs = [&](const ClusterMember& m) { return cluster.daemon(m.name).pid() != 0; };
+    while (g_is_stopping == 0) {
+        if (std::ranges::none_of(cluster.members(), runs))
+            return base::unavailable("every member has exited; see " + cluster.daemon("m1").log());
+        std::this_thread::sleep_for(base::Millis(100));
+    }
+    return {};
+}
+
+base::Status run_in_foreground(const ClusterOptions& options, const std::string& manifests) {
+    const base::Status served = serve_until_signal(options, manifests);
+    const base::Status stopped = down(options.directory, false);
+    return served ? stopped : served;
+}
+
+base::Status clone_cluster(ClusterOptions options, const std::string& destination) {
+    TRY(const Cluster source, Cluster::open(options.directory));
+    TRY_VOID(source.copy_to(destination));
+    options.directory = destination;
+    return up(options, "");
 }
 
 boost::json::object status_json(const Cluster& cluster) {
@@ -184,7 +227,28 @@ void add_cluster_commands(CLI::App& app, int* exit_code) {
         "health and metrics on that port.");
     up_command->add_option("--set", options.extra_flags,
                            "Add a \"flag: value\" line to every member's configuration.");
-    up_command->callback([exit_code] { *exit_code = report(up(options)); });
+    up_command->add_option("--tls-san", options.api_names,
+                           "Add a DNS name or an IP address to the API servers' certificates.");
+    static std::string manifests;
+    up_command->add_option("--manifests", manifests,
+                           "Apply the .yaml, .yml and .json files in this directory.");
+    static bool foreground = false;
+    up_command->add_flag("--foreground", foreground,
+                         "Print \"the cluster is ready\" once the hollow nodes have registered, and "
+                         "stop the cluster on SIGINT or SIGTERM.");
+    up_command->callback([exit_code] {
+        *exit_code = report((foreground ? run_in_foreground : up)(options, manifests));
+    });
+
+    auto* clone_command = command(
+        "clone", "Start an independent copy of a running local cluster, on ports of its own.");
+    static std::string destination;
+    clone_command->add_option("--to", destination, "Empty or new directory for the copy.")
+        ->required();
+    clone_command->add_option("--base-port", options.base_port,
+                              "First port of the copy's range. Default: free ports are chosen.");
+    clone_command->callback(
+        [exit_code] { *exit_code = report(clone_cluster(options, destination)); });
 
     auto* down_command = command("down", "Stop all processes of the local cluster.");
     down_command->add_flag("--remove", remove, "Also delete the cluster's directory.");
