@@ -103,6 +103,8 @@ with_tests = get_option('tests').require(with_programs, error_message: 'the test
   .disable_auto_if(meson.is_subproject()).allowed()
 # Of another project's installation the libraries are no part, but in its own programs.
 is_installed = not meson.is_subproject()
+# The programs load no shared library, and so run on any Linux.
+is_static = with_programs and get_option('prefer_static')
 
 # Of what is built along, from subprojects/, where a system lacks a library.
 others = ['werror=false', 'warning_level=0']
@@ -113,8 +115,13 @@ dep_absl_time = dependency('absl_time', static: true, include_type: 'system')
 dep_boost = dependency('boost', version: '>=1.81', include_type: 'system')
 dep_openssl = dependency('openssl', version: '>=3.0', include_type: 'system')
 dep_nghttp2 = dependency('libnghttp2', include_type: 'system', default_options: others)
-dep_spdlog = dependency('spdlog', include_type: 'system', default_options: others + ['tests=false', 'compile_library=true', 'external_fmt=enabled'])
-dep_fmt = dependency('fmt', include_type: 'system', default_options: others)
+dep_spdlog = dependency('spdlog', static: false, include_type: 'system', default_options: others + ['tests=false', 'compile_library=true', 'external_fmt=enabled'])
+dep_fmt = dependency('fmt', static: false, include_type: 'system', default_options: others)
+if is_static
+  # Debian has no archives of these two. Their headers contain the implementations.
+  dep_fmt = dep_fmt.partial_dependency(compile_args: true, includes: true)
+  dep_spdlog = declare_dependency(compile_args: '-DSPDLOG_FMT_EXTERNAL')
+endif
 if with_store
   dep_protobuf = dependency('protobuf', version: '>=3.21', include_type: 'system', default_options: others)
   protoc = find_program('protoc')
@@ -122,10 +129,14 @@ if with_store
   # It has no pkg-config file, so that Meson would not look for it itself.
   if not dep_leveldb.found() or 'leveldb' in get_option('force_fallback_for') or get_option('wrap_mode') == 'forcefallback'
     dep_leveldb = dependency('leveldb', include_type: 'system', default_options: others)
+  elif is_static
+    dep_leveldb = declare_dependency(dependencies: [dep_leveldb, cpp.find_library('snappy')])
   endif
 endif
 if with_programs
-  dep_json = dependency('boost', version: '>=1.81', modules: ['json'], include_type: 'system')
+  assert(dep_protobuf.version().startswith('3.21.') or dep_protobuf.version().startswith('21.'),
+    'the programs read the memory layout of protobuf 3.21, but @0@ was found; use --force-fallback-for=protobuf'.format(dep_protobuf.version()))
+  dep_json = dependency('boost', version: '>=1.81', modules: ['json'], static: is_static, include_type: 'system')
   dep_crypt = cpp.find_library('crypt', has_headers: 'crypt.h')
   dep_lz4 = dependency('liblz4', include_type: 'system')
   dep_re2 = dependency('re2', include_type: 'system', default_options: others)

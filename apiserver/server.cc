@@ -107,6 +107,7 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
         api_services_->lead(std::move(api_services));
         endpoints_ = std::make_unique<MasterEndpoints>(registry_, options_.advertise_address,
                                                        options_.advertise_port);
+        if (!options_.reconciles_endpoints) endpoints_->disable();
         tasks_.spawn("bootstrap", bootstrap());
         tasks_.spawn("service repair", repair_services(registry_, tasks_));
     };

@@ -75,6 +75,8 @@ struct ApiServerOptions {
     // published.
     std::string advertise_address;
     std::uint16_t advertise_port = 0;
+    // If false, another component maintains those endpoints.
+    bool reconciles_endpoints = true;
     KubeletOptions kubelets;
     Egress egress;
     audit::Options audit;

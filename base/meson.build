@@ -7,6 +7,7 @@ base_lib = static_library('base', joined ? run_command(join, sources, check: tru
   'schedule.cc', 'time_zone.cc',
   # Only the programs use it.
   'huge_pages.cc',
+  is_static ? 'fmt_impl.cc' : [],
   include_directories: inc_root,
   override_options: hot, dependencies: [dep_absl_time, dep_boost, dep_openssl, dep_spdlog, dep_fmt, dep_threads])
 base_dep = declare_dependency(link_with: base_lib, include_directories: inc_root,
@@ -16,6 +17,17 @@ if with_programs
   secretbox_lib = static_library('secretbox', 'secretbox.cc', dependencies: [base_dep, dep_sodium])
   crash_lib = static_library('crash', 'crash.cc',
     dependencies: [base_dep, dependency('absl_symbolize', static: true, include_type: 'system')])
+  # Apart, so that a commit compiles only this file.
+  version_lib = static_library('version', include_directories: inc_root,
+    sources: vcs_tag(command: [files('../tools/version'), meson.project_version()], input: 'version.cc.in', output: 'version.cc',
+      fallback: '"@0@+0.unknown"'.format(meson.project_version())))
+  program_dep = []
+  if is_static
+    time_zones = custom_target(input: '/usr/share/zoneinfo/tzdata.zi', output: 'time_zones.cc', capture: true,
+      command: [find_program('../tools/gen/time_zones.py'), '@INPUT@'])
+    program_dep = declare_dependency(link_args: '-static-pie',
+      link_whole: static_library('static_runtime', 'static_runtime.cc', time_zones, dependencies: [base_dep, dep_absl_time]))
+  endif
 endif
 
 # What the headers of the libraries need (packaging/meson.build), here and in the other rooms.

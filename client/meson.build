@@ -6,4 +6,4 @@ sources = files(
 client_lib = static_library('client', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/client_pch.h',
   dependencies: [api_dep, net_dep])
-client_dep = declare_dependency(link_with: client_lib, dependencies: [api_dep, net_dep])
+client_dep = declare_dependency(link_with: [client_lib, version_lib], dependencies: [api_dep, net_dep])

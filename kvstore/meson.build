@@ -39,7 +39,7 @@ kv_password_lib = static_library('kvstore_password', 'server/password.cc', depen
 kv_password_dep = declare_dependency(link_with: kv_password_lib, dependencies: [dep_openssl, dep_crypt])
 
 sources = files(
-  'history_compactor.cc', 'remote_client.cc', 'server/auth_service.cc', 'server/cluster_service.cc', 'server/election_service.cc', 'server/etcd_service.cc',
+  'history_compactor.cc', 'prefixed_client.cc', 'remote_client.cc', 'server/auth_service.cc', 'server/cluster_service.cc', 'server/election_service.cc', 'server/etcd_service.cc',
   'server/gate.cc', 'server/grpc_metrics.cc', 'server/health_checks.cc', 'server/health_service.cc', 'server/http_paths.cc', 'server/json_codec.cc',
   'server/json_gateway.cc', 'server/jwt.cc', 'server/leader_calls.cc', 'server/lock_service.cc', 'server/maintenance_service.cc', 'server/membership_watch.cc',
   'server/range_stream.cc', 'server/store_metrics.cc', 'server/waiting.cc', 'server/watch_service.cc')
@@ -53,7 +53,7 @@ kv_restore_dep = declare_dependency(link_with: kv_restore_lib, dependencies: [kv
 
 sources = files(
   'admin/identity.cc', 'admin/import.cc', 'admin/member_id.cc', 'admin/snapshot_source.cc', 'admin/snapshots.cc', 'admin/store_call.cc',
-  'admin/data_directory.cc', 'admin/find_identity.cc', 'admin/known_peers.cc', 'admin/self_repair.cc', 'admin/store_session.cc')
+  'admin/data_directory.cc', 'admin/etcd_directory.cc', 'admin/find_identity.cc', 'admin/known_peers.cc', 'admin/self_repair.cc', 'admin/store_session.cc')
 kv_admin_lib = static_library('kvstore_admin', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: cold, dependencies: [kv_restore_dep, kv_password_dep, net_dep])
 kv_admin_dep = declare_dependency(link_with: kv_admin_lib, dependencies: [kv_restore_dep, kv_password_dep, net_dep])

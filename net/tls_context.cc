@@ -7,6 +7,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <ctime>
@@ -234,12 +235,26 @@ base::Status TlsContext::load_server(SSL_CTX* ctx) {
     return {};
 }
 
+// OpenSSL knows only the paths of the distribution that built it.
+static void trust_system_cas(SSL_CTX* ctx) {
+    SSL_CTX_set_default_verify_paths(ctx);
+    if (std::getenv(X509_get_default_cert_file_env()) != nullptr ||
+        ::access(X509_get_default_cert_file(), R_OK) == 0)
+        return;
+    for (const char* bundle :
+         {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+          "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/ca-bundle.pem",
+          "/etc/ssl/cert.pem"})
+        if (SSL_CTX_load_verify_file(ctx, bundle) == 1) break;
+    ERR_clear_error();
+}
+
 base::Status TlsContext::load_client(SSL_CTX* ctx) {
     TRY_VOID(use_limits(ctx, client_tls_.limits));
     if (!client_tls_.ca.empty())
         TRY_VOID(use_ca(ctx, client_tls_.ca, false));
     else if (!client_tls_.skip_verify)  // reading the system's authorities holds the loop up
-        SSL_CTX_set_default_verify_paths(ctx);
+        trust_system_cas(ctx);
     if (!client_tls_.certificate.empty()) {
         TRY(const std::int64_t end, use_certificate(ctx, client_tls_.certificate, client_tls_.key));
         TRY_VOID(use_end(client_tls_.certificate, end));

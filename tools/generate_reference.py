@@ -50,7 +50,7 @@ LABEL_HELPERS = {
     "pod_labels(": ("namespace", "node", "pod", "priority", "resource", "scheduler", "unit"),
     "watched_resource_labels(": ("group", "resource"),
 }
-UPSTREAM_COMPONENTS = {"a": "kube-apiserver", "c": "kube-controller-manager", "s": "kube-scheduler"}
+UPSTREAM_COMPONENTS = {"a": "kube-apiserver", "c": "kube-controller-manager", "s": "kube-scheduler", "e": "etcd"}
 STRING = r'"(?:[^"\\]|\\.)*"'
 DEFINITION = re.compile(rf'\b(counter|gauge|histogram)(?:_callback)?\(\s*"(\w+)",\s*((?:{STRING}\s*)+)')
 CALL = re.compile(r"(?:[.>](?:counter|gauge|histogram)(?:_callback)?\((?!name, help\b)|\b(?:counter|gauge)\(\s*\")")
@@ -222,7 +222,8 @@ def support_text(flag: UpstreamFlag) -> str:
 def upstream_flags_page() -> str:
     introduction = (
         "What `coxswain` does with each flag of the Kubernetes 1.37 control plane. "
-        "See [Configuration](../configuration.md#upstream-flags) for how to use them."
+        "See [Configuration](../configuration.md#upstream-flags) for how to use them. "
+        "etcd's flags apply only [under its name](../launchers.md)."
     )
     blocks = ["# Upstream flags reference", NOTICE, paragraph(introduction)]
     flags = sorted(read_upstream_flags(), key=lambda flag: flag.name)

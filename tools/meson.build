@@ -1,22 +1,21 @@
 # tools: command lines and role wiring, one folder per binary.
-configure_file(output: 'version.h', configuration: {'COXSWAIN_VERSION': '"@0@"'.format(meson.project_version())})
 describe_lib = static_library('describe', 'describe.cc', override_options: cold, dependencies: [base_dep, dep_cli])
 
 sources = files(
   'coxswain/api_config.cc', 'coxswain/auto_tls.cc', 'coxswain/config.cc', 'coxswain/config_file.cc', 'coxswain/config_flags.cc',
-  'coxswain/control_config.cc', 'coxswain/envtest_flags.cc', 'coxswain/flag_values.cc',
+  'coxswain/control_config.cc', 'coxswain/upstream_program.cc', 'coxswain/etcd_program.cc', 'coxswain/flag_values.cc',
   'coxswain/hollow_config.cc', 'coxswain/store_config.cc')
 flags_lib = static_library('flags', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: cold, dependencies: [lifecycle_dep, dep_cli])
 sources = files(
   'coxswain/api_role.cc', 'coxswain/certificate_signer.cc', 'coxswain/control_role.cc', 'coxswain/coxswain.cc',
-  'coxswain/envtest_programs.cc', 'coxswain/host_role.cc', 'coxswain/role_listener.cc',
+  'coxswain/host_role.cc', 'coxswain/role_listener.cc',
   'coxswain/simulate_command.cc', 'coxswain/store_role.cc', 'coxswain/check_config.cc')
 coxswain_exe = executable('coxswain', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   install: true, link_with: [flags_lib, describe_lib, crash_lib],
   # Aligned, so that the code can be in huge pages (base/huge_pages.h).
   link_args: '-Wl,-z,max-page-size=0x200000',
-  dependencies: [dep_jemalloc, dep_cli, lifecycle_dep, kv_server_dep, kv_host_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])
+  dependencies: [program_dep, dep_jemalloc, dep_cli, lifecycle_dep, kv_server_dep, kv_host_dep, apiserver_dep, controllers_dep, hollow_nodes_dep, simulate_dep])
 
 sources = files(
   'coxctl/admin_commands.cc', 'coxctl/balancer_commands.cc', 'coxctl/cluster_commands.cc', 'coxctl/coxctl.cc', 'coxctl/explain_command.cc',
@@ -25,5 +24,5 @@ sources = files(
   'coxctl/credential_commands.cc', 'coxctl/migrate_commands.cc', 'coxctl/store_client.cc', 'coxctl/top_command.cc')
 coxctl_exe = executable('coxctl', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   install: true, link_with: [describe_lib, migration_lib], override_options: cold,
-  dependencies: [dep_cli, lifecycle_dep, scheduler_dep, top_dep])
+  dependencies: [program_dep, dep_cli, lifecycle_dep, scheduler_dep, top_dep])
 alias_target('bin', coxswain_exe, coxctl_exe)

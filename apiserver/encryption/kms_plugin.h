@@ -42,7 +42,7 @@ class KmsPlugin {
   private:
     base::Task<void> check_status();
     base::Task<void> replace_seed(std::string key_id);
-    // Repeats a call that fails quickly, unless the previous one has failed for good.
+    // Repeats a call that fails quickly, unless the previous one failed every attempt.
     base::Task<std::string> decrypt_key(std::string request);
     template <class Response>
     base::Task<Response> call(const char* method, std::string request);

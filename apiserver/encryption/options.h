@@ -23,6 +23,8 @@ struct Options {
     bool automatic_reload = false;
     // For Secrets, these follow the providers of the file.
     StoredKeys stored;
+    // --etcd-prefix. A value is authenticated together with the key under which it is stored.
+    std::string key_prefix = "/registry";
 
     bool is_set() const { return !file.empty() || !stored.key.empty(); }
 };

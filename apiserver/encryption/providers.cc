@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "base/secretbox.h"
+#include "kvstore/prefixed_client.h"
 #include "schema/conversion/conversion.h"
 
 namespace apiserver::encryption {
@@ -125,8 +126,8 @@ std::optional<GroupResource> resource_of_key(std::string_view key) {
 }
 
 Providers::Providers(const std::vector<Rule>& rules, const std::vector<ProviderConfig>& for_secrets,
-                     KmsPlugins plugins)
-    : plugins_(std::move(plugins)) {
+                     KmsPlugins plugins, std::string key_prefix)
+    : plugins_(std::move(plugins)), key_prefix_(std::move(key_prefix)) {
     for (const Rule& rule : rules)
         for (const std::string& name : rule.resources) {
             const auto [group, resource] = GroupResource::parse(name);
@@ -162,12 +163,13 @@ base::Task<std::string> Providers::encrypt(std::string key, std::string plaintex
     const Chain* chain = find(key);
     if (chain == nullptr) co_return plaintext;
     const ProviderConfig& provider = chain->front();
+    const std::string path = kvstore::prefixed_key(key_prefix_, key);
     const auto began = base::steady_now();
     base::Result<std::string> data = std::string();
     if (provider.type == ProviderType::kKms)
-        data = co_await plugins_.at(provider.kms.name)->encrypt(key, std::move(plaintext));
+        data = co_await plugins_.at(provider.kms.name)->encrypt(path, std::move(plaintext));
     else
-        data = encrypt_locally(provider, key, std::move(plaintext));
+        data = encrypt_locally(provider, path, std::move(plaintext));
     record_transformation(key, "to_storage", provider.prefix, data.has_value(), began);
     if (data) data->insert(0, provider.prefix);
     co_return data;
@@ -177,6 +179,7 @@ base::Task<Decrypted> Providers::decrypt(std::string key, std::string value) con
     static const Chain kIdentityOnly(1);
     const Chain* chain = find(key);
     if (chain == nullptr) chain = &kIdentityOnly;
+    const std::string path = kvstore::prefixed_key(key_prefix_, key);
     const auto began = base::steady_now();
     std::optional<base::Error> error;
     for (const ProviderConfig& provider : *chain) {
@@ -186,9 +189,9 @@ base::Task<Decrypted> Providers::decrypt(std::string key, std::string value) con
         base::Result<Decrypted> out = Decrypted();
         if (provider.type == ProviderType::kKms) {
             std::string envelope(data);
-            out = co_await plugins_.at(provider.kms.name)->decrypt(key, std::move(envelope));
+            out = co_await plugins_.at(provider.kms.name)->decrypt(path, std::move(envelope));
         } else {
-            out = decrypt_locally(provider, key, data);
+            out = decrypt_locally(provider, path, data);
         }
         record_transformation(key, "from_storage",
                               is_identity ? std::string_view("identity") : provider.prefix,

@@ -30,9 +30,9 @@ using KmsPlugins = std::map<std::string, std::shared_ptr<KmsPlugin>>;
 class Providers {
   public:
     // `for_secrets` follow the providers that `rules` give Secrets, but precede them if only
-    // `for_secrets` would encrypt. `plugins` has those of `rules`.
+    // `for_secrets` would encrypt. `plugins` has those of `rules`. `key_prefix`: as in Options.
     Providers(const std::vector<Rule>& rules, const std::vector<ProviderConfig>& for_secrets,
-              KmsPlugins plugins);
+              KmsPlugins plugins, std::string key_prefix = "/registry");
 
     const KmsPlugins& plugins() const { return plugins_; }
     // Whether a rule applies to the key. Other keys are stored as they are.
@@ -51,6 +51,7 @@ class Providers {
     // By group, then by resource. Both may be "*".
     std::map<std::string, std::map<std::string, Chain, std::less<>>, std::less<>> chains_;
     KmsPlugins plugins_;
+    std::string key_prefix_;
 };
 
 }  // namespace apiserver::encryption

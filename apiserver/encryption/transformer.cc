@@ -105,7 +105,8 @@ void Transformer::adopt(File file) {
 }
 
 void Transformer::rebuild() {
-    providers_ = std::make_shared<const Providers>(file_.rules, stored_, file_.plugins);
+    providers_ =
+        std::make_shared<const Providers>(file_.rules, stored_, file_.plugins, options_.key_prefix);
     ++generation_;
 }
 
@@ -122,8 +123,9 @@ base::Task<bool> Transformer::reload() {
     }
     // Without them, Secrets that they encrypt are unreadable before and after.
     if (!options_.stored.key.empty()) (void)co_await load_stored_keys(true);
-    ReadabilityScan scan{std::make_shared<const Providers>(file.rules, stored_, file.plugins),
-                         providers_, blocking_key_};
+    ReadabilityScan scan{
+        std::make_shared<const Providers>(file.rules, stored_, file.plugins, options_.key_prefix),
+        providers_, blocking_key_};
     CO_TRY(const auto lost, co_await find_unreadable(&store_, std::move(scan)));
     blocking_key_ = lost ? lost->key : "";
     if (lost) co_return lost->error;

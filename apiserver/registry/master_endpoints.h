@@ -23,6 +23,9 @@ class MasterEndpoints {
     // Where this server is reached. An address that is none, or stands for all, is not published.
     MasterEndpoints(Registry& registry, std::string address, std::uint16_t port);
 
+    // Leaves the endpoints to another component. Call it before publish(), which then does nothing.
+    void disable() { is_withdrawn_ = true; }
+
     base::Task<void> publish();
     // Takes this server out, when it stops in good order.
     // From then on, publish() does nothing. A repeated call completes an interrupted one.

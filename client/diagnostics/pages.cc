@@ -12,6 +12,7 @@
 #include "api/scheme.h"
 #include "base/clock.h"
 #include "base/log_format.h"
+#include "base/version.h"
 
 namespace api {
 namespace {
@@ -123,9 +124,9 @@ std::map<std::string, std::string> build_info(const std::string& version) {
     return {{"major", version.substr(1, dot - 1)},
             {"minor", version.substr(dot + 1, version.find('.', dot + 1) - dot - 1)},
             {"gitVersion", version + "+coxswain"},
-            {"gitCommit", ""},
-            {"gitTreeState", "clean"},
-            {"buildDate", "1970-01-01T00:00:00Z"},
+            {"gitCommit", std::string(base::kVersion.commit)},
+            {"gitTreeState", base::kVersion.text.ends_with(".dirty") ? "dirty" : "clean"},
+            {"buildDate", std::string(base::kVersion.time)},
             {"goVersion", "none"},
             {"compiler", kCompilerName},
             {"platform", "linux/amd64"}};

@@ -10,8 +10,23 @@
 
 namespace tools {
 
-std::string member_warning(const Target& member, const etcdserverpb::StatusResponse& status) {
+std::string member_metrics(const Target& member) {
     CHECK(member.endpoints.size() == 1);
+    const auto metrics = http_call(fmt::format("{}://{}/metrics", member.tls ? "https" : "http",
+                                               member.endpoints[0].to_string()),
+                                   member.tls, member.timeout);
+    return metrics ? std::string(metrics->text()) : "";
+}
+
+std::string member_version(std::string_view metrics) {
+    constexpr std::string_view kLabel = "version=\"";
+    const std::size_t at = metrics.find(kLabel, metrics.find("\ncoxswain_build_info{"));
+    if (at == metrics.npos) return "unknown";
+    metrics.remove_prefix(at + kLabel.size());
+    return std::string(metrics.substr(0, metrics.find('"')));
+}
+
+std::string member_warning(std::string_view metrics, const etcdserverpb::StatusResponse& status) {
     std::vector<std::string_view> warnings;
     if (kvstore::is_drained(status)) warnings.emplace_back(kvstore::kDrained);
     const std::string diverged =
@@ -19,11 +34,7 @@ std::string member_warning(const Target& member, const etcdserverpb::StatusRespo
     if (std::ranges::count(status.errors(), diverged) > 0)
         warnings.emplace_back(
             "alarm DIVERGED: this member's data has differed from the others'; see its log");
-    const auto metrics = http_call(fmt::format("{}://{}/metrics", member.tls ? "https" : "http",
-                                               member.endpoints[0].to_string()),
-                                   member.tls, member.timeout);
-    if (metrics &&
-        metrics->text().find("\ncoxswain_memory_stored_pressure 1\n") != std::string_view::npos)
+    if (metrics.find("\ncoxswain_memory_stored_pressure 1\n") != metrics.npos)
         warnings.emplace_back(
             "the stored objects approach the memory limit: raise --memory-limit, or delete "
             "objects");

@@ -9,8 +9,13 @@
 
 namespace tools {
 
-// "" if there is nothing to warn of. `member` has one endpoint, which has returned `status`. Its
-// memory is judged by its /metrics, and not at all if that request fails.
-std::string member_warning(const Target& member, const etcdserverpb::StatusResponse& status);
+// The member's /metrics, or "" if that request fails. `member` has one endpoint.
+std::string member_metrics(const Target& member);
+
+// "unknown" if the metrics do not name it, as those of earlier releases do not.
+std::string member_version(std::string_view metrics);
+
+// "" if there is nothing to warn of.
+std::string member_warning(std::string_view metrics, const etcdserverpb::StatusResponse& status);
 
 }  // namespace tools

@@ -4,12 +4,10 @@
 
 #include <algorithm>
 
-#include "hosts/upstream_flags/table.h"
+#include "hosts/upstream_flags/syntax.h"
 
 namespace hosts::upstream_flags {
 namespace {
-
-using Values = std::map<std::string, std::vector<std::string>>;  // by flag
 
 // Upstream's defaults that differ from Coxswain's.
 Values upstream_defaults(Component component) {
@@ -21,42 +19,6 @@ Values upstream_defaults(Component component) {
             {"kubelet-preferred-address-types",
              {"Hostname,InternalDNS,InternalIP,ExternalDNS,ExternalIP"}},
             {"service-cluster-ip-range", {"10.0.0.0/24"}}};
-}
-
-// Empty if the argument is not a flag.
-std::string flag_name(const std::string& argument) {
-    // The value of another flag may also begin with -v.
-    if (argument.starts_with("-v") && argument.find_first_not_of("=0123456789", 2) == argument.npos)
-        return "v";
-    if (!argument.starts_with("--")) return "";
-    std::string name = argument.substr(2, argument.find('=') - 2);
-    std::ranges::replace(name, '_', '-');
-    return name;
-}
-
-// Returns the value of the flag at `*index`, and advances that if the value is the next argument.
-base::Result<std::string> take_value(std::span<const std::string> arguments, ValueType type,
-                                     std::size_t* index) {
-    const std::string& argument = arguments[*index];
-    if (const auto equals = argument.find('='); equals != argument.npos)
-        return argument.substr(equals + 1);
-    if (argument.starts_with("-v") && argument.size() > 2) return argument.substr(2);
-    if (type == ValueType::kBool) return std::string("true");
-    // An ignored flag must not swallow the next flag.
-    if (*index + 1 == arguments.size() || arguments[*index + 1].starts_with("--"))
-        return base::invalid_argument(argument + ": a value is required");
-    return arguments[++*index];
-}
-
-// Removes --bind-address and --secure-port from `flags`, and returns them as host:port.
-std::string take_listen_address(Values* flags) {
-    const auto take = [&](const char* flag, const std::string& fallback) {
-        const auto entry = flags->extract(flag);
-        return entry && !entry.mapped().back().empty() ? entry.mapped().back() : fallback;
-    };
-    const std::string host = take("bind-address", "0.0.0.0");
-    return (host.find(':') == host.npos ? host : "[" + host + "]") + ":" +
-           take("secure-port", "6443");
 }
 
 Values parse_flags(Component component, std::span<const std::string> arguments,
@@ -73,13 +35,7 @@ Values parse_flags(Component component, std::span<const std::string> arguments,
                 fmt::format("{} {}", component_name(component), value.error().message));
             continue;
         }
-        auto& values = out[name];
-        if (values.empty() || info->type == ValueType::kTexts || info->type == ValueType::kFiles)
-            values.push_back(std::move(*value));
-        else if (info->type != ValueType::kList || values.back().empty())
-            values.back() = std::move(*value);
-        else if (!value->empty())
-            values.back() += "," + *value;
+        add_value(info->type, std::move(*value), &out[name]);
     }
     Values defaults = upstream_defaults(component);
     if (out.contains("authorization-config")) defaults.erase("authorization-mode");

@@ -29,7 +29,7 @@ Enum enumerator(std::string_view names, std::string_view name) {
 }
 
 auto read_flags() {
-    std::map<std::pair<Component, std::string_view>, FlagInfo> out;
+    std::map<Component, FlagTable> out;
     for (const Fields& row : rows_of(kFlagsTsv, 6)) {
         const FlagInfo info{
             enumerator<Support>("same renamed separate checked fixed ignored rejected", row[1]),
@@ -37,8 +37,8 @@ auto read_flags() {
             row[5]};
         for (const char letter : row[0])
             for (const auto name : split_fields(row[3], ' ')) {
-                const auto component = enumerator<Component>("a c s", {&letter, 1});
-                const bool is_new = out.try_emplace({component, name}, info).second;
+                const auto component = enumerator<Component>("a c s e", {&letter, 1});
+                const bool is_new = out[component].try_emplace(name, info).second;
                 CHECK(is_new, "flags.tsv lists {} twice", name);
             }
     }
@@ -57,10 +57,15 @@ std::vector<std::string_view> split_fields(std::string_view text, char separator
     return out;
 }
 
-const FlagInfo* find_flag(Component component, std::string_view name) {
+const FlagTable& flags_of(Component component) {
     static const auto kFlags = read_flags();
-    const auto it = kFlags.find({component, name});
-    return it == kFlags.end() ? nullptr : &it->second;
+    return kFlags.at(component);
+}
+
+const FlagInfo* find_flag(Component component, std::string_view name) {
+    const FlagTable& flags = flags_of(component);
+    const auto it = flags.find(name);
+    return it == flags.end() ? nullptr : &it->second;
 }
 
 std::string_view feature_gate_value(std::string_view name) {

@@ -35,6 +35,8 @@ struct FlagInfo {
     std::string_view note;
 };
 
+using FlagTable = std::map<std::string_view, FlagInfo>;
+const FlagTable& flags_of(Component component);
 // Null if the component has no such flag.
 const FlagInfo* find_flag(Component component, std::string_view name);
 // The accepted value of a feature gate: "true", "false" or "any". Empty if the gate is unknown.

@@ -95,6 +95,7 @@ base::Result<Translation> translate_value(Component component, std::string_view 
 
 std::string_view component_name(Component component) {
     if (component == Component::kApiServer) return "kube-apiserver";
+    if (component == Component::kEtcd) return "etcd";
     return component == Component::kScheduler ? "kube-scheduler" : "kube-controller-manager";
 }
 

@@ -12,7 +12,7 @@
 
 namespace hosts::upstream_flags {
 
-enum class Component { kApiServer, kControllerManager, kScheduler };
+enum class Component { kApiServer, kControllerManager, kScheduler, kEtcd };
 
 // "kube-apiserver", and so on.
 std::string_view component_name(Component component);

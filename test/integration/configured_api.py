@@ -51,7 +51,7 @@ class ConfiguredApi(LoneApi):
         super().__init__(name, program, *flags)
         self.base = [word for word in self.command if word not in flags]
         if program == COXSWAIN:
-            # From the first restart on: the envtest binary exits without shutting down.
+            # From the first restart on, so that the tests cover both names.
             kept = [word for word in self.base[1:] if not word.startswith(("--endpoint-", "--bind-", "--secure-"))]
             self.base = [COXSWAIN, "apiserver", f"--listen-api=127.0.0.1:{self.port}", *kept]
         self.guest = self.without_certificate()

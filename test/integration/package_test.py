@@ -128,9 +128,8 @@ def the_package_is_made_of_what_is_built():
     old = share / new.name.replace(version, OLD)
     run("dpkg-deb", "-b", root / "old", old, env=fast)
     packages.update(old=old, new=new)
-    needs = run("dpkg-deb", "-f", new, "Depends")
-    contains(needs, "libssl3")
-    contains(needs, "libc6 (>= ")
+    equal(run("dpkg-deb", "-f", new, "Depends").strip(), "")
+    run("dpkg", "--compare-versions", version, "gt", "0.1.0")  # of all earlier releases
     equal((root / "old/DEBIAN/conffiles").exists(), False, "configuration files, which would be the cluster's")
     machine = Machine()
     print(f"# with {'systemd' if machine.systemd else 'no systemd'}")

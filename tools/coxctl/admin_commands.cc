@@ -83,7 +83,10 @@ base::Status print_status() {
                 one, "/etcdserverpb.Cluster/MemberList", pb::MemberListRequest()))
             for (const auto& m : list->members())
                 if (m.id() == s.header().member_id()) row["name"] = m.name();
-        if (const auto warning = member_warning(one, s); !warning.empty()) row["warning"] = warning;
+        const std::string metrics = member_metrics(one);
+        row["version"] = member_version(metrics);
+        if (const auto warning = member_warning(metrics, s); !warning.empty())
+            row["warning"] = warning;
         return row;
     }));
     if (clusters.size() <= 1) return {};

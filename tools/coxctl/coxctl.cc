@@ -9,21 +9,23 @@
 #include "base/log.h"
 #include "hosts/lifecycle/master_host.h"
 #include "hosts/lifecycle/systemd_unit.h"
+#include "base/version.h"
 #include "tools/coxctl/cluster_commands.h"
 #include "tools/coxctl/explain_command.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_commands.h"
 #include "tools/describe.h"
-#include "tools/version.h"
 
 namespace {
-constexpr const char* kVersionLine = "coxctl " COXSWAIN_VERSION;
+std::string version_line() {
+    return "coxctl " + std::string(base::kVersion.text);
+}
 }
 
 int main(int argc, char** argv) {
     CLI::App app{"Administer Coxswain clusters."};
     app.require_subcommand(1);
-    app.set_version_flag("--version", kVersionLine);
+    app.set_version_flag("--version", version_line());
     base::set_log_level(base::LogLevel::kError);
     int exit_code = 0;
     tools::add_host_commands(app, &exit_code);
@@ -49,7 +51,7 @@ int main(int argc, char** argv) {
     }
     if (tools::asks_for_description(argc, argv)) {
         app.name("coxctl")->description("Administer Coxswain clusters.");
-        return tools::describe(app, 1, kVersionLine, argc, argv);
+        return tools::describe(app, 1, version_line(), argc, argv);
     }
     CLI11_PARSE(app, argc, argv);
     return exit_code;

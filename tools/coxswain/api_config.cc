@@ -223,6 +223,10 @@ void add_flags(CLI::App& app, ApiConfig& c) {
     flag(app, "advertise-address", c.advertise_address,
          "IP address to publish in the endpoints of the kubernetes Service. Default: the address "
          "of --listen-api.");
+    flag(app, "endpoint-reconciler-type", c.endpoint_reconciler,
+         "With none, the endpoints of the kubernetes Service are left to another component. "
+         "master-count means the same as lease.")
+        ->check(CLI::IsMember({"lease", "master-count", "none"}));
     flag(app, "client-ca-file", c.client_ca,
          "CA file (PEM) for the client certificates of API users. These certificates give no "
          "datastore access.");
@@ -266,8 +270,8 @@ void add_access_flags(CLI::App& app, ApiConfig& c) {
     add_authorization_flags(app, c.authorization);
     add_admission_flags(app, c.admission);
     flag(app, "egress-selector-config-file", c.egress_file,
-         "EgressSelectorConfiguration file with HTTP CONNECT proxies for the connections to nodes, "
-         "pods and webhooks.");
+         "EgressSelectorConfiguration file with HTTP CONNECT or Konnectivity proxies for the "
+         "connections to nodes, pods and webhooks.");
     duration_flag(app, "event-ttl", c.event_ttl,
                   "How long Events are kept after their last change. 0 keeps them.", "1h");
     flag(app, "etcd-cafile", c.etcd_ca,

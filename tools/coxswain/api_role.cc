@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "hosts/join_service.h"
 #include "kvstore/history_compactor.h"
+#include "kvstore/prefixed_client.h"
 #include "kvstore/remote_client.h"
 #include "net/tls_session.h"
 #include "tools/coxswain/role_listener.h"
@@ -88,6 +89,8 @@ apiserver::KubeletOptions kubelet_options(const Config& config) {
 net::ServerTls serving_tls(const Config& config) {
     net::ServerTls out = config.tls.server(net::ClientAuth::kRequest, config.api.client_ca);
     std::erase_if(out.client_ca, [](const auto& source) { return source.empty(); });
+    if (out.client_ca.empty() && config.api.authentication.front_proxy.ca_file.empty())
+        out.client_auth = net::ClientAuth::kNone;
     if (!config.api.serving_certificate.empty()) {
         out.certificate.file = config.api.serving_certificate;
         out.key.file = config.api.serving_key;
@@ -124,6 +127,7 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     options.audit = config.api.audit;
     options.flow = config.api.flow;
     options.anonymous = config.api.anonymous;
+    options.reconciles_endpoints = config.api.endpoint_reconciler != "none";
     options.advertise_address =
         config.api.advertise_address.empty() ? listen.host : config.api.advertise_address;
     if (!config.api.token_file.empty()) {
@@ -177,10 +181,7 @@ struct ApiLoop {
         } else {
             kvstore::RemoteClientOptions options;
             bool secure = true;
-            for (const auto& text : config.store_endpoints) {
-                TRY(net::Endpoint endpoint, net::Endpoint::parse(text, &secure));
-                options.endpoints.push_back(std::move(endpoint));
-            }
+            TRY(options.endpoints, store_endpoints(config, &secure));
             if (!config.insecure && secure) options.tls = datastore_tls(config);
             store = kvstore::make_remote_client(loop, std::move(options));
         }
@@ -188,6 +189,7 @@ struct ApiLoop {
             base::parse_duration("--etcd-compaction-interval", config.api.compaction_interval));
         if (interval > interval.zero() && sequencer == nullptr)
             tasks.spawn("compaction", kvstore::compact_history(store, interval));
+        store = kvstore::make_prefixed_client(store, config.store_prefix);
         TRY_VOID(encrypt_store(sequencer));
         auto options = common;
         if (!config.host_dir.empty()) {
@@ -281,6 +283,7 @@ struct ApiLoop {
 
 base::Result<apiserver::encryption::Options> encryption_options(const Config& config) {
     auto options = config.api.encryption;
+    options.key_prefix = config.store_prefix;
     if (!config.host_dir.empty()) {
         options.stored.key = hosts::kKeyringKey;
         TRY(options.stored.to_configuration, host_files(config).secret_keys_reader());

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <filesystem>
+
 #include "base/log.h"
 #include "hosts/lifecycle/own_address.h"
 #include "net/http.h"
@@ -46,6 +48,20 @@ net::TlsFiles Config::peer_files() const {
     return out;
 }
 
+base::Result<std::vector<net::Endpoint>> store_endpoints(const Config& c, bool* secure) {
+    constexpr std::string_view kUnix = "unix://";
+    std::vector<net::Endpoint> out;
+    for (const auto& text : c.store_endpoints) {
+        const bool is_socket = text.starts_with(kUnix) && text != kUnix;
+        if (is_socket) *secure = false;
+        const auto endpoint = is_socket ? net::Endpoint{"unix:" + text.substr(kUnix.size()), 0}
+                                        : net::Endpoint::parse(text, secure);
+        if (!endpoint) return endpoint.error().with_context("--store");
+        out.push_back(*endpoint);
+    }
+    return out;
+}
+
 std::string client_url(const Config& c) {
     if (!c.store.advertise_client.empty()) return c.store.advertise_client;
     return (c.insecure ? "http://" : "https://") + c.store.listen_client.front();
@@ -61,6 +77,8 @@ base::Result<hosts::Lifetimes> lifetimes(const Config& c) {
 
 base::Status complete(Config* c, FlagGroups groups) {
     use_host_files(c);
+    c->store_prefix = std::filesystem::path("/./" + c->store_prefix).lexically_normal();
+    if (c->store_prefix.ends_with('/')) c->store_prefix.pop_back();
     c->tls.limits.only_tls13 = c->tls_min_version.ends_with('3');
     c->tls.limits.cipher_suites = c->cipher_suites;
     if (c->store.auto_tls && !c->insecure) TRY_VOID(use_auto_tls(c));
@@ -96,7 +114,8 @@ base::Status complete(Config* c, FlagGroups groups) {
 base::Status validate(const Config& c, FlagGroups groups) {
     if (c.name.empty()) return base::invalid_argument("--name must not be empty");
     const bool has_other_credentials = (groups.api && !groups.store) || !c.kubeconfig.empty();
-    if (!c.insecure && !(has_other_credentials && c.tls.ca.empty() && c.tls.certificate.empty())) {
+    if (!c.insecure && !c.is_etcd &&
+        !(has_other_credentials && c.tls.ca.empty() && c.tls.certificate.empty())) {
         TRY_VOID(check_file(c.tls.ca, "--ca-file"));
         TRY_VOID(check_file(c.tls.certificate, "--cert-file"));
         TRY_VOID(check_file(c.tls.key, "--key-file"));
@@ -104,8 +123,8 @@ base::Status validate(const Config& c, FlagGroups groups) {
     }
     TRY_VOID(lifetimes(c));
     TRY_VOID(base::parse_duration("--shutdown-delay-duration", c.shutdown_delay));
-    for (const auto& endpoint : c.store_endpoints)
-        TRY_VOID(check_address(endpoint, "--store"));
+    bool secure = true;
+    TRY_VOID(store_endpoints(c, &secure));
     if (groups.api_client && c.api_endpoint.empty() && c.kubeconfig.empty())
         return base::invalid_argument("--server is required");
     if (!c.api_endpoint.empty()) TRY_VOID(check_address(c.api_endpoint, "--server"));

@@ -10,6 +10,7 @@
 #include "hosts/host_files.h"
 #include "hosts/lifecycle/role_serving.h"
 #include "hosts/upstream_flags/arguments.h"
+#include "net/http.h"
 #include "tools/coxswain/api_config.h"
 #include "tools/coxswain/control_config.h"
 #include "tools/coxswain/flag_values.h"
@@ -42,6 +43,13 @@ struct Config {
     std::vector<std::string> store_endpoints;
     std::string api_endpoint;
     std::string kubeconfig;
+    std::string store_prefix = "/registry";
+    // Called as etcd: each URL's scheme decides on TLS, and a restored etcd directory is imported.
+    bool is_etcd = false;
+    // It exits at once on a signal, because a test does not wait for clients.
+    bool is_test_fixture = false;
+    // An API server that also runs the controllers, the scheduler and hollow nodes.
+    bool embeds_nodes = false;
     // Set by add_flags(), and valid as long as its App.
     std::shared_ptr<hosts::upstream_flags::FlagAdapter> upstream_flags;
 
@@ -52,6 +60,10 @@ struct Config {
     RoleServingConfig serving;
     HollowConfig hollow;
 
+    // Of one of the datastore's addresses.
+    bool uses_tls(const std::string& address) const {
+        return is_etcd ? address.starts_with("https://") : !insecure;
+    }
     // What the members' port shows and wants, and what a member shows there.
     net::TlsFiles peer_files() const;
     // Whether `server` runs the controllers and the scheduler in processes of their own.
@@ -82,6 +94,9 @@ base::Status validate(const Config& config, FlagGroups groups);
 // others are told where the one to listen on is all of them. To be called once, before validate().
 // Unavailable when this host has no address but loopback's, or files cannot be written.
 base::Status complete(Config* config, FlagGroups groups);
+
+// --store, as a gRPC channel takes it. A scheme sets `*secure`. InvalidArgument names the flag.
+base::Result<std::vector<net::Endpoint>> store_endpoints(const Config& config, bool* secure);
 
 // By which others reach the etcd v3 API.
 std::string client_url(const Config& config);

@@ -139,9 +139,12 @@ void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
     if (groups.store_client)
         flag(app, "store", c.store_endpoints,
              "Endpoints (host:port) of the datastore, which may be Coxswain or etcd. Prefix an "
-             "endpoint with http:// to connect without TLS.")
+             "endpoint with http:// to connect without TLS, or give a socket as unix://PATH.")
             ->delimiter(',')
             ->required();
+    if (groups.store_client)
+        flag(app, "etcd-prefix", c.store_prefix,
+             "Prefix of all keys in the datastore. Clusters with different prefixes can share it.");
     if (groups.api) add_flags(app, c.api);
     if (groups.controllers) add_flags(app, c.controllers);
     if (groups.controllers && groups.api_client)

@@ -15,18 +15,23 @@
 #include "base/crash.h"
 #include "base/huge_pages.h"
 #include "base/log.h"
+#include "base/memory.h"
+#include "base/metrics.h"
+#include "base/version.h"
 #include "hosts/lifecycle/role_supervisor.h"
 #include "hosts/lifecycle/systemd_notify.h"
 #include "tools/coxswain/api_role.h"
 #include "tools/coxswain/check_config.h"
 #include "tools/coxswain/config.h"
 #include "tools/coxswain/control_role.h"
-#include "tools/coxswain/envtest_programs.h"
 #include "tools/coxswain/host_role.h"
 #include "tools/coxswain/simulate_command.h"
 #include "tools/coxswain/store_role.h"
+#include "tools/coxswain/upstream_program.h"
 #include "tools/describe.h"
-#include "tools/version.h"
+
+// So that it does not pull glibc's allocator into a static program.
+#pragma weak mallopt
 
 namespace {
 
@@ -65,7 +70,10 @@ void stop_when_removed(tools::StoreRole& store) {
 // For --shutdown-delay-duration, or until the next signal.
 void serve_on(const Config& config, const sigset_t& signals) {
     const auto delay = base::parse_duration("--shutdown-delay-duration", config.shutdown_delay);
-    if (!delay || *delay <= delay->zero()) return;
+    const bool waits = delay && *delay > delay->zero();
+    // What was acknowledged is in the log.
+    if (!waits && config.is_test_fixture) std::_Exit(0);
+    if (!waits) return;
     LOG_INFO("main", "shutting down: readiness checks now fail; serving for another {}",
              config.shutdown_delay);
     timespec time{};
@@ -87,6 +95,12 @@ int run_store(const Config& config, const sigset_t& signals) {
 int run_apiserver(const Config& config, const sigset_t& signals) {
     auto api = tools::ApiRole::start(config, nullptr);
     if (!api) return fail(api.error());
+    base::Result<std::unique_ptr<tools::ControlRole>> control = nullptr;
+    if (config.embeds_nodes)
+        control = tools::ControlRole::start(
+            config, {.controllers = true, .scheduler = true, .hollow_nodes = true},
+            {.api = api->get()});
+    if (!control) return fail(control.error());
     wait_for_signal(signals);
     (*api)->leave();
     serve_on(config, signals);
@@ -249,7 +263,41 @@ int usage(std::FILE* out) {
     return out == stdout ? 0 : 2;
 }
 
-constexpr const char* kVersion = "coxswain " COXSWAIN_VERSION;
+std::string version_line() {
+    return fmt::format("coxswain {}", base::kVersion.text);
+}
+
+int run_command(const Command& command, Config& config, const sigset_t& signals) {
+    if (auto completed = tools::complete(&config, command.groups); !completed)
+        return fail(completed.error());
+    if (auto ready = tools::HostRole::prepare(config); !ready) return fail(ready.error());
+    if (auto valid = tools::validate(config, command.groups); !valid) return fail(valid.error());
+    LOG_INFO("main", "starting {}", version_line());
+    base::metrics()
+        .gauge("coxswain_build_info", "Always 1. The labels identify the release.",
+               {{"commit", std::string(base::kVersion.commit)},
+                {"version", std::string(base::kVersion.text)}})
+        .set(1);
+    if (command.groups.api && base::anonymous_memory_bytes() == 0)
+        LOG_WARN("main", "/proc is not mounted, so --memory-limit cannot be enforced");
+    return command.run(config, signals);
+}
+
+int run_as(const tools::UpstreamProgram& program) {
+    const Command& command =
+        *std::ranges::find(kCommands, std::string_view(program.command), &Command::name);
+    sigset_t signals;
+    block_signals(&signals);
+    program.follow_parent();
+    CLI::App app;
+    Config config;
+    tools::add_flags(app, config, command.groups);
+    const auto runs = program.configure(std::span(g_command_line).subspan(1), app, &config);
+    if (!runs) return fail(runs.error());
+    if (!*runs) return 0;
+    if (!config.is_test_fixture) base::use_huge_pages_when_busy();
+    return run_command(command, config, signals);
+}
 
 // All commands in one App.
 int describe_all(int argc, char** argv) {
@@ -260,7 +308,7 @@ int describe_all(int argc, char** argv) {
     simulate::Command simulation;
     tools::add_flags(*app.add_subcommand("simulate", tools::kSimulateHelp), simulation);
     app.add_subcommand("translate-flags", kTranslateHelp);
-    return tools::describe(app, 8, kVersion, argc, argv);
+    return tools::describe(app, 8, version_line(), argc, argv);
 }
 
 }  // namespace
@@ -268,11 +316,12 @@ int describe_all(int argc, char** argv) {
 int main(int argc, char** argv) {
     // Few arenas: memory that one loop frees is there for the others, and an idle member stays
     // small.
-    mallopt(M_ARENA_MAX, 2);
+    if (mallopt != nullptr) mallopt(M_ARENA_MAX, 2);
     base::install_crash_handler(argv[0]);
-    if (tools::is_envtest_program(argv[0])) return tools::run_envtest_program(argc, argv);
+    g_command_line.assign(argv, argv + argc);
+    if (const auto program = tools::UpstreamProgram::find(argv[0])) return run_as(*program);
     const std::string_view first = argc > 1 ? argv[1] : "";
-    if (first == "--version") return fmt::print("{}\n", kVersion), 0;
+    if (first == "--version") return fmt::print("{}\n", version_line()), 0;
     if (tools::asks_for_description(argc, argv)) return describe_all(argc, argv);
     if (first == "--help" || first == "-h" || first == "help") return usage(stdout);
     if (first == "__check-config" && argc == 4) {
@@ -284,7 +333,6 @@ int main(int argc, char** argv) {
         base::use_huge_pages_when_busy();
         return tools::run_simulate(argc - 1, argv + 1);
     }
-    g_command_line.assign(argv, argv + argc);
     if (first == "translate-flags") {
         const auto text =
             hosts::upstream_flags::config_from_command_lines(std::span(g_command_line).subspan(2));
@@ -312,12 +360,7 @@ int main(int argc, char** argv) {
         if (is_supervised) return run_supervised(config, signals, first == "__scheduler");
         for (const auto& note : config.upstream_flags->notes())
             LOG_INFO("main", "{}", note);
-        if (auto completed = tools::complete(&config, command.groups); !completed)
-            return fail(completed.error());
-        if (auto ready = tools::HostRole::prepare(config); !ready) return fail(ready.error());
-        if (auto valid = tools::validate(config, command.groups); !valid)
-            return fail(valid.error());
-        return command.run(config, signals);
+        return run_command(command, config, signals);
     }
     if (!first.empty()) fmt::print(stderr, "coxswain: unknown command {}\n\n", first);
     return usage(stderr);

@@ -27,6 +27,8 @@ struct StoreConfig {
     std::string cluster_token = "coxswain";
     // "m1=https://127.0.0.1:2380" each; empty: a cluster of this member alone.
     std::vector<std::string> initial_cluster;
+    // The same, for the import of a restored etcd directory. Unlike it, this goes with `join`.
+    std::vector<std::string> restored_cluster;
     // Client endpoints of a running cluster that this member was added to.
     std::vector<std::string> join;
     std::string join_user;  // "name:password" of the running cluster's; "": the certificate says it

@@ -14,6 +14,7 @@
 #include "base/sync.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/self_restart.h"
+#include "kvstore/admin/etcd_directory.h"
 #include "kvstore/admin/find_identity.h"
 #include "kvstore/admin/member_id.h"
 #include "kvstore/admin/self_repair.h"
@@ -46,6 +47,11 @@ std::string peers_file(const Config& c) {
     return c.host_dir.empty() ? "" : host_files(c).path(kKnownPeersFile);
 }
 
+// For calls to the other members' client ports.
+std::optional<net::ClientTls> member_client_tls(const Config& c) {
+    return c.uses_tls(client_url(c)) ? std::optional(c.tls.client()) : std::nullopt;
+}
+
 IdentityOptions identity_options(const Config& c) {
     return {c.name,
             c.store.data_dir,
@@ -54,7 +60,7 @@ IdentityOptions identity_options(const Config& c) {
             c.store.initial_cluster,
             c.store.join,
             c.store.join_user,
-            c.insecure ? std::nullopt : std::optional(c.tls.client()),
+            member_client_tls(c),
             peers_file(c)};
 }
 
@@ -94,6 +100,7 @@ net::ServerTls client_port_tls(const Config& c) {
     net::ServerTls out = c.tls.server(
         c.store.client_cert_auth ? net::ClientAuth::kRequire : net::ClientAuth::kRequest,
         c.store.trusted_ca);
+    if (c.tls.ca.empty() && !c.store.client_cert_auth) out.client_auth = net::ClientAuth::kNone;
     if (!c.store.client_crl.empty()) out.revoked = net::PemSource::from_file(c.store.client_crl);
     out.denied_names = {hosts::kKubeletClientUser};
     return out;
@@ -147,7 +154,7 @@ struct StoreRole::Impl {
         host_options.peers.id = host_options.replica.id;
         host_options.peers.listen_host = peer.host;
         host_options.peers.listen_port = peer.port;
-        if (!config.insecure) {
+        if (config.uses_tls(config.store.listen_peer)) {
             host_options.peers.server_tls = peer_port_tls(config);
             host_options.peers.client_tls = config.peer_files().client();
         }
@@ -160,8 +167,7 @@ struct StoreRole::Impl {
         TRY(node_options.auto_compaction,
             kvstore::AutoCompactor::parse(config.store.auto_compaction_mode,
                                           config.store.auto_compaction_retention));
-        leader_calls.emplace(loop, host->replica(),
-                             config.insecure ? std::nullopt : std::optional(config.tls.client()));
+        leader_calls.emplace(loop, host->replica(), member_client_tls(config));
         node_options.ask_leader = [this](const kvstore::Member& leader, std::string path,
                                          std::string message, std::string token,
                                          kvstore::Done<std::string> done) {
@@ -230,7 +236,7 @@ struct StoreRole::Impl {
                 return kvstore::serve_etcd_http(*node, *metrics, std::move(exchange));
             };
             std::optional<net::ServerTls> tls;
-            if (!config.insecure) tls = client_port_tls(config);
+            if (config.uses_tls(where)) tls = client_port_tls(config);
             TRY_VOID(listen_on("--listen-client", where, std::move(tls),
                                service->handlers(std::move(others))));
         }
@@ -394,6 +400,12 @@ base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) 
     }
     if (config.store.without_fsync) base::do_without_syncs();
     TRY_VOID(base::make_directories(config.store.data_dir, 0700));
+    if (config.is_etcd)
+        TRY_VOID(import_etcd_directory({.data_dir = config.store.data_dir,
+                                        .name = config.name,
+                                        .token = config.store.cluster_token,
+                                        .initial_cluster = config.store.restored_cluster,
+                                        .advertise_peer = {advertised_peer(config)}}));
     TRY(Identity identity, find_identity(identity_options(config)));
     auto impl = std::make_unique<Impl>(config, std::move(identity));
     impl->loop.start();

@@ -1,0 +1,202 @@
+#!/usr/bin/env python3
+"""The binary under upstream's four names, with the command lines of kubeadm, Kamaji, kwokctl and vCluster."""
+
+import atexit
+import base64
+import os
+import pathlib
+import shlex
+import signal
+import subprocess
+import time
+
+from configured_api import config, write
+from harness import COXSWAIN, SOURCE, Skip, contains, equal, eventually, free_port, kubectl, main, run, scratch
+
+os.chdir(scratch())
+for program in "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler":
+    os.symlink(COXSWAIN, program)
+UPSTREAM = SOURCE / ".cache/kubernetes/bin/kube-apiserver"
+NEW_KEY = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes"
+NAMES = "subjectAltName=IP:127.0.0.1,IP:127.0.0.2,IP:127.0.0.3"
+run(*f"{NEW_KEY} -subj /CN=ca -keyout ca.key -out ca.crt".split())
+for user in "root", "a", "ab":
+    signed = f"-CA ca.crt -CAkey ca.key -addext {NAMES} -keyout {user}.key -out {user}.crt"
+    run(*f"{NEW_KEY} -subj /O=system:masters/CN={user} {signed}".split())
+TLS = "--cert-file=root.crt --key-file=root.key --trusted-ca-file=ca.crt"
+PEER_TLS = TLS.replace("--", "--peer-") + " --peer-client-cert-auth=true"
+CLIENT, PEER = free_port(), free_port()
+SHARED = f"https://127.0.0.1:{CLIENT}"
+KEY = {"aesgcm": {"keys": [{"name": "k", "secret": base64.b64encode(os.urandom(32)).decode()}]}}
+write("keys.yaml", config("EncryptionConfiguration", resources=[{"resources": ["secrets"], "providers": [KEY]}]))
+
+
+def start(line, **env):
+    process = subprocess.Popen(shlex.split(line), env=os.environ | env)
+    atexit.register(process.kill)
+    return process
+
+
+def fails(line, message, **env):
+    code, text = run(*shlex.split(line), env=env, check=False)
+    equal(code, 1, text)
+    contains(text, message)
+
+
+def etcdctl(url, line, **how):
+    files = "--cacert=ca.crt --cert=root.crt --key=root.key" if url.startswith("https") else ""
+    return run(*f"etcdctl --endpoints={url} {files} {line}".split(), **how)
+
+
+def kubeadm_member(number, more=""):
+    host = f"https://127.0.0.{number}"
+    members = ",".join(f"m{i}=https://127.0.0.{i}:{PEER}" for i in range(1, number + 1))
+    return start(f"""./etcd --name=m{number} --data-dir=m{number} --initial-cluster={members} {TLS} {PEER_TLS}
+        --listen-client-urls={host}:{CLIENT} --advertise-client-urls={host}:{CLIENT} --client-cert-auth=true
+        --listen-peer-urls={host}:{PEER} --initial-advertise-peer-urls={host}:{PEER} --snapshot-count=10000
+        --feature-gates=InitialCorruptCheck=true --watch-progress-notify-interval=5s {more}""")
+
+
+class Tenant:
+    def __init__(self, name, more="", program="./kube-apiserver", store=SHARED):
+        port = free_port()
+        self.process = start(f"""{program} --secure-port={port} --etcd-servers={store} --etcd-prefix={name}/
+            --etcd-cafile=ca.crt --etcd-certfile={name}.crt --etcd-keyfile={name}.key --etcd-compaction-interval=0
+            --tls-cert-file=root.crt --tls-private-key-file=root.key --client-ca-file=ca.crt --runtime-config=
+            --service-account-key-file=root.crt --service-account-signing-key-file=root.key --profiling=false
+            --service-account-issuer=https://a.test --service-cluster-ip-range=10.96.0.0/16 -v 0
+            --kubelet-client-certificate=a.crt --kubelet-client-key=a.key --advertise-address=192.0.2.1
+            --authorization-mode=Node,RBAC --encryption-provider-config=keys.yaml {more}""")
+        server = {"server": f"https://127.0.0.2:{port}", "certificate-authority": "ca.crt"}
+        content = config("Config", "v1", clusters=[{"name": "c", "cluster": server}], **{"current-context": "c"})
+        content["users"] = [{"name": "u", "user": {"client-certificate": "root.crt", "client-key": "root.key"}}]
+        content["contexts"] = [{"name": "c", "context": {"cluster": "c", "user": "u"}}]
+        self.kubeconfig = write(f"{port}.conf", content)
+        eventually("it is ready", lambda: self("get --raw /readyz") and self("get service kubernetes"), 180, 0.2)
+
+    def __call__(self, line, **how):
+        return kubectl(*line.split(), config=self.kubeconfig, **how)
+
+
+def members_join_over_tls():
+    kubeadm_member(1)
+    eventually("it serves", lambda: etcdctl(SHARED, "put k v"))
+    equal(run("curl", "-s", "--cacert", "ca.crt", SHARED + "/health", check=False)[0] != 0, True, "no certificate")
+    etcdctl(SHARED, f"member add m2 --peer-urls=https://127.0.0.2:{PEER}")
+    kubeadm_member(2, "--initial-cluster-state=existing")
+    eventually("it has the data", lambda: etcdctl(f"https://127.0.0.2:{CLIENT}", "get k").split() == ["k", "v"])
+    equal(kubeadm_member(3, "--initial-cluster-state=existing").wait(60), 1, "a member that was not added")
+
+
+def tenants_stay_within_their_prefixes():
+    global first
+    for name in "root", "a", "ab":
+        for line in f"user add {name} --no-password", f"role add {name}", f"user grant-role {name} {name}":
+            etcdctl(SHARED, line)
+        etcdctl(SHARED, f"role grant-permission {name} --prefix readwrite /{name}/")
+    etcdctl(SHARED, "auth enable")
+    first, second = Tenant("a", "--api-workers=3"), Tenant("ab", "--endpoint-reconciler-type=none")
+    for tenant, name in (first, "first"), (second, "second"):
+        tenant(f"create secret generic {name} --from-literal=k=v")
+        tenant("create service nodeport s --tcp=80 --node-port=30080")
+    equal([tenant("get secrets -A -o name") for tenant in (first, second)], ["secret/first\n", "secret/second\n"])
+    contains(first("create service nodeport t --tcp=80 --node-port=30080", check=False)[1], "already allocated")
+    first("delete service s")
+    first("create service nodeport t --tcp=80 --node-port=30080")
+    contains(first("get endpointslices"), "192.0.2.1")
+    equal(second("get endpointslices,endpoints -o name"), "")
+    equal({key.split("/")[1] for key in etcdctl(SHARED, "get / --prefix --keys-only").split()}, {"a", "ab"})
+    second.process.terminate()
+    contains(Tenant("ab")("get secret second -o yaml"), "k: dg==")
+
+
+def replicas_of_the_controllers_and_the_scheduler_have_their_own_identities():
+    common = f"--kubeconfig={first.kubeconfig} --secure-port=0 --leader-elect --feature-gates=AllAlpha=true"
+    manager = f"""./kube-controller-manager {common} --enable-hostpath-provisioner=true --root-ca-file=ca.crt
+        --use-service-account-credentials=true --controllers=*,-ttl --node-monitor-grace-period=1h0m0s"""
+    settings = config("KubeSchedulerConfiguration", "kubescheduler.config.k8s.io/v1")
+    write("scheduler.yaml", settings | {"clientConnection": {"kubeconfig": first.kubeconfig}})
+    scheduler = "./kube-scheduler --config=scheduler.yaml --secure-port=0"
+    for name, line in ("kube-controller-manager", manager), ("kube-scheduler", scheduler):
+        query = f"get lease {name} -n kube-system -o jsonpath={{.spec.holderIdentity}}"
+        leader = start(line)
+        holder = eventually("it leads", lambda q=query: first(q))
+        start(line)
+        leader.terminate()
+        eventually("the other leads", lambda q=query, h=holder: first(q) not in ("", h))
+    first("create deployment web --image=a")
+    eventually("the scheduler has tried the pod", lambda: "Unschedulable" in first("get pods -o yaml"))
+
+
+def upstream_decrypts_what_is_stored_under_a_prefix():
+    if not UPSTREAM.exists():
+        raise Skip("no kube-apiserver")
+    upstream = Tenant("ab", program=UPSTREAM)
+    contains(upstream("get secret second -o yaml"), "k: dg==")
+    upstream.process.kill()
+
+
+def plain_etcd(directory, program="./etcd"):
+    url = f"http://127.0.0.1:{free_port()}"
+    flags = f"-data-dir {directory} --listen-client-urls {url} --advertise-client-urls={url}"
+    return url, f"{program} {flags} --listen-peer-urls=http://localhost:{free_port()}"
+
+
+def only_a_newly_restored_directory_is_imported():
+    url, line = plain_etcd("stock", "etcd")
+    stock = start(line)
+    eventually("etcd serves", lambda: etcdctl(url, "put restored yes"))
+    etcdctl(url, "snapshot save snapshot")
+    stock.kill()
+    fails(plain_etcd("stock")[1], "is not a newly restored etcd directory")
+    etcdctl(url, "snapshot restore snapshot --data-dir restored")
+    url, line = plain_etcd("restored")
+    for expected in "yes", "changed":
+        ours = start(line)
+        equal(eventually("it serves", lambda: etcdctl(url, "get restored")).split(), ["restored", expected])
+        etcdctl(url, "put restored changed")
+        ours.kill()
+        ours.wait()
+        # As if the import had been interrupted before its last step.
+        os.renames("restored/identity", "restored/import/identity")
+
+
+def the_datastore_may_be_on_a_unix_socket():
+    start(f"""etcd --data-dir=socket --listen-client-urls=unix://socket:0 --advertise-client-urls=unix://socket:0
+        --listen-peer-urls=http://localhost:{free_port()}""")
+    Tenant("a", store=f"unix://{scratch()}/socket:0")("create configmap c")
+
+
+def a_detached_etcd_outlives_its_launcher_and_reads_its_variables():
+    url = f"https://127.0.0.1:{free_port()}"
+    env = {"ETCD_LISTEN_CLIENT_URLS": url, "ETCD_CERT_FILE": "root.crt", "ETCD_KEY_FILE": "root.key"}
+    script = "setsid ./etcd --listen-peer-urls=http://localhost:0 >detached.log 2>&1 & echo $!; sleep 1"
+    atexit.register(os.kill, int(run("sh", "-c", script, env=env)), signal.SIGKILL)
+    time.sleep(0.5)
+    contains(eventually("it serves", lambda: run("curl", "-sf", "--cacert", "ca.crt", url + "/health")), "true")
+    equal("parent" in pathlib.Path("detached.log").read_text(), False)
+
+
+def errors_name_the_flag():
+    fails("./etcd --name=a", "both ETCD_NAME and --name", ETCD_NAME="b")
+    fails("./etcd --force-new-cluster", "--force-new-cluster")
+    fails("./etcd --listen-client-urls=https://127.0.0.1:0", "--cert-file is required")
+    fails(f"./etcd --listen-peer-urls=https://127.0.0.1:0 {TLS}", "--peer-cert-file is required")
+    fails("./kube-apiserver", "--etcd-servers is required")
+    fails("./kube-apiserver --authorization-mode=ABAC", "ABAC is not supported")
+    fails("./kube-apiserver --etcd-servers-overrides=/pods#http://127.0.0.1:1", "--etcd-servers-overrides")
+    fails("./kube-scheduler", "--kubeconfig")
+
+
+main(
+    [
+        members_join_over_tls,
+        tenants_stay_within_their_prefixes,
+        replicas_of_the_controllers_and_the_scheduler_have_their_own_identities,
+        upstream_decrypts_what_is_stored_under_a_prefix,
+        only_a_newly_restored_directory_is_imported,
+        the_datastore_may_be_on_a_unix_socket,
+        a_detached_etcd_outlives_its_launcher_and_reads_its_variables,
+        errors_name_the_flag,
+    ]
+)

@@ -1,0 +1,100 @@
+#include "tools/coxswain/etcd_program.h"
+
+#include <fmt/format.h>
+
+#include <CLI/CLI.hpp>
+
+#include "base/log.h"
+#include "hosts/lifecycle/own_address.h"
+#include "net/http.h"
+
+namespace tools {
+namespace {
+
+struct MemberUrl {
+    bool is_secure = false;
+    net::Endpoint endpoint;
+
+    // The first URL of a list.
+    static base::Result<MemberUrl> parse(const char* flag, const std::string& urls) {
+        MemberUrl out;
+        const auto endpoint = net::Endpoint::parse(urls.substr(0, urls.find(',')), &out.is_secure);
+        if (!endpoint) return endpoint.error().with_context(flag);
+        out.endpoint = *endpoint;
+        return out;
+    }
+    std::string text() const { return (is_secure ? "https://" : "http://") + endpoint.to_string(); }
+};
+
+// Also gives `advertised` its default.
+base::Result<MemberUrl> complete_listener(const char* flag, std::string* listen,
+                                          std::string* advertised) {
+    TRY(MemberUrl url, MemberUrl::parse(flag, *listen));
+    if (url.endpoint.host == "localhost") url.endpoint.host = "127.0.0.1";
+    *listen = url.text();
+    if (!url.is_secure && !is_loopback(url.endpoint.host))
+        LOG_WARN("main", "{} {} has no TLS: every host that reaches it can access the datastore",
+                 flag, *listen);
+    if (is_everywhere(url.endpoint.host)) url.endpoint.host = "127.0.0.1";
+    *advertised = advertised->empty() ? url.text() : advertised->substr(0, advertised->find(','));
+    return url;
+}
+
+base::Status require_tls_file(const std::string& path, const char* flag) {
+    if (!path.empty()) return check_file(path, flag);
+    return base::invalid_argument(fmt::format("{} is required for an https URL", flag));
+}
+
+base::Status complete_listeners(Config* c) {
+    StoreConfig& store = c->store;
+    store.client_cert_auth = store.client_cert_auth || !c->tls.ca.empty();
+    for (std::string& listen : store.listen_client) {
+        TRY(const MemberUrl url,
+            complete_listener("--listen-client-urls", &listen, &store.advertise_client));
+        if (!url.is_secure || store.auto_tls) continue;
+        TRY_VOID(require_tls_file(c->tls.certificate, "--cert-file"));
+        TRY_VOID(require_tls_file(c->tls.key, "--key-file"));
+        if (store.client_cert_auth) TRY_VOID(require_tls_file(c->tls.ca, "--trusted-ca-file"));
+    }
+    TRY(const MemberUrl peer,
+        complete_listener("--listen-peer-urls", &store.listen_peer, &store.advertise_peer));
+    if (!peer.is_secure) return {};
+    TRY_VOID(require_tls_file(store.peer_tls.certificate, "--peer-cert-file"));
+    return require_tls_file(store.peer_tls.ca, "--peer-trusted-ca-file");
+}
+
+// A member joins through the others' client ports, which etcd's flags do not name. Unless --join
+// does, they are assumed to be like its own.
+base::Status join_existing_cluster(const std::string& name, StoreConfig* store) {
+    const std::vector<std::string> members = std::exchange(store->initial_cluster, {});
+    if (!store->join.empty()) return {};
+    TRY(MemberUrl url, MemberUrl::parse("--advertise-client-urls", store->advertise_client));
+    for (const std::string& member : members) {
+        TRY(const MemberUrl peer,
+            MemberUrl::parse("--initial-cluster", member.substr(member.find('=') + 1)));
+        url.endpoint.host = peer.endpoint.host;
+        if (!member.starts_with(name + "=")) store->join.push_back(url.text());
+    }
+    // With no other member, an empty directory fails to join instead of founding a cluster.
+    if (store->join.empty()) store->join = {store->advertise_client};
+    return {};
+}
+
+}  // namespace
+
+void add_etcd_flags(CLI::App& app) {
+    app.add_option("--initial-cluster-state")->check(CLI::IsMember({"new", "existing"}));
+}
+
+base::Status complete_etcd(const CLI::App& app, Config* config) {
+    StoreConfig& store = config->store;
+    config->is_etcd = true;
+    config->is_test_fixture = store.without_fsync;
+    TRY_VOID(complete_listeners(config));
+    if (store.initial_cluster.size() == 1) store.initial_cluster.clear();
+    store.restored_cluster = store.initial_cluster;
+    if (app["--initial-cluster-state"]->as<std::string>() != "existing") return {};
+    return join_existing_cluster(config->name, &store);
+}
+
+}  // namespace tools

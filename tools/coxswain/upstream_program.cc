@@ -1,0 +1,171 @@
+#include "tools/coxswain/upstream_program.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <boost/asio/ip/host_name.hpp>
+#include <csignal>
+#include <filesystem>
+#include <thread>
+
+#include "api/codec/yaml.h"
+#include "api/scheme.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/random.h"
+#include "hosts/upstream_flags/program.h"
+#include "kvstore/node.h"
+#include "net/pki.h"
+#include "tools/coxswain/etcd_program.h"
+#include "tools/coxswain/flag.h"
+
+namespace tools {
+namespace {
+
+using hosts::upstream_flags::Component;
+
+constexpr UpstreamProgram kPrograms[] = {{Component::kEtcd, "store"},
+                                         {Component::kApiServer, "apiserver"},
+                                         {Component::kControllerManager, "controllers"},
+                                         {Component::kScheduler, "scheduler"}};
+
+// Uses apiserver.crt and apiserver.key, and generates them if necessary.
+base::Status use_certificate_in(const std::string& directory, ApiConfig* api) {
+    const std::string stem = directory + "/apiserver";
+    api->serving_certificate = stem + ".crt";
+    api->serving_key = stem + ".key";
+    if (std::error_code ec; std::filesystem::exists(api->serving_certificate, ec)) return {};
+    TRY_VOID(base::make_directories(directory));
+    TRY(const net::KeyPair ca, net::make_ca("kube-apiserver-ca"));
+    net::CertificateSpec spec;
+    spec.common_name = "kube-apiserver";
+    spec.server = true;
+    spec.dns_names = {"localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"};
+    spec.ip_addresses = {"127.0.0.1", "::1"};
+    TRY(net::KeyPair pair, net::issue_certificate(ca, spec));
+    // With its CA, so that clients can trust the file.
+    pair.certificate += ca.certificate;
+    return net::write_key_pair(pair, stem);
+}
+
+void add_kube_apiserver_flags(CLI::App& app, Config* c) {
+    app.get_option("--store")->required(false);
+    app.add_option("--cert-dir")->default_str("apiserver.local.config/certificates");
+    toggle(app, "only-jobs-end", c->hollow.only_jobs_end, "");
+    c->hollow.count = 0;
+    flag(app, "hollow-nodes", c->hollow.count, "")->check(CLI::Range(0, 1000))->take_last();
+}
+
+base::Status complete_kube_apiserver(const CLI::App& app, Config* c) {
+    ApiConfig& api = c->api;
+    if (c->store_endpoints.empty()) return base::invalid_argument("--etcd-servers is required");
+    // envtest appends a test's modes to its own default, so a mode may occur twice.
+    for (const std::string& mode : std::exchange(api.authorization.modes, {}))
+        if (std::ranges::count(api.authorization.modes, mode) == 0)
+            api.authorization.modes.push_back(mode);
+    if (api.flow.max_requests_inflight + api.flow.max_mutating_requests_inflight == 0)
+        api.flow.max_requests_inflight = 1'000'000;  // upstream's "no limit"
+    if (api.listen_api.starts_with("localhost:"))
+        api.listen_api.replace(0, api.listen_api.find(':'), "127.0.0.1");
+    c->name = "kube-apiserver";
+    c->is_test_fixture = api.serving_certificate.empty();
+    if (c->is_test_fixture) {
+        api.workers = std::max(api.workers, 1U);
+        TRY_VOID(use_certificate_in(app["--cert-dir"]->as<std::string>(), &api));
+    }
+    c->embeds_nodes = c->hollow.count > 0;
+    if (c->embeds_nodes) {
+        c->hollow.start_delay_ms = 0;
+        c->serving.controllers_port = c->serving.scheduler_port = 0;  // tests run side by side
+        c->controllers.root_ca = c->tls.certificate = api.serving_certificate;
+        c->tls.key = api.serving_key;
+        c->tls.ca = api.client_ca.empty() ? api.serving_certificate : api.client_ca;
+    }
+    return {};
+}
+
+// As upstream, the kubeconfig of a configuration file takes precedence over the flag.
+base::Status complete_kube_scheduler(Config* c) {
+    const std::string& file = c->election.scheduler_config;
+    if (file.empty()) return {};
+    TRY(const std::string text, base::read_file(file));
+    const auto settings = api::parse_yaml(text);
+    if (!settings) return settings.error().with_context(file);
+    boost::system::error_code ec;
+    const auto* path = settings->find_pointer("/clientConnection/kubeconfig", ec);
+    if (path != nullptr && path->is_string() && *path != "") c->kubeconfig = path->get_string();
+    return {};
+}
+
+void print_help(const UpstreamProgram& program) {
+    fmt::print(
+        "Coxswain, as a replacement for {}. It also accepts the flags of `coxswain {}`, whose "
+        "--help describes them.\n\n{}",
+        component_name(program.component), program.command, describe_flags(program.component));
+}
+
+}  // namespace
+
+std::optional<UpstreamProgram> UpstreamProgram::find(std::string_view argv0) {
+    for (const UpstreamProgram& program : kPrograms)
+        if (argv0.substr(argv0.rfind('/') + 1) == component_name(program.component)) return program;
+    return std::nullopt;
+}
+
+base::Result<bool> UpstreamProgram::configure(std::span<const std::string> arguments, CLI::App& app,
+                                              Config* config) const {
+    const bool is_etcd = component == Component::kEtcd;
+    const bool is_api = component == Component::kApiServer;
+    if (is_etcd) add_etcd_flags(app);
+    if (is_api) add_kube_apiserver_flags(app, config);
+    // Its identity in the leader election.
+    if (!is_etcd && !is_api)
+        config->name = boost::asio::ip::host_name() + "_" + base::random_uuid();
+    const hosts::upstream_flags::Invocation invocation{
+        .component = component,
+        .arguments = {arguments.begin(), arguments.end()},
+        .getenv = ::getenv,
+        .is_defined = [&app](const std::string& name) {
+            return !name.empty() && app.get_option_no_throw("--" + name) != nullptr;
+        }};
+    TRY(const auto translated, translate_program(invocation));
+    if (translated.wants_help) print_help(*this);
+    if (translated.wants_version && is_etcd)
+        fmt::print("etcd Version: {}\n", kvstore::Node::kEtcdVersion);
+    else if (translated.wants_version)
+        fmt::print("Kubernetes {}\n", api::kKubernetesVersion);
+    if (translated.wants_help || translated.wants_version) return false;
+    try {
+        app.parse(std::vector(translated.arguments.rbegin(), translated.arguments.rend()));
+    } catch (const CLI::ParseError& error) {
+        return base::invalid_argument(error.what());
+    }
+    apply_diagnostics(app, *config, std::string(component_name(component)));
+    for (const std::string& note : translated.notes)
+        LOG_INFO("main", "{}", note);
+    for (const std::string& warning : translated.warnings)
+        LOG_WARN("main", "{}", warning);
+    if (is_etcd) TRY_VOID(complete_etcd(app, config));
+    if (is_api) TRY_VOID(complete_kube_apiserver(app, config));
+    if (component == Component::kScheduler) TRY_VOID(complete_kube_scheduler(config));
+    if (!is_etcd && !is_api && config->kubeconfig.empty() && config->api_endpoint.empty())
+        return base::invalid_argument("--kubeconfig is required");
+    return true;
+}
+
+void UpstreamProgram::follow_parent() const {
+    struct sigaction on_hangup {};
+    ::sigaction(SIGHUP, nullptr, &on_hangup);
+    const bool is_detached = ::getsid(0) == ::getpid() || on_hangup.sa_handler == SIG_IGN;
+    if (is_detached || (component != Component::kEtcd && component != Component::kApiServer))
+        return;
+    // PR_SET_PDEATHSIG would also fire when the parent's thread ends.
+    std::thread([parent = ::getppid()] {
+        while (::getppid() == parent)
+            std::this_thread::sleep_for(std::chrono::milliseconds(100));
+        LOG_WARN("main", "the parent process has exited; to outlive it, use setsid or nohup");
+        ::kill(::getpid(), SIGTERM);
+    }).detach();
+}
+
+}  // namespace tools
