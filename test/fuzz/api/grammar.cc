@@ -106,7 +106,7 @@ std::size_t Grammar::count() {
     constexpr std::array<std::size_t, 4> kSmall{1, 1, 2, 3};
     constexpr std::array<std::size_t, 8> kLarge{30, 120, 250, 500, 2'000, 10'000, 60'000, kMaxText};
     const std::size_t small = pick_from(kSmall);
-    if (!scale_ || large_counts_left_ == 0 || scale_->chance(1, 3)) return small;
+    if (!scale_ || large_counts_left_ == 0 || scale_->chance(1, 4)) return small;
     --large_counts_left_;
     return kLarge[scale_->below(kLarge.size())];
 }
@@ -304,11 +304,13 @@ std::string Grammar::inflated(json::value object) {
     return edits.text_of(object);
 }
 
+std::string Grammar::flooded(const json::value& object, const TypeInfo& type) {
+    std::string out = api::json_text(object);
+    return out.insert(out.size() - 1, "," + flood(type));
+}
+
 std::string Grammar::edited(json::value object, const TypeInfo* type) {
-    if (type != nullptr && one_in(12)) {
-        std::string out = api::json_text(object);
-        return out.insert(out.size() - 1, "," + flood(*type));
-    }
+    if (type != nullptr && one_in(12)) return flooded(object, *type);
     if (one_in(3)) return inflated(std::move(object));
     Edits edits;
     for (std::size_t left = below(3); left > 0; --left) {

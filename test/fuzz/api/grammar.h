@@ -62,6 +62,12 @@ class Grammar {
     // A structural schema.
     std::string schema();
 
+    // The texts that build the most from the fewest bytes: YAML, a JSON patch, and `object` with a
+    // list of empty elements.
+    std::string aliases();
+    std::string patch_chain();
+    std::string flooded(const boost::json::value& object, const api::codec::TypeInfo& type);
+
   private:
     class Level;
 
@@ -70,7 +76,6 @@ class Grammar {
     std::string word();
     std::string list_of(const std::string& element);
     std::string map_of(const std::string& member);
-    std::string aliases();
     std::string field(const api::codec::FieldInfo& field);
     std::string message(const api::codec::TypeInfo& type);
     const api::codec::FieldInfo* field_of(const api::codec::TypeInfo& type);
@@ -78,7 +83,6 @@ class Grammar {
     std::string numbered(const boost::json::value& element);
     std::string inflated(boost::json::value object);
     std::string pointer(const boost::json::value& object);
-    std::string patch_chain();
 
     Reader in_;
     std::optional<base::Random> scale_;

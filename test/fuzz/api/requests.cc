@@ -27,10 +27,11 @@ constexpr const char* kAdmission = "/apis/admissionregistration.k8s.io/v1/";
 // The listener's limit for a request's headers.
 constexpr std::size_t kMaxTarget = 1 << 20;
 
-net::Request as_administrator(std::string method, std::string target, std::string body) {
+net::Request as_administrator(std::string method, std::string target, std::string body,
+                              const char* type = kJson) {
     net::Request out{.method = std::move(method), .target = std::move(target)};
     out.headers.add("authorization", fmt::format("Bearer {}", kAdministrator));
-    out.headers.add("content-type", out.method == "PATCH" ? kMergePatch : kJson);
+    out.headers.add("content-type", type);
     out.body = net::share(std::move(body));
     return out;
 }
@@ -173,6 +174,15 @@ std::vector<net::Request> policy(Grammar& g) {
             R"({"metadata":{"name":"p"},"spec":{"policyName":"p","validationActions":["Deny"]}})")};
 }
 
+// Large inputs are rare, and most requests fail before their body is read. This one does not.
+net::Request expanding_write(const Sample& sample, Grammar& g) {
+    const std::size_t choice = g.below(4);
+    if (choice == 0) return as_administrator("POST", sample.collection, g.aliases(), kYaml);
+    if (choice == 1 && sample.type != nullptr)
+        return as_administrator("POST", sample.collection, g.flooded(sample.object, *sample.type));
+    return as_administrator("PATCH", sample.collection + "/a", g.patch_chain(), kJsonPatch);
+}
+
 }  // namespace
 
 Requests::Requests(Server* server) : server_(*server) {
@@ -267,8 +277,9 @@ std::vector<net::Request> Requests::next(Grammar& g) const {
     if (choice == 30) out = policy(g);
     if (choice == 31)
         out = {as_administrator("PATCH", kCrds + std::string("/widgets.fuzz.test"),
-                                R"({"spec":{)" + versions_with(g.schema()) + "}}")};
+                                R"({"spec":{)" + versions_with(g.schema()) + "}}", kMergePatch)};
     const std::vector<Sample>& of_kind = choice >= 24 ? examples_[0] : g.pick_from(examples_);
+    if (choice % 3 == 0 && g.is_scaled() && out.empty()) return {expanding_write(of_kind[0], g)};
     std::string name = "a";
     if (g.one_in(2)) {
         const Sample& example = g.pick_from(of_kind);
