@@ -1,4 +1,4 @@
-"""A Konnectivity proxy on a Unix socket: the real server and agent if KONNECTIVITY names their directory, else a mock."""
+"""A Konnectivity proxy on a Unix socket: the real server and agent from the directory KONNECTIVITY, or a mock."""
 
 import contextlib
 import os

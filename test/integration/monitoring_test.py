@@ -230,6 +230,7 @@ def a_scheduler_alone_waits_for_its_port():
     command += [f"--secure-port={port}", "--client-ca-file", PKI / "users-ca.crt"]
     with socket.create_server(("127.0.0.1", port)) as taken, subprocess.Popen(command, stderr=subprocess.PIPE) as alone:
         try:
+            contains(alone.stderr.readline().decode(), "starting coxswain")
             contains(alone.stderr.readline().decode(), "cannot serve health and metrics")
             taken.close()
             expect_series(port, 'leader_election_master_status{name="kube-scheduler"} 0')

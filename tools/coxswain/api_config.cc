@@ -225,7 +225,7 @@ void add_flags(CLI::App& app, ApiConfig& c) {
          "of --listen-api.");
     flag(app, "endpoint-reconciler-type", c.endpoint_reconciler,
          "With none, the endpoints of the kubernetes Service are left to another component. "
-         "master-count means the same as lease.")
+         "Both other values publish this server's address.")
         ->check(CLI::IsMember({"lease", "master-count", "none"}));
     flag(app, "client-ca-file", c.client_ca,
          "CA file (PEM) for the client certificates of API users. These certificates give no "
