@@ -2,6 +2,7 @@
 """Reads Meson's logs, and the TAP and GoogleTest output in them: says what failed and why, then `N passed, N failed[, N skipped]`.
 
 What failed stands at the end, because a long log's end is what is read, and what some machines keep. Exit code 1 when something failed or nothing ran.
+If ALLOWED_SKIPS names a file, a skipped test that it does not list counts as failed.
 """
 import json
 import os
@@ -10,7 +11,7 @@ import sys
 
 LINES, WIDTH = 12, 400  # of each failure
 OK = re.compile(r"^\[       OK \]|^ok \d(?!.*# SKIP)")
-SKIPPED = re.compile(r"^\[  SKIPPED \] [\w./]+ \(\d|^ok \d.*# SKIP")
+SKIPPED = re.compile(r"^\[  SKIPPED \] ([\w./]+) \(\d|^ok \d+ - (\S+).*# SKIP")
 BAD = re.compile(r"^\[  FAILED  \] [\w./]+ \(\d|^not ok \d")
 
 
@@ -33,6 +34,13 @@ def last_words(lines):
     return lines[begin:begin + LINES]
 
 
+def is_allowed_skip(name: str) -> bool:
+    if "ALLOWED_SKIPS" not in os.environ:
+        return True
+    with open(os.environ["ALLOWED_SKIPS"]) as allowed:
+        return name in allowed.read().splitlines()
+
+
 def main(paths):
     passed = failed = skipped = 0
 
@@ -48,7 +56,10 @@ def main(paths):
             test = json.loads(line)
             lines = test.get("stdout", "").splitlines()
             ok, bad = (sum(bool(verdict.match(line)) for line in lines) for verdict in (OK, BAD))
-            skips = sum(bool(SKIPPED.match(line)) for line in lines)
+            program = test["name"].split(" / ")[-1]
+            skips = {f"{program} {found[1] or found[2]}": line for line in lines if (found := SKIPPED.match(line))}
+            if test["result"] == "SKIP" and not skips:
+                skips = {program: "".join(lines[-1:])}
             for at in range(len(lines)):
                 if BAD.match(lines[at]):
                     report(f"{test['name']}: {lines[at]}", reason(lines, at))
@@ -59,7 +70,12 @@ def main(paths):
                 ok = 1
             passed += ok
             failed += bad
-            skipped += skips
+            for name, verdict in skips.items():
+                if is_allowed_skip(name):
+                    skipped += 1
+                else:
+                    failed += 1
+                    report(f"{name} was skipped, and is not in {os.environ['ALLOWED_SKIPS']}", [verdict])
     print(f"{passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else ""))
     return 1 if failed or not passed else 0
 
