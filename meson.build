@@ -44,6 +44,11 @@ if cpp.get_id() == 'clang'
   add_project_arguments('-fsized-deallocation', '-fno-plt', language: 'cpp')
 endif
 
+if host_machine.cpu_family() == 'aarch64'
+  # As on amd64, where the tests run. The members of one cluster must compute the same results.
+  add_project_arguments('-fsigned-char', '-ffp-contract=off', language: 'cpp')
+endif
+
 # The OpenSSF Compiler Options Hardening Guide. docs/security.md states the cost.
 if not meson.is_subproject()
   add_project_arguments('-D_GLIBCXX_ASSERTIONS', '-fstack-protector-strong', language: 'cpp')
@@ -114,9 +119,18 @@ dep_threads = dependency('threads')
 dep_absl_time = dependency('absl_time', static: true, include_type: 'system')
 dep_boost = dependency('boost', version: '>=1.81', include_type: 'system')
 dep_openssl = dependency('openssl', version: '>=3.0', include_type: 'system')
+if get_option('openssl') != ''
+  # With the system's headers: a later 3.x has the same ABI, and the installed libraries must work with the system's.
+  dep_openssl = declare_dependency(dependencies: dep_openssl.partial_dependency(compile_args: true, includes: true),
+    link_args: [get_option('openssl') / 'libssl.a', get_option('openssl') / 'libcrypto.a'])
+endif
 dep_nghttp2 = dependency('libnghttp2', include_type: 'system', default_options: others)
 dep_spdlog = dependency('spdlog', static: false, include_type: 'system', default_options: others + ['tests=false', 'compile_library=true', 'external_fmt=enabled'])
 dep_fmt = dependency('fmt', static: false, include_type: 'system', default_options: others)
+if dep_fmt.version().version_compare('>=11')
+  # Version 11 moved fmt::format and fmt::join out of the headers that the sources include.
+  dep_fmt = declare_dependency(dependencies: dep_fmt, compile_args: '-includefmt/ranges.h')
+endif
 if is_static
   # Debian has no archives of these two. Their headers contain the implementations.
   dep_fmt = dep_fmt.partial_dependency(compile_args: true, includes: true)

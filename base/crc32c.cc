@@ -5,6 +5,9 @@
 
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#elif defined(__AARCH64EL__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
 #endif
 
 namespace base {
@@ -24,19 +27,42 @@ constexpr std::array<std::uint32_t, 256> kTable = [] {
 }();
 
 #if defined(__x86_64__)
-__attribute__((target("sse4.2"))) std::uint32_t crc32c_sse42(std::string_view data,
-                                                             std::uint32_t seed) {
+#define CRC_TARGET __attribute__((target("sse4.2")))
+bool has_instructions() {
+    return __builtin_cpu_supports("sse4.2");
+}
+CRC_TARGET std::uint64_t add_word(std::uint64_t crc, std::uint64_t word) {
+    return _mm_crc32_u64(crc, word);
+}
+CRC_TARGET std::uint32_t add_byte(std::uint32_t crc, unsigned char byte) {
+    return _mm_crc32_u8(crc, byte);
+}
+#elif defined(__AARCH64EL__)
+#define CRC_TARGET __attribute__((target("+crc")))
+bool has_instructions() {
+    return (::getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
+}
+CRC_TARGET std::uint64_t add_word(std::uint64_t crc, std::uint64_t word) {
+    return __crc32cd(static_cast<std::uint32_t>(crc), word);
+}
+CRC_TARGET std::uint32_t add_byte(std::uint32_t crc, unsigned char byte) {
+    return __crc32cb(crc, byte);
+}
+#endif
+
+#ifdef CRC_TARGET
+CRC_TARGET std::uint32_t crc32c_instructions(std::string_view data, std::uint32_t seed) {
     std::uint64_t crc = ~seed;
     const char* p = data.data();
     std::size_t n = data.size();
     for (; n >= 8; p += 8, n -= 8) {
         std::uint64_t word;
         std::memcpy(&word, p, 8);
-        crc = _mm_crc32_u64(crc, word);
+        crc = add_word(crc, word);
     }
     auto crc32 = static_cast<std::uint32_t>(crc);
     for (; n > 0; ++p, --n)
-        crc32 = _mm_crc32_u8(crc32, static_cast<unsigned char>(*p));
+        crc32 = add_byte(crc32, static_cast<unsigned char>(*p));
     return ~crc32;
 }
 #endif
@@ -51,9 +77,9 @@ std::uint32_t crc32c_portable(std::string_view data, std::uint32_t seed) {
 }
 
 std::uint32_t crc32c(std::string_view data, std::uint32_t seed) {
-#if defined(__x86_64__)
-    static const bool has_sse42 = __builtin_cpu_supports("sse4.2");
-    if (has_sse42) return crc32c_sse42(data, seed);
+#ifdef CRC_TARGET
+    static const bool kHasInstructions = has_instructions();
+    if (kHasInstructions) return crc32c_instructions(data, seed);
 #endif
     return crc32c_portable(data, seed);
 }

@@ -1,6 +1,6 @@
 #pragma once
 // CRC-32C (Castagnoli, RFC 3720 appendix B.4): what every record on our disks and frames between
-// peers carries. Pure. Uses the SSE 4.2 instruction where the processor has it.
+// peers carries. Pure. Uses the instructions of amd64 and arm64 where the processor has them.
 
 #include <cstdint>
 #include <string_view>

@@ -46,7 +46,7 @@ def main() -> None:
         if not counters:
             parser.error(f"{build} was not built with -Dpgo=generate")
         partial = options.profile.with_suffix(".partial")
-        subprocess.run(["llvm-profdata-16", "merge", "-o", partial, *counters], check=True)
+        subprocess.run(["llvm-profdata", "merge", "-o", partial, *counters], check=True)
         partial.rename(options.profile)
 
 

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Writes the release artifacts of a build (docs/install.md). `tools/dev release` builds first.
 
-Usage: make_release.py BUILD-DIRECTORY KUBECTL BASE-URL
-They go to BUILD-DIRECTORY/release. BASE-URL is where that directory will be served.
+Usage: make_release.py BUILD-DIRECTORY KUBECTL BASE-URL [ARCHITECTURE...]
+They go to BUILD-DIRECTORY/release. BASE-URL is where that directory will be served. Each further architecture has its
+cross build in BUILD-DIRECTORY-ARCHITECTURE.
 """
 
 import gzip
@@ -11,13 +12,14 @@ import io
 import json
 import os
 import pathlib
+import re
 import shutil
 import sys
 import tarfile
 import tempfile
 import time
 
-from third_party import output, spdx_document
+from third_party import host_architecture, libraries, linked_packages, output, spdx_document
 
 HERE = pathlib.Path(__file__).resolve().parent
 UPSTREAM_NAMES = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
@@ -96,7 +98,7 @@ def oci_image(programs: Tree, licenses: Tree, version: str, architecture: str) -
     return tar(layout)
 
 
-def write_rpm(files: pathlib.Path, version: str, out: pathlib.Path) -> None:
+def write_rpm(files: pathlib.Path, version: str, architecture: str, out: pathlib.Path) -> None:
     """With the files and the scripts of the Debian package."""
     spec = (HERE / "coxswain.spec").read_text()
     for script in ("postinst", "prerm", "postrm"):
@@ -104,24 +106,30 @@ def write_rpm(files: pathlib.Path, version: str, out: pathlib.Path) -> None:
     with tempfile.TemporaryDirectory() as work:
         pathlib.Path(work, "spec").write_text(spec)
         macros = {"_topdir": work, "coxswain_version": version, "coxswain_files": files}
-        output("rpmbuild", "-bb", "--quiet", *(f"--define={k} {v}" for k, v in macros.items()), f"{work}/spec")
+        target = "--target=" + output("dpkg-architecture", "-A", architecture, "-q", "DEB_TARGET_GNU_CPU")
+        output("rpmbuild", "-bb", "--quiet", target, *(f"--define={k} {v}" for k, v in macros.items()), f"{work}/spec")
         shutil.move(next(pathlib.Path(work).rglob("*.rpm")), out)
 
 
-def main(build: pathlib.Path, kubectl: str, url: str, work: pathlib.Path) -> None:
+def require_security_updates(build: pathlib.Path) -> None:
+    """The artifacts keep whatever flaws the host's packages have now."""
+    plan = output("apt-get", "install", "--simulate", "--only-upgrade", *linked_packages(build), "ca-certificates")
+    if outdated := re.findall(r"^Inst (\S+)", plan, re.M):
+        sys.exit(f"the release would contain outdated libraries; run: apt-get install {' '.join(outdated)}")
+
+
+def write_artifacts(build: pathlib.Path, kubectl: str, url: str, architecture: str, work: pathlib.Path) -> list[str]:
+    """Writes those of one architecture, and returns the lines of its setup-envtest index."""
     out = build / "release"
-    shutil.rmtree(out, ignore_errors=True)
-    version, architecture = (
-        output(build / "tools/coxctl", "--version").split()[1],
-        output("dpkg", "--print-architecture"),
-    )
+    version = output(build / "tools/coxctl", "--version").split()[1]
     stem = f"coxswain-{version}-linux-{architecture}"
+    os.environ["ARCHITECTURE"] = "" if architecture == host_architecture() else architecture
     output("dpkg-deb", "-x", output(HERE / "make_deb", build, out), work / "files")
     usr = work / "files/usr"
     # make_deb has given its files the commit's time.
     epoch = int((usr / "bin/coxctl").stat().st_mtime)
     os.environ["SOURCE_DATE_EPOCH"] = str(epoch)
-    write_rpm(work / "files", version, out)
+    write_rpm(work / "files", version, architecture, out)
 
     programs: Tree = {name: (usr / "bin" / name).read_bytes() for name in ("coxswain", "coxctl")}
     programs |= dict.fromkeys(UPSTREAM_NAMES, "coxswain")
@@ -130,16 +138,29 @@ def main(build: pathlib.Path, kubectl: str, url: str, work: pathlib.Path) -> Non
     (out / f"{stem}.tar.gz").write_bytes(gzip.compress(tar(under("coxswain", programs | licenses)), 6, mtime=0))
     (out / f"{stem}.oci.tar").write_bytes(oci_image(programs, licenses, version, architecture))
 
-    output(HERE / "make_envtest", build, work / "envtest", kubectl, url)
-    for path in (*work.glob("envtest/*.tar.gz"), work / "envtest/index.yaml", HERE / "install.sh"):
-        shutil.copy(path, out)
-    document = spdx_document(version, time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(epoch)))
+    created = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(epoch))
+    document = spdx_document(libraries(build, architecture), stem, version, created)
     (out / f"{stem}.spdx.json").write_text(json.dumps(document, indent=2) + "\n")
+    output(HERE / "make_envtest", build, work / "envtest", kubectl, url)
+    shutil.copy(next(work.glob("envtest/*.tar.gz")), out)
+    return (work / "envtest/index.yaml").read_text().splitlines(keepends=True)
+
+
+def main(build: pathlib.Path, kubectl: str, url: str, *foreign: str) -> None:
+    require_security_updates(build)
+    out = build / "release"
+    shutil.rmtree(out, ignore_errors=True)
+    index: list[str] = []
+    for architecture in (host_architecture(), *foreign):
+        with tempfile.TemporaryDirectory() as work:
+            # The indexes differ only in their archive's lines, which are last.
+            index += write_artifacts(build, kubectl, url, architecture, pathlib.Path(work))
+    (out / "index.yaml").write_text("".join(dict.fromkeys(index)))
+    shutil.copy(HERE / "install.sh", out)
     sums = "".join(f"{sha256(path.read_bytes())}  {path.name}\n" for path in sorted(out.iterdir()))
     (out / "SHA256SUMS").write_text(sums)
     print(*sorted(out.iterdir()), sep="\n")
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as scratch:
-        main(pathlib.Path(sys.argv[1]), sys.argv[2], sys.argv[3], pathlib.Path(scratch))
+    main(pathlib.Path(sys.argv[1]), *sys.argv[2:])

@@ -1,26 +1,28 @@
 #!/usr/bin/env python3
 """What the static programs contain besides Coxswain.
 
-Usage: third_party.py BUILD-DIRECTORY
-Prints their license notices.
+Usage: third_party.py BUILD-DIRECTORY ARCHITECTURE
+Prints their license notices. The build is the host's own: other architectures link the same packages.
 """
 
+import dataclasses
+import fnmatch
 import pathlib
 import re
 import subprocess
 import sys
 import urllib.parse
 
+CACHE = pathlib.Path(__file__).resolve().parents[1] / ".cache"
 # By Debian package: the SPDX license of the part that is linked or embedded.
 LICENSES = {
     "libabsl-dev": "Apache-2.0",
-    "libboost-json1.81-dev": "BSL-1.0",
-    "libboost1.81-dev": "BSL-1.0",
+    "libboost*-dev": "BSL-1.0",
     "libc6-dev": "LGPL-2.1-or-later",
     "libcli11-dev": "BSD-3-Clause",
     "libcrypt-dev": "LGPL-2.1-or-later",
     "libfmt-dev": "MIT",
-    "libgcc-12-dev": "GPL-3.0-or-later WITH GCC-exception-3.1",
+    "libgcc-*-dev": "GPL-3.0-or-later WITH GCC-exception-3.1",
     "libjemalloc-dev": "BSD-2-Clause",
     "libleveldb-dev": "BSD-3-Clause",
     "liblz4-dev": "BSD-2-Clause",
@@ -30,32 +32,74 @@ LICENSES = {
     "libsnappy-dev": "BSD-3-Clause",
     "libsodium-dev": "ISC",
     "libspdlog-dev": "MIT",
-    "libssl-dev": "Apache-2.0",
-    "libstdc++-12-dev": "GPL-3.0-or-later WITH GCC-exception-3.1",
+    "libstdc++-*-dev": "GPL-3.0-or-later WITH GCC-exception-3.1",
+    "libxxhash-dev": "BSD-2-Clause",
     "libyaml-dev": "MIT",
     "tzdata": "NOASSERTION",  # public domain, which has no SPDX identifier
     "zlib1g-dev": "Zlib",
 }
+# These reach the programs without an archive on the link line.
+COMPILED_IN = (
+    *("/usr/include/" + name for name in ("CLI/CLI.hpp", "boost/version.hpp", "fmt/format.h", "spdlog/spdlog.h")),
+    "/usr/share/zoneinfo/tzdata.zi",
+)
+IMPLICIT_ARCHIVES = ("libc.a", "libgcc.a", "libstdc++.a")
+
+
+@dataclasses.dataclass(frozen=True)
+class Library:
+    package: str
+    version: str
+    source_package: str
+    debian_release: str
+    license: str
+    copyright: str
 
 
 def output(*command: str | pathlib.Path) -> str:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
 
 
-def check_complete(build: pathlib.Path) -> None:
-    """Exits unless the programs are static, and LICENSES has every archive on their link lines."""
+def host_architecture() -> str:
+    return output("dpkg", "--print-architecture")
+
+
+def linked_packages(build: pathlib.Path) -> list[str]:
+    """The host's packages that are part of the programs. Exits unless those are linked as a release is."""
     lines = output("ninja", "-C", build, "-t", "commands", "-s", "tools/coxswain", "tools/coxctl")
-    if "-static-pie" not in lines:
-        sys.exit(f"the programs in {build} are not static; build them with tools/dev build")
-    archives = {pathlib.Path(path).resolve() for path in re.findall(r" (/\S+\.a)\b", lines)}
-    linked = {line.split(":")[0] for line in output("dpkg-query", "-S", *archives).splitlines()}
-    if unlisted := linked - LICENSES.keys():
-        sys.exit(f"packaging/third_party.py has no license for {', '.join(sorted(unlisted))}")
+    paths = re.findall(r" (/\S+\.a)\b", lines)
+    paths += [output(lines.split()[0], "-print-file-name=" + name) for name in IMPLICIT_ARCHIVES]
+    archives = {pathlib.Path(path).resolve() for path in paths}
+    openssl = {path.resolve() for path in CACHE.glob(f"{host_architecture()}/openssl/*.a")}
+    if "-static-pie" not in lines or not archives & openssl:
+        sys.exit(f"the programs in {build} are not linked as a release; build them with tools/dev build")
+    owners = output("dpkg-query", "-S", *(archives - openssl), *COMPILED_IN)
+    return sorted({line.split(":")[0] for line in owners.splitlines()})
 
 
-def notices() -> str:
+def license_of(package: str) -> str:
+    for pattern, name in LICENSES.items():
+        if fnmatch.fnmatch(package, pattern):
+            return name
+    sys.exit(f"packaging/third_party.py has no license for {package}")
+
+
+def libraries(build: pathlib.Path, architecture: str) -> list[Library]:
+    root = pathlib.Path("/") if architecture == host_architecture() else CACHE / architecture / "sysroot/root"
+    release = pathlib.Path("/etc/debian_version").read_text().split(".")[0]
+    query = ("dpkg-query", f"--admindir={root}/var/lib/dpkg", "-Wf", "${Version} ${source:Package}\n")
+    found = []
+    for name in linked_packages(build):
+        version, source = output(*query, name).split()[:2]
+        notice = (root / "usr/share/doc" / name / "copyright").read_text()
+        found.append(Library(name, version, source, release, license_of(name), notice))
+    version, notice = ((CACHE / architecture / "openssl" / name).read_text() for name in ("version", "copyright"))
+    return [*found, Library("openssl", version.strip(), "openssl", "13", "Apache-2.0", notice)]
+
+
+def notices(contents: list[Library]) -> str:
     """Debian's copyright files, and the license texts that they refer to."""
-    texts = {pathlib.Path("/usr/share/doc", name, "copyright").read_text(): name for name in LICENSES}
+    texts = {library.copyright: library.package for library in contents}
     for name in ("Apache-2.0", "GPL-3", "LGPL-2.1"):
         texts[pathlib.Path("/usr/share/common-licenses", name).read_text()] = name
     return "\n".join(f"===== {name} =====\n\n{text}" for text, name in texts.items())
@@ -73,23 +117,26 @@ def spdx_package(name: str, version: str, license_: str, purl: str) -> dict[str,
     }
 
 
-def spdx_document(version: str, created: str) -> dict[str, object]:
-    """SPDX 2.3. The package URLs name Debian's source packages, by which scanners find advisories."""
-    libraries = []
-    for name, license_ in LICENSES.items():
-        release, source = output("dpkg-query", "-Wf", "${Version} ${source:Package}\n", name).split()[:2]
-        purl = f"pkg:deb/debian/{urllib.parse.quote(name)}@{urllib.parse.quote(release)}"
-        libraries.append(spdx_package(name, release, license_, f"{purl}?distro=debian-12&upstream={source}"))
+def spdx_library(library: Library) -> dict[str, object]:
+    """The package URL names Debian's source package, by which scanners find advisories."""
+    purl = f"pkg:deb/debian/{urllib.parse.quote(library.package)}@{urllib.parse.quote(library.version)}"
+    purl += f"?distro=debian-{library.debian_release}&upstream={library.source_package}"
+    return spdx_package(library.package, library.version, library.license, purl)
+
+
+def spdx_document(contents: list[Library], name: str, version: str, created: str) -> dict[str, object]:
+    """SPDX 2.3. `name` must be unique to these programs."""
+    packages = [spdx_library(library) for library in contents]
     own = spdx_package("coxswain", version, "Apache-2.0", "pkg:generic/coxswain@" + urllib.parse.quote(version))
-    links = [(own["SPDXID"], "STATIC_LINK", library["SPDXID"]) for library in libraries]
+    links = [(own["SPDXID"], "STATIC_LINK", package["SPDXID"]) for package in packages]
     return {
         "spdxVersion": "SPDX-2.3",
         "dataLicense": "CC0-1.0",
         "SPDXID": "SPDXRef-DOCUMENT",
-        "name": f"coxswain-{version}",
-        "documentNamespace": f"urn:coxswain:spdx:{version}",
+        "name": name,
+        "documentNamespace": f"urn:coxswain:spdx:{name}",
         "creationInfo": {"created": created, "creators": ["Tool: coxswain-release"]},
-        "packages": [own, *libraries],
+        "packages": [own, *packages],
         "relationships": [
             {"spdxElementId": subject, "relationshipType": kind, "relatedSpdxElement": target}
             for subject, kind, target in [("SPDXRef-DOCUMENT", "DESCRIBES", own["SPDXID"]), *links]
@@ -98,5 +145,4 @@ def spdx_document(version: str, created: str) -> dict[str, object]:
 
 
 if __name__ == "__main__":
-    check_complete(pathlib.Path(sys.argv[1]))
-    print(notices())
+    print(notices(libraries(pathlib.Path(sys.argv[1]), sys.argv[2])))

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
-"""`tools/dev release --check`: the artifacts in build/release, as their users run them. Needs root."""
+"""`tools/dev release --check`: the amd64 artifacts in build/release, as their users run them. Needs root."""
 
-import json
 import pathlib
 import shutil
 import sys
@@ -10,17 +9,12 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "operators"))
 from programs import apart
 
 # isort: split
-from empty_root import command_in, new_root, start_in, stop, three_members_roll_out
-from harness import BUILD, COXSWAIN, SOURCE, contains, equal, kubectl, main, run
+from artifacts import RELEASE, artifact, image_is_a_cluster
+from empty_root import command_in, new_root, three_members_roll_out
+from harness import COXSWAIN, SOURCE, contains, equal, main, run
 
-RELEASE = BUILD / "release"
 DEBIAN = SOURCE / ".cache/debian-13"
 VERSION = run(COXSWAIN, "--version").split()[1]
-
-
-def artifact(pattern):
-    (path,) = RELEASE.glob(pattern)
-    return path
 
 
 def fetch_debian():
@@ -41,7 +35,7 @@ def debian_with(package):
 
 def the_tarball_runs_in_an_empty_root():
     root = new_root()
-    run("tar", "-xzf", artifact("coxswain-*.tar.gz"), "-C", root)
+    run("tar", "-xzf", artifact("coxswain-*-amd64.tar.gz"), "-C", root)
     three_members_roll_out(root, "/coxswain/coxctl")
     contains(run(*command_in(root, "/coxswain/kube-scheduler", "--version")), "Kubernetes v1.")
     run("gzip", "-f", root / "coxswain/coxswain")
@@ -49,13 +43,13 @@ def the_tarball_runs_in_an_empty_root():
 
 
 def the_debian_package_runs_on_debian_13():
-    root = debian_with(artifact("*.deb"))
-    run(*command_in(root, "dpkg", "-i", artifact("*.deb").name))
+    root = debian_with(artifact("*_amd64.deb"))
+    run(*command_in(root, "dpkg", "-i", artifact("*_amd64.deb").name))
     three_members_roll_out(root, "coxctl")
 
 
 def the_rpm_installs_reinstalls_and_erases():
-    package = artifact("*.rpm")
+    package = artifact("*.x86_64.rpm")
     equal({line for line in run("rpm", "-qpR", package).splitlines() if "rpmlib" not in line}, {"/bin/sh"})
     root = debian_with(package)
     for arguments in ("-i", package.name), ("--reinstall", package.name), ("-e", "coxswain"):
@@ -66,18 +60,7 @@ def the_rpm_installs_reinstalls_and_erases():
 
 
 def the_image_is_a_cluster():
-    work = new_root()
-    run("skopeo", "inspect", f"docker-archive:{artifact('*.oci.tar')}")
-    run("skopeo", "copy", f"oci-archive:{artifact('*.oci.tar')}", f"oci:{work}/image:it")
-    run("umoci", "unpack", "--image", f"{work}/image:it", work / "bundle")
-    root = work / "bundle/rootfs"
-    pod = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: c, image: i}]}}"
-    (root / "manifests/pod.yaml").write_text(pod)
-    for _ in "first start", "restart":
-        process = start_in(root, *json.loads((work / "bundle/config.json").read_text())["process"]["args"])
-        address = "--server=https://127.0.0.2:6443", "--tls-server-name=localhost"
-        kubectl(*address, "wait", "pod/p", "--for=condition=Ready", config=str(root / "cluster/admin.kubeconfig"))
-        stop(process)
+    image_is_a_cluster("amd64")
 
 
 def the_install_script_verifies_and_upgrades():
@@ -85,7 +68,7 @@ def the_install_script_verifies_and_upgrades():
     served, target = new_root(), new_root()
     (target / "coxswain").write_text("an earlier release")
     shutil.copy(RELEASE / "SHA256SUMS", served)
-    tarball = artifact("coxswain-*.tar.gz")
+    tarball = artifact("coxswain-*-amd64.tar.gz")
     (served / tarball.name).write_bytes(tarball.read_bytes() + b"\0")
     contains(run(RELEASE / "install.sh", served.as_uri(), target, check=False)[1], "does not match its checksum")
     equal((target / "coxswain").read_text(), "an earlier release")

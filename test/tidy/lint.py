@@ -20,6 +20,7 @@ sys.path.insert(0, str(ROOT / "tools"))
 import join_sources
 
 RUFF = ROOT / ".cache/ruff/bin/ruff"
+CLANG_FORMAT = ROOT / ".cache/clang_format/clang_format/data/bin/clang-format"
 CPP, PYTHON = (".cc", ".h"), (".py",)
 UNIT_LINES = 6000
 
@@ -87,7 +88,7 @@ def clang_tidy(files, build):
 
 
 def clang_format(files, _build):
-    return complaints("clang-format-16", "--dry-run", "--Werror", *files)
+    return complaints(CLANG_FORMAT, "--dry-run", "--Werror", *files)
 
 
 def ruff(files, _build):
@@ -129,7 +130,7 @@ def results(build, files):
 def main(first, *names):
     files = [pathlib.Path(name).resolve() for name in names] or linted_files()
     if first == "--format":
-        output = complaints("clang-format-16", "-i", *(file for file in files if file.suffix in CPP))
+        output = complaints(CLANG_FORMAT, "-i", *(file for file in files if file.suffix in CPP))
         output += complaints(RUFF, "format", "--no-cache", *(file for file in files if file.suffix in PYTHON))
         return output or 0
     print(f"1..{1 + 2 * len(LINTERS)}")
