@@ -1,0 +1,230 @@
+#!/usr/bin/env python3
+"""Writes the README's pictures: docs/top.svg from `coxctl top`, and docs/simulation.png from `coxswain simulate`.
+
+Usage: tools/generate_pictures.py [DIRECTORY], where DIRECTORY holds coxswain and coxctl (default: build/bin).
+It needs chromium. The figures of `coxctl top` differ in every run, so docs/top.svg is replaced only if its headings
+have changed. Delete the file to replace it anyway.
+"""
+
+import contextlib
+import dataclasses
+import html
+import http.client
+import json
+import os
+import pathlib
+import pty
+import re
+import secrets
+import select
+import shutil
+import ssl
+import subprocess
+import sys
+import tempfile
+import termios
+import threading
+import time
+from collections.abc import Iterator
+
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+SCENARIO = ROOT / "examples/simulate/zone-outage/scenario.yaml"
+# The picture is an excerpt: the title, the timelines and the utilization.
+REPORT_STYLE = "<style>.tiles, section:not(:nth-of-type(2), :nth-of-type(3)), section > p { display: none }</style>"
+REPORT_SIZE = "1280,774"
+COLUMNS, LINES = 132, 13
+CELL_WIDTH, CELL_HEIGHT, MARGIN = 7.2, 18, 12
+NODES, PODS = 50, 500
+# The client that floods the API.
+EXPORTER = "system:serviceaccount:monitoring:exporter"
+MANIFESTS = [
+    {
+        "apiVersion": "rbac.authorization.k8s.io/v1",
+        "kind": "ClusterRoleBinding",
+        "metadata": {"name": "exporter"},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "view"},
+        "subjects": [{"kind": "ServiceAccount", "namespace": "monitoring", "name": "exporter"}],
+    },
+    {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"namespace": "default", "name": "web"},
+        "spec": {
+            "replicas": PODS,
+            "selector": {"matchLabels": {"app": "web"}},
+            "template": {
+                "metadata": {"labels": {"app": "web"}},
+                "spec": {"containers": [{"name": "web", "image": "nginx"}]},
+            },
+        },
+    },
+]
+# One line as top/terminal.cc draws it: its number, its SGR style and its text.
+DRAWN_LINE = re.compile(r"\x1b\[(\d+);1H\x1b\[2K\x1b\[([\d;]+)m(.*?)\x1b\[0m")
+STYLES = {"0": "plain", "7": "heading", "1;31": "warning"}
+
+
+class Failure(Exception):
+    pass
+
+
+@dataclasses.dataclass(frozen=True)
+class Line:
+    style: str
+    text: str
+
+
+def run(*command: str | pathlib.Path) -> None:
+    done = subprocess.run(command, capture_output=True, text=True, timeout=180)
+    if done.returncode != 0:
+        raise Failure(f"{' '.join(map(str, command))} exited with {done.returncode}:\n{done.stdout}{done.stderr}")
+
+
+@contextlib.contextmanager
+def running(*command: str | pathlib.Path, terminal: int = subprocess.DEVNULL) -> Iterator[None]:
+    environment = {**os.environ, "TERM": "xterm", "NO_COLOR": ""}
+    with subprocess.Popen(command, stdin=terminal, stdout=terminal, stderr=terminal, env=environment) as process:
+        try:
+            yield
+        finally:
+            process.terminate()
+
+
+class Exporter:
+    """A client that lists all pods again and again."""
+
+    def __init__(self, address: str, ca_file: pathlib.Path, token: str) -> None:
+        self.connection = http.client.HTTPSConnection(
+            address, timeout=30, context=ssl.create_default_context(cafile=ca_file)
+        )
+        self.headers = {"Authorization": f"Bearer {token}"}
+
+    def list_pods(self) -> bytes:
+        self.connection.request("GET", "/api/v1/pods", headers=self.headers)
+        return self.connection.getresponse().read()
+
+    def wait_for_pods(self) -> None:
+        deadline = time.monotonic() + 120
+        while (count := self.list_pods().count(b'"phase":"Running"')) < PODS:
+            if time.monotonic() > deadline:
+                raise Failure(f"only {count} of {PODS} pods are running")
+            time.sleep(1)
+
+    @contextlib.contextmanager
+    def flooding(self) -> Iterator[None]:
+        stop = threading.Event()
+
+        def flood() -> None:
+            while not stop.is_set():
+                self.list_pods()
+
+        thread = threading.Thread(target=flood)
+        thread.start()
+        try:
+            yield
+        finally:
+            stop.set()
+            thread.join()
+
+
+def last_screen(*command: str | pathlib.Path, seconds: float) -> list[Line]:
+    """What the command shows on a terminal after that time."""
+    reader, terminal = pty.openpty()
+    termios.tcsetwinsize(terminal, (LINES, COLUMNS))
+    output = b""
+    with running(*command, terminal=terminal):
+        deadline = time.monotonic() + seconds
+        while time.monotonic() < deadline:
+            if select.select([reader], [], [], 0.1)[0]:
+                output += os.read(reader, 1 << 16)
+    os.close(reader)
+    os.close(terminal)
+    drawn = DRAWN_LINE.findall(output.decode())
+    ends = [index + 1 for index, (number, _, _) in enumerate(drawn) if int(number) == LINES]
+    if not ends:
+        raise Failure(f"{' '.join(map(str, command))} drew no screen: {output[-500:]!r}")
+    return [Line(STYLES[style], text) for _, style, text in drawn[ends[-1] - LINES : ends[-1]]]
+
+
+def capture_top(binaries: pathlib.Path, work: pathlib.Path) -> list[Line]:
+    """`coxctl top` on three members with wire-mode nodes, while one client floods the API."""
+    coxctl, cluster, manifests, token = binaries / "coxctl", work / "cluster", work / "manifests", secrets.token_hex()
+    pki = cluster / "pki"
+    (work / "tokens").write_text(f"{token},{EXPORTER},1,system:serviceaccounts\n")
+    manifests.mkdir()
+    for number, manifest in enumerate(MANIFESTS):
+        (manifests / f"{number}.json").write_text(json.dumps(manifest))
+    with contextlib.ExitStack() as stack:
+        stack.callback(lambda: subprocess.run([coxctl, "cluster", "down", "--dir", cluster], capture_output=True))
+        settings = ("--set", f"token-auth-file: {work}/tokens", "--set", "memory-limit: 2Gi")
+        run(coxctl, "cluster", "up", "--dir", cluster, "--manifests", manifests, *settings)
+        address = re.findall(r"https://([\w.:]+)", (cluster / "admin.kubeconfig").read_text())[0]
+        nodes = ("hollow-nodes", "--wire", f"--count={NODES}", f"--server=https://{address}")
+        keys = (f"--ca-file={pki}/ca.crt", f"--cert-file={pki}/users-ca.crt", f"--key-file={pki}/users-ca.key")
+        stack.enter_context(running(binaries / "coxswain", *nodes, *keys))
+        exporter = Exporter(address, pki / "ca.crt", token)
+        exporter.wait_for_pods()
+        stack.enter_context(exporter.flooding())
+        # Long enough for the rates to forget the start of the pods.
+        screen = last_screen(coxctl, "top", "--cluster", cluster, seconds=12)
+    if any(line.style == "warning" for line in screen) or not any(EXPORTER in line.text for line in screen):
+        raise Failure("the cluster is unhealthy, or lacks the flood:\n" + "\n".join(line.text for line in screen))
+    return screen
+
+
+def svg(screen: list[Line]) -> str:
+    width, height = round(COLUMNS * CELL_WIDTH) + 2 * MARGIN, len(screen) * CELL_HEIGHT + 2 * MARGIN
+    parts = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}"'
+        ' font-family="ui-monospace,Menlo,Consolas,DejaVu Sans Mono,monospace" font-size="12" fill="#e5e9ef">',
+        "<style>text{white-space:pre}.heading{fill:#11151b}</style>",
+        '<rect width="100%" height="100%" rx="8" fill="#11151b"/>',
+    ]
+    for number, line in enumerate(screen):
+        top, length = MARGIN + number * CELL_HEIGHT, round(len(line.text) * CELL_WIDTH)
+        if line.style == "heading":
+            parts.append(f'<rect x="{MARGIN}" y="{top}" width="{length}" height="{CELL_HEIGHT}" fill="#c9d1dc"/>')
+        if line.text:
+            # textLength keeps the columns aligned, whatever the width of the reader's font.
+            place = f'x="{MARGIN}" y="{top + 13}" textLength="{length}" xml:space="preserve"'
+            parts.append(f'<text {place} class="{line.style}">{html.escape(line.text)}</text>')
+    return "\n".join([*parts, "</svg>\n"])
+
+
+def headings(picture: str) -> list[list[str]]:
+    return [text.split() for text in re.findall(r'class="heading">(.*)</text>', picture)]
+
+
+def write_top(binaries: pathlib.Path, work: pathlib.Path, target: pathlib.Path) -> None:
+    picture = svg(capture_top(binaries, work))
+    if not target.exists() or headings(target.read_text()) != headings(picture):
+        target.write_text(picture)
+
+
+def write_report(binaries: pathlib.Path, work: pathlib.Path, target: pathlib.Path) -> None:
+    report, screenshot = work / "report.html", work / "report.png"
+    run(binaries / "coxswain", "simulate", SCENARIO, "--html", report)
+    report.write_bytes(report.read_bytes() + REPORT_STYLE.encode())
+    flags = ["--headless", "--disable-gpu", "--hide-scrollbars", f"--user-data-dir={work}/chromium"]
+    # The report is self-contained, so the browser needs no network.
+    flags += ["--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND", "--no-proxy-server"]
+    if os.geteuid() == 0:
+        flags.append("--no-sandbox")  # Chromium does not start as root with its sandbox.
+    run("chromium", *flags, f"--window-size={REPORT_SIZE}", f"--screenshot={screenshot}", report.as_uri())
+    shutil.copyfile(screenshot, target)
+
+
+def main(binaries: pathlib.Path) -> None:
+    for program in (f"{binaries}/coxswain", f"{binaries}/coxctl", "chromium"):
+        if not shutil.which(program):
+            raise Failure(f"{program} is missing")
+    with tempfile.TemporaryDirectory() as work:
+        write_report(binaries, pathlib.Path(work), ROOT / "docs/simulation.png")
+        write_top(binaries, pathlib.Path(work), ROOT / "docs/top.svg")
+
+
+if __name__ == "__main__":
+    try:
+        main(pathlib.Path(sys.argv[1]).resolve() if len(sys.argv) > 1 else ROOT / "build/bin")
+    except Failure as failure:
+        sys.exit(f"{sys.argv[0]}: {failure}")
