@@ -58,5 +58,6 @@ api = pytest.fixture(control_plane, scope="session")
 
 def test_a_config_map(api: client.ApiClient) -> None:
     core = client.CoreV1Api(api)
-    core.create_namespaced_config_map("default", {"metadata": {"name": "colours"}, "data": {"sky": "blue"}})
+    colours = client.V1ConfigMap(metadata=client.V1ObjectMeta(name="colours"), data={"sky": "blue"})
+    core.create_namespaced_config_map("default", colours)
     assert core.read_namespaced_config_map("colours", "default").data == {"sky": "blue"}
