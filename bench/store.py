@@ -107,7 +107,7 @@ QUOTA = 64 << 30
 def resident_mb(pid):
     for line in open(f"/proc/{pid}/status"):
         if line.startswith("VmRSS"):
-            return int(line.split()[1]) / 1024
+            return int(line.split()[1]) * 1024 / 1e6
     return 0
 
 
@@ -239,10 +239,19 @@ def floors_ms(system):
     return both + floors["fdatasync_ms"], both + floors["majority_ms"]
 
 
+def revision(url: str) -> int:
+    done = subprocess.run(["etcdctl", "--endpoints", url, "get", "bench/key", "-w", "json"], check=True, stdout=subprocess.PIPE, env={**os.environ, "ETCDCTL_API": "3"})
+    return json.loads(done.stdout)["header"]["revision"]
+
+
 def puts(system, options):
     url = system.urls[system.leader_index()]
     for streams, requests in ((1, 2000), (100, 30000), (1000, 100000)):
-        rate, p99 = median_of_three(url, "/etcdserverpb.KV/Put", PUT, streams, int(requests * options.scale))
+        requests, before = int(requests * options.scale), revision(url)
+        rate, p99 = median_of_three(url, "/etcdserverpb.KV/Put", PUT, streams, requests)
+        # h2load sees only the HTTP status, which is also 200 for a gRPC error.
+        if (stored := revision(url) - before) < 3 * requests:
+            sys.exit(f"{system.name} stored only {stored:,} of {3 * requests:,} puts from {streams} streams")
         if streams == 1:
             alone, shared = floors_ms(system)
             yield "HTTP/2 call + peer + fdatasync, each alone, ms", alone, None
@@ -477,7 +486,7 @@ EOD
     subprocess.run(["gnuplot"], input=script, text=True, check=True)
 
 
-def main():
+def parse_options(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--scale", type=float, default=1.0, help="more or fewer requests")
     parser.add_argument("--rounds", type=int, default=1, help="each part so often, and the medians")
@@ -486,12 +495,16 @@ def main():
     parser.add_argument("--only", default=",".join(p for p in PARTS if p not in ALONE), help="parts, with commas between: " + ", ".join(PARTS))
     parser.add_argument("-o", "--output", choices=["table", "json"], default="table")
     parser.add_argument("--plot", metavar="FILE.svg", help="draw the factors, too")
-    options = parser.parse_args()
-    parts = options.only.split(",")
-    for part in parts:
+    options = parser.parse_args(arguments)
+    for part in options.only.split(","):
         if part not in PARTS:
             parser.error(f"--only: {part} is none of {', '.join(PARTS)}")
-    rows = [(row, a, b, factor(a, b, more)) for row, a, b, more in measure(parts, options)]
+    return options
+
+
+def main():
+    options = parse_options(sys.argv[1:])
+    rows = [(row, a, b, factor(a, b, more)) for row, a, b, more in measure(options.only.split(","), options)]
     if options.plot:
         plot(options.plot, [(row, better) for row, _, _, better in rows])
     if options.output == "json":
