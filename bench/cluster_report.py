@@ -3,6 +3,7 @@
 import dataclasses
 import pathlib
 import re
+import statistics
 import subprocess
 from collections.abc import Callable, Iterator
 
@@ -32,6 +33,12 @@ def number(value: float | None) -> str:
     if value is None:
         return "-"
     return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
+
+
+def spread(values: list[float]) -> str:
+    """The median, and the range of several values."""
+    median = number(statistics.median(values))
+    return median if len(values) == 1 else f"{median} ({number(min(values))} to {number(max(values))})"
 
 
 def title(run: Json) -> str:
