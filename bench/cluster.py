@@ -61,7 +61,7 @@ def absolute(text: str) -> pathlib.Path:
     return pathlib.Path(text).absolute()
 
 
-def parse_options() -> argparse.Namespace:
+def parse_options(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("--scenarios", type=names_from(list(NODES)), default=list(NODES), help="comma-separated (default: all)")
@@ -90,7 +90,7 @@ def parse_options() -> argparse.Namespace:
     add("--results", type=absolute, metavar="FILE", help="save the runs as JSON, and keep those that FILE already has")
     add("--plots", type=absolute, default=SOURCE / "build/bench-cluster", help="directory for an SVG file of each run")
     add("-o", "--output", choices=["table", "json"], default="table", help="with json, the tables go to stderr")
-    options = parser.parse_args()
+    options = parser.parse_args(arguments)
     if "pods" not in options.phases and {"steady", "churn"} & set(options.phases):
         parser.error("--phases: steady and churn need pods")
     if options.services is not None and options.services < 0:
@@ -118,6 +118,14 @@ def planned_runs(options: argparse.Namespace) -> Iterator[tuple[str, str, list[s
                 if (scenario, phase) != ("upstream", "restart"):
                     phases += ["settle", phase] if phase in ("idle", "steady") else [phase]
             yield scenario, scenario, phases, [] if scenario == "upstream" else options.set
+
+
+def new_result(name: str, scenario: str, settings: list[str], options: argparse.Namespace) -> Json:
+    nodes = options.nodes or NODES[scenario]
+    pods = nodes * options.pods_per_node
+    services = max(1, pods // 300) if options.services is None else options.services
+    sizes = {"nodes": nodes, "pods": pods, "services": services}
+    return {"name": name, "scenario": scenario, "settings": settings, **sizes, "phases": [], "samples": []}
 
 
 def carry_out(result: Json, phases: list[str], options: argparse.Namespace, say: Callable[[str], None]) -> bool:
@@ -148,7 +156,7 @@ def carry_out(result: Json, phases: list[str], options: argparse.Namespace, say:
 
 
 def main() -> None:
-    options = parse_options()
+    options = parse_options(sys.argv[1:])
     # An exception, unlike the default action, stops the clusters.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
@@ -163,11 +171,7 @@ def main() -> None:
         runs = json.loads(options.results.read_text())["runs"]
     finished = True
     for name, scenario, phases, settings in planned_runs(options):
-        nodes = options.nodes or NODES[scenario]
-        pods = nodes * options.pods_per_node
-        services = max(1, pods // 300) if options.services is None else options.services
-        sizes = {"nodes": nodes, "pods": pods, "services": services}
-        runs[name] = {"name": name, "scenario": scenario, "settings": settings, **sizes, "phases": [], "samples": []}
+        runs[name] = new_result(name, scenario, settings, options)
         try:
             finished &= carry_out(runs[name], phases, options, say)
         finally:
