@@ -283,13 +283,14 @@ def what_the_roles_hold_counts_against_the_memory_budget():
     small.kubectl("scale", "deployment/wide", "--replicas=5000")
 
     def is_full():
-        return "coxswain_memory_stored_pressure 1" in small.kubectl("get", "--raw", "/metrics")
+        return "coxswain_memory_stored_pressure 1" in small.kubectl("get", "--raw", "/metrics").splitlines()
 
     eventually("the budget is used up", is_full, 120, 0.5)
     children = re.findall(r"process \(pid (\d+)\)", pathlib.Path(small.dir, "m1/log").read_text())
     status = "".join(pathlib.Path(f"/proc/{pid}/status").read_text() for pid in children)
     used_mib = sum(map(int, re.findall(r"RssAnon:\s+(\d+)", status))) >> 10
-    equal(85 < used_mib < 700, True, f"{used_mib} MiB in the child processes")
+    # The ReplicaSet may have two bursts of 500 pods under way. All 5,000 would take 7 GiB.
+    equal(85 < used_mib < 1500, True, f"{used_mib} MiB in the child processes")
     small.kubectl("delete", "deployment/wide")
     eventually("the memory is free again", lambda: not is_full(), 120, 0.5)
     small.close()

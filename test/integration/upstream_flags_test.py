@@ -101,7 +101,9 @@ def the_table_matches_the_commands():
         for name, (_, flags) in commands.items()
     }
     for flag in generate_reference.read_upstream_flags():
-        alone = defined[COMMANDS[flag.component]]
+        if flag.name == "initial-cluster-state":  # it exists only under the name etcd
+            continue
+        alone = defined[(COMMANDS | {"etcd": "store"})[flag.component]]
         if flag.support == "same":
             matches = flag.name in alone & defined["server"]
         elif flag.support == "renamed":
