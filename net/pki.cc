@@ -106,7 +106,9 @@ base::Result<CertPtr> blank_certificate(EVP_PKEY* key, std::chrono::seconds vali
 }
 
 base::Result<std::string> sign(X509* cert, EVP_PKEY* signer) {
-    if (X509_sign(cert, signer, EVP_sha256()) == 0) return tls_error("cannot sign the certificate");
+    // Ed25519 has its own hash function.
+    const EVP_MD* hash = EVP_PKEY_is_a(signer, "ED25519") == 1 ? nullptr : EVP_sha256();
+    if (X509_sign(cert, signer, hash) == 0) return tls_error("cannot sign the certificate");
     return written_by([&](BIO* b) { return PEM_write_bio_X509(b, cert); });
 }
 

@@ -122,6 +122,11 @@ base::Status use_limits(SSL_CTX* ctx, const TlsLimits& limits) {
     SSL_CTX_set_min_proto_version(ctx, limits.only_tls13 ? TLS1_3_VERSION : TLS1_2_VERSION);
     std::string of_tls12, of_tls13;
     for (const std::string& name : limits.cipher_suites) {
+        // Go still has these, and lists that were written for it name them.
+        if (name.find("_3DES_") != name.npos || name.find("_RC4_") != name.npos) {
+            LOG_WARN("net", "the cipher suite {} is insecure, and is not offered", name);
+            continue;
+        }
         // Go also accepts two of the names without their hash.
         const std::string iana = name.ends_with("_POLY1305") ? name + "_SHA256" : name;
         const std::string own = OPENSSL_cipher_name(iana.c_str());
@@ -132,6 +137,8 @@ base::Status use_limits(SSL_CTX* ctx, const TlsLimits& limits) {
         std::string& list = own == name ? of_tls13 : of_tls12;
         list += (list.empty() ? "" : ":") + own;
     }
+    if (!limits.cipher_suites.empty() && of_tls12.empty() && of_tls13.empty())
+        return base::invalid_argument("all of the listed cipher suites are insecure");
     // OpenSSL's three in Go's order: the fastest first.
     if (of_tls13.empty())
         of_tls13 = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256";
@@ -283,6 +290,9 @@ base::Status TlsContext::load_revoked() {
     if (!list)
         return base::invalid_argument(fmt::format("{}: no certificate revocation list found",
                                                   source_name(server_tls_.revoked)));
+    if (bytes.find("-BEGIN X509 CRL-") != bytes.rfind("-BEGIN X509 CRL-"))
+        LOG_WARN("net", "{}: only the first certificate revocation list is used, as in etcd",
+                 source_name(server_tls_.revoked));
     revoked_ = std::move(list);
     return {};
 }

@@ -56,6 +56,17 @@ TEST(Pki, BadInputIsAnError) {
     EXPECT_TRUE(make_signing_key()->public_pem.starts_with("-----BEGIN PUBLIC KEY"));
 }
 
+TEST(Pki, AnEd25519CaSigns) {
+    const std::string prefix = pki().dir + "/ed25519";
+    shell("openssl req -x509 -newkey ed25519 -nodes -subj /CN=ca -keyout " + prefix + ".key -out " +
+          prefix + ".crt 2>&1");
+    const auto issued = issue_certificate(read_key_pair(prefix).value(), {.common_name = "ann"});
+    ASSERT_TRUE(issued) << issued.error().message;
+    ASSERT_TRUE(write_key_pair(*issued, prefix + "-ann"));
+    EXPECT_EQ(shell("openssl verify -CAfile " + prefix + ".crt " + prefix + "-ann.crt 2>&1"),
+              prefix + "-ann.crt: OK\n");
+}
+
 TEST(Pki, KeepsACommonNameOfMoreThan64Characters) {
     CertificateSpec spec;
     spec.common_name = "system:node:" + std::string(253, 'n');

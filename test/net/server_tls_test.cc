@@ -182,12 +182,15 @@ TEST(ServerTls, VersionsAndCipherSuitesAreLimited) {
         EXPECT_THAT(curl(ca + "--tls-max 1.2 " + s.url("/hello")), StartsWith("curl: (35)"));
     }
     o.tls->limits.only_tls13 = false;
-    o.tls->limits.cipher_suites = {"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"};
+    o.tls->limits.cipher_suites = {"TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA",
+                                   "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"};
     TestServer s(o);
     const std::string old = ca + "--tls-max 1.2 --ciphers ";
     EXPECT_EQ(curl(old + "ECDHE-ECDSA-AES128-GCM-SHA256 " + s.url("/hello")), "hello\n");
     EXPECT_THAT(curl(old + "ECDHE-ECDSA-AES256-GCM-SHA384 " + s.url("/hello")),
                 StartsWith("curl: (35)"));
+    o.tls->limits.cipher_suites = {"TLS_RSA_WITH_RC4_128_SHA"};
+    EXPECT_FALSE(TlsContext::for_server(*o.tls));
     o.tls->limits.cipher_suites = {"TLS_MADE_UP"};
     const auto bad = TlsContext::for_server(*o.tls);
     ASSERT_FALSE(bad);
