@@ -74,7 +74,8 @@ void prepare_claim_update(ResourceClaim* now, const ResourceClaim& old,
 
 std::string bad_uuid(std::string_view text) {
     static const re2::RE2 kUuid("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}");
-    return re2::RE2::FullMatch(text, kUuid) ? "" : "must be a lowercase UUID in 8-4-4-4-12 format";
+    const bool is_uuid = re2::RE2::FullMatch(std::string(text), kUuid);
+    return is_uuid ? "" : "must be a lowercase UUID in 8-4-4-4-12 format";
 }
 
 void check_allocation(const ResourceClaim& claim, const Place& at) {

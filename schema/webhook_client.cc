@@ -20,8 +20,8 @@ Url split_url(std::string_view text) {
         R"((?s)(?:([a-zA-Z][-+.a-zA-Z0-9]*):)?(?://([^/?#]*@)?([^/?#]*))?([^?#]*)\??([^#]*)#?(.*))",
         re2::RE2::Latin1);
     Url out;
-    re2::RE2::FullMatch(text, kParts, &out.scheme, &out.user, &out.host, &out.path, &out.query,
-                        &out.fragment);
+    re2::RE2::FullMatch(std::string(text), kParts, &out.scheme, &out.user, &out.host, &out.path,
+                        &out.query, &out.fragment);
     return out;
 }
 

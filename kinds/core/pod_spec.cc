@@ -30,7 +30,7 @@ std::string bad_search(std::string_view text) {
     static const re2::RE2 kPattern(
         R"(_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*)");
     if (text.size() > kLongest) return "must be no more than 253 characters";
-    if (re2::RE2::FullMatch(text, kPattern)) return {};
+    if (re2::RE2::FullMatch(std::string(text), kPattern)) return {};
     return "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, "
            "'_', "
            "'-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', "

@@ -25,7 +25,7 @@ std::string bad_iscsi_name(std::string_view name) {
     static const re2::RE2 kEui(R"(^eui.[[:alnum:]]{16}$)");
     static const re2::RE2 kNaa(R"(^naa.[[:alnum:]]{32}$)");
     const auto fits = [name](const re2::RE2& pattern) {
-        return re2::RE2::PartialMatch(name, pattern);
+        return re2::RE2::PartialMatch(std::string(name), pattern);
     };
     if (name.starts_with("iqn")) return fits(kIqn) ? "" : "must be valid format";
     if (name.starts_with("eui")) return fits(kEui) ? "" : "must be valid format";
