@@ -8,7 +8,7 @@ Prints their license notices. The build is the host's own: other architectures l
 import dataclasses
 import fnmatch
 import pathlib
-import re
+import shlex
 import subprocess
 import sys
 import urllib.parse
@@ -67,7 +67,7 @@ def host_architecture() -> str:
 def linked_packages(build: pathlib.Path) -> list[str]:
     """The host's packages that are part of the programs. Exits unless those are linked as a release is."""
     lines = output("ninja", "-C", build, "-t", "commands", "-s", "tools/coxswain", "tools/coxctl")
-    paths = re.findall(r" (/\S+\.a)\b", lines)
+    paths = [word for word in shlex.split(lines) if word.startswith("/") and word.endswith(".a")]
     paths += [output(lines.split()[0], "-print-file-name=" + name) for name in IMPLICIT_ARCHIVES]
     archives = {pathlib.Path(path).resolve() for path in paths}
     openssl = {path.resolve() for path in CACHE.glob(f"{host_architecture()}/openssl/*.a")}

@@ -48,7 +48,7 @@ def main(paths):
         print("\n".join([f"FAILED: {title}", *(f"    {line[:WIDTH]}" for line in lines)]), file=sys.stderr)
 
     for path in paths:
-        if not os.path.exists(path):
+        if not os.path.exists(path) or not os.path.getsize(path):
             report(f"no test of {path} ran", [])
             failed += 1
             continue
