@@ -127,10 +127,8 @@ endif
 dep_nghttp2 = dependency('libnghttp2', include_type: 'system', default_options: others)
 dep_spdlog = dependency('spdlog', static: false, include_type: 'system', default_options: others + ['tests=false', 'compile_library=true', 'external_fmt=enabled'])
 dep_fmt = dependency('fmt', static: false, include_type: 'system', default_options: others)
-if dep_fmt.version().version_compare('>=11')
-  # Version 11 moved fmt::format and fmt::join out of the headers that the sources include.
-  dep_fmt = declare_dependency(dependencies: dep_fmt, compile_args: '-includefmt/ranges.h')
-endif
+assert(dep_fmt.version().version_compare('<11'),
+  'fmt 9 or 10 is required, but @0@ was found; use --force-fallback-for=fmt,spdlog'.format(dep_fmt.version()))
 if is_static
   # Debian has no archives of these two. Their headers contain the implementations.
   dep_fmt = dep_fmt.partial_dependency(compile_args: true, includes: true)
