@@ -21,7 +21,7 @@ if with_programs
     dependencies: [base_dep, dependency('absl_symbolize', static: true, include_type: 'system')])
   # Apart, so that a commit compiles only this file.
   version_lib = static_library('version', include_directories: inc_root,
-    sources: vcs_tag(command: [files('../tools/version'), meson.project_version()], input: 'version.cc.in', output: 'version.cc',
+    sources: vcs_tag(command: [files('../tools/print_version'), meson.project_version()], input: 'version.cc.in', output: 'version.cc',
       fallback: '"@0@+0.unknown"'.format(meson.project_version())))
   program_dep = []
   if is_static
