@@ -35,12 +35,19 @@ def a_full_disk_stops_writes_only_and_until_there_is_space():
     try:
         store = Store(mount + "/data")
         store.ready()
-        acknowledged = []
+        acknowledged, rejected = [], 0
         for i in range(2000):
             key, value = (base64.b64encode(text.encode()).decode() for text in (f"k{i}", VALUE))
-            if store.post("/v3/kv/put", key=key, value=value)[0] != 200:
+            status, said = store.post("/v3/kv/put", key=key, value=value)
+            if status == 200:
+                acknowledged.append(f"k{i}")
+                rejected = 0
+                continue
+            contains(said, "database space exceeded")
+            # Work that was under way, such as a compaction, may still free some space.
+            if (rejected := rejected + 1) == 30:
                 break
-            acknowledged.append(f"k{i}")
+            time.sleep(0.1)
         else:
             raise Failure("160 MB took 200 MB")
         code, said = store.coxctl("put", "more", VALUE, check=False)
