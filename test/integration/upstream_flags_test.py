@@ -101,10 +101,12 @@ def the_table_matches_the_commands():
         for name, (_, flags) in commands.items()
     }
     for flag in generate_reference.read_upstream_flags():
-        if flag.name == "initial-cluster-state":  # it exists only under the name etcd
-            continue
         alone = defined[(COMMANDS | {"etcd": "store"})[flag.component]]
-        if flag.support == "same":
+        if flag.name == "initial-cluster-state":  # it exists only under the name etcd
+            matches = flag.name not in alone
+        elif flag.name == "etcd-prefix":  # it is fixed only with the embedded datastore
+            matches = flag.name in alone
+        elif flag.support == "same":
             matches = flag.name in alone & defined["server"]
         elif flag.support == "renamed":
             matches = flag.argument in alone | defined["server"]
