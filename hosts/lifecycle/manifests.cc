@@ -108,9 +108,11 @@ base::Result<std::vector<Manifest>> read_manifests(const std::string& directory)
 }
 
 base::Status apply_manifests(const Cluster& cluster, std::vector<Manifest> manifests) {
-    // For a new CRD to be served, or a new Namespace to get its ServiceAccount.
+    // For a new CRD to be served.
     constexpr std::chrono::seconds kPatience{5};
-    auto deadline = std::chrono::steady_clock::now() + kPatience;
+    // Every Namespace gets a default ServiceAccount, but only once the controllers have started.
+    constexpr std::chrono::seconds kPatienceWithControllers{60};
+    auto progressed = std::chrono::steady_clock::now();
     for (;;) {
         base::Status outcome;
         const auto applied = std::erase_if(manifests, [&](const Manifest& object) {
@@ -120,9 +122,13 @@ base::Status apply_manifests(const Cluster& cluster, std::vector<Manifest> manif
                     fmt::format("{}: {} {:?}", object.file, object.kind, object.name));
             return done.has_value();
         });
+        if (outcome) return outcome;
         const auto now = std::chrono::steady_clock::now();
-        if (applied > 0) deadline = now + kPatience;
-        if (outcome || now > deadline) return outcome;
+        if (applied > 0) progressed = now;
+        const bool awaits_controllers =
+            outcome.error().message.ends_with(R"(serviceaccount "default" not found)");
+        if (now - progressed > (awaits_controllers ? kPatienceWithControllers : kPatience))
+            return outcome;
         std::this_thread::sleep_for(base::Millis(50));
     }
 }
