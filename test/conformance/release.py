@@ -54,7 +54,7 @@ def the_rpm_installs_reinstalls_and_erases():
     root = debian_with(package)
     for arguments in ("-i", package.name), ("--reinstall", package.name), ("-e", "coxswain"):
         # Debian's shell is not in the RPM database.
-        text = run(*command_in(root, "rpm", "--force-debian", "--nodeps", *arguments), errors=True)
+        text = run(*command_in(root, "rpm", "--nodeps", *arguments), errors=True)
         equal("scriptlet" in text, False, text)
         equal(VERSION in run(*command_in(root, "coxctl", "--version"), check=False)[1], "-e" not in arguments)
 

@@ -9,7 +9,10 @@ import tempfile
 
 from harness import Skip, equal, kubectl, run
 
-ENTER = 'mount --bind /dev/null "$0/dev/null" && mount -t proc proc "$0/proc" && exec chroot "$0" "$@"'
+# The root is a mount point, as in a container: rpm needs that to run a package's scripts.
+ENTER = """mount --bind "$0" "$0" && mount --bind /dev/null "$0/dev/null" && mount -t proc proc "$0/proc" &&
+exec chroot "$0" "$@"
+"""
 
 
 def new_root():
