@@ -7,7 +7,6 @@
 #include <chrono>
 #include <csignal>
 #include <filesystem>
-#include <fstream>
 #include <thread>
 
 #include "base/file.h"
@@ -32,8 +31,8 @@ std::vector<std::filesystem::path> threads_of(int pid) {
 // A process that has ended but was not waited for is no running one.
 bool alive(int pid) {
     if (pid <= 0 || ::kill(pid, 0) != 0) return false;
-    std::ifstream stat("/proc/" + std::to_string(pid) + "/stat");
-    std::string text((std::istreambuf_iterator<char>(stat)), {});
+    // The process may end at any step, also between open and read.
+    const std::string text = base::read_file("/proc/" + std::to_string(pid) + "/stat").value_or("");
     const auto close = text.rfind(')');
     if (close == std::string::npos || close + 2 >= text.size()) return false;
     if (text[close + 2] != 'Z') return true;
