@@ -3,4 +3,11 @@
 
 #include <benchmark/benchmark.h>
 
-BENCHMARK_MAIN();
+// Not BENCHMARK_MAIN(), in which tools/join_sources.py would not see this function.
+int main(int argc, char** argv) {
+    benchmark::Initialize(&argc, argv);
+    if (benchmark::ReportUnrecognizedArguments(argc, argv)) return 1;
+    benchmark::RunSpecifiedBenchmarks();
+    benchmark::Shutdown();
+    return 0;
+}

@@ -14,7 +14,7 @@ import threading
 import urllib.parse
 
 from harness import COXCTL, contains, equal, eventually, free_port, kubectl, main, run
-from stores import Etcd, Store, coxctl, endpoints, hashes, initial_cluster, root
+from stores import Etcd, Store, coxctl, endpoints, hashes, initial_cluster, root, wait_for_voters
 
 PORTS = [word for name in ("api", "client", "peer") for word in (f"--{name}-port", free_port())]
 
@@ -201,10 +201,11 @@ def a_founder_with_its_own_flags_gives_up_its_second_cluster():
     members = [Store(f"grown{i}") for i in range(3)]
     founder = members[0].start()
     founder.ready()
-    for member in members[1:]:
+    for count, member in enumerate(members[1:], 2):
         at_founder = ("--endpoints", endpoints([founder]))
         coxctl("member", "add", "--peer-urls", f"http://{member.peer}", *at_founder)
         member.start("--join", endpoints([founder])).ready()
+        wait_for_voters(founder, count)
     founder.etcdctl("put", "key", "real")
     for member in members:
         member.stop()

@@ -142,8 +142,7 @@ def a_store_alone_becomes_a_cluster():
     for n, new in enumerate(grown[1:], 2):
         stores.etcdctl(grown[0].client, "member", "add", new.name, "--peer-urls", "http://" + new.peer)
         new.start("--join", "http://" + grown[0].client)
-        eventually(f"{new.name} has its vote", lambda: sum(not m["learner"] and bool(m["client_urls"]) for m in json.loads(
-            stores.coxctl("member", "list", "--endpoints", "http://" + grown[0].client, "-o", "json"))["members"]) == n)
+        stores.wait_for_voters(grown[0], n)
     load.end()
     load.held()
     grown[0].kill()

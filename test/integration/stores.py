@@ -156,6 +156,14 @@ def coxctl(*args, **kw):
     return run(COXCTL, *args, **kw)
 
 
+def wait_for_voters(member, count):
+    """A member that joins serves before it has published its name, and until then the cluster admits no other."""
+    def voters():
+        listed = json.loads(coxctl("member", "list", "--endpoints", endpoints([member]), "-o", "json"))["members"]
+        return sum(not m["learner"] and bool(m["client_urls"]) for m in listed)
+    eventually(f"{count} voters", lambda: voters() == count)
+
+
 def hashes(members, revision=0):
     """The members' hashes of what can be read at the revision: one when they agree."""
     out = json.loads(coxctl("hash", "--rev", str(revision), "--endpoints", endpoints(members), "-o", "json"))
