@@ -85,7 +85,7 @@ base::Status add_argument(const Invocation& invocation, const std::string& flag,
     const std::string own = is_separate ? std::string(info.argument) : flag;
     const bool is_translated =
         one ? invocation.is_defined(one->key) : info.support != Support::kFixed;
-    if (!is_translated && !value.empty() && invocation.is_defined(own))
+    if (!is_translated && (!value.empty() || !one) && invocation.is_defined(own))
         one = Translation{.key = own, .value = value};
     if (!one && std::ranges::count(kAdvisoryFlags, flag) == 0) return one.error();
     if (!one)

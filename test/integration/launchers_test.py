@@ -136,6 +136,13 @@ def upstream_decrypts_what_is_stored_under_a_prefix():
     upstream.process.kill()
 
 
+def an_empty_prefix_is_the_root():
+    tenant = Tenant("root", "--etcd-prefix=")
+    tenant("create configmap c")
+    contains(etcdctl(SHARED, "get /configmaps/default/c --keys-only"), "/configmaps/default/c")
+    tenant.process.kill()
+
+
 def plain_etcd(directory, program="./etcd"):
     url = f"http://127.0.0.1:{free_port()}"
     flags = f"-data-dir {directory} --listen-client-urls {url} --advertise-client-urls={url}"
@@ -194,6 +201,7 @@ main(
         tenants_stay_within_their_prefixes,
         replicas_of_the_controllers_and_the_scheduler_have_their_own_identities,
         upstream_decrypts_what_is_stored_under_a_prefix,
+        an_empty_prefix_is_the_root,
         only_a_newly_restored_directory_is_imported,
         the_datastore_may_be_on_a_unix_socket,
         a_detached_etcd_outlives_its_launcher_and_reads_its_variables,
