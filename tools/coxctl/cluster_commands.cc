@@ -34,6 +34,19 @@ std::string shell_word(const std::string& text) {
     return out + "'";
 }
 
+base::Status start_cluster(Cluster& cluster, std::vector<Manifest> manifests) {
+    for (const auto& member : cluster.members())
+        TRY_VOID(cluster.start_member(member));
+    TRY_VOID(cluster.wait_ready(kReadyTimeout));
+    fmt::print(stderr, "all {} members are ready\n", cluster.members().size());
+    TRY_VOID(cluster.start_haproxy());
+    TRY_VOID(cluster.wait_api(kReadyTimeout));
+    TRY_VOID(cluster.start_hollow_nodes());
+    TRY_VOID(apply_manifests(cluster, std::move(manifests)));
+    fmt::print("export KUBECONFIG={}\nkubectl get nodes\n", shell_word(cluster.kubeconfig_path()));
+    return {};
+}
+
 base::Status up(const ClusterOptions& options, const std::string& manifest_directory) {
     std::vector<Manifest> manifests;
     if (!manifest_directory.empty()) {
@@ -52,16 +65,7 @@ base::Status up(const ClusterOptions& options, const std::string& manifest_direc
         stderr, "{} a {}-member cluster in {}{}\n", existing ? "starting" : "created",
         cluster.members().size(), options.directory,
         existing ? " with its original options; the flags for a new cluster are ignored" : "");
-    for (const auto& member : cluster.members())
-        TRY_VOID(cluster.start_member(member));
-    TRY_VOID(cluster.wait_ready(kReadyTimeout));
-    fmt::print(stderr, "all {} members are ready\n", cluster.members().size());
-    TRY_VOID(cluster.start_haproxy());
-    TRY_VOID(cluster.wait_api(kReadyTimeout));
-    TRY_VOID(cluster.start_hollow_nodes());
-    TRY_VOID(apply_manifests(cluster, std::move(manifests)));
-    fmt::print("export KUBECONFIG={}\nkubectl get nodes\n", shell_word(cluster.kubeconfig_path()));
-    return {};
+    return start_cluster(cluster, std::move(manifests));
 }
 
 base::Status down(const std::string& directory, bool remove) {
@@ -104,11 +108,13 @@ base::Status run_in_foreground(const ClusterOptions& options, const std::string&
     return served ? stopped : served;
 }
 
-base::Status clone_cluster(ClusterOptions options, const std::string& destination) {
+base::Status clone_cluster(const ClusterOptions& options, const std::string& destination) {
     TRY(const Cluster source, Cluster::open(options.directory));
     TRY_VOID(source.copy_to(destination));
-    options.directory = destination;
-    return up(options, "");
+    TRY(Cluster clone, Cluster::open_even_if_moved(destination));
+    TRY_VOID(clone.relocate(options.base_port));
+    fmt::print(stderr, "cloned {} to {}\n", options.directory, destination);
+    return start_cluster(clone, {});
 }
 
 boost::json::object status_json(const Cluster& cluster) {
