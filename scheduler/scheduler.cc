@@ -272,9 +272,12 @@ class Term {
                         : claims_.free(claim);
         const auto freed = co_await std::move(task);
         write_done();
-        if (!freed)
-            LOG_DEBUG("scheduler", "failed to deallocate ResourceClaim {}: {}", api::key_of(*claim),
-                      freed.error().to_string());
+        if (freed) co_return;
+        LOG_DEBUG("scheduler", "failed to deallocate ResourceClaim {}: {}", api::key_of(*claim),
+                  freed.error().to_string());
+        // The claim has not changed, so nothing else would wake the pod.
+        queue_.failed_later(pod->key, steady_now());
+        wake();
     }
 
     void take_back(const std::vector<DeviceGrant>& devices) {
