@@ -74,6 +74,9 @@ ExpressionVariables known_to(const Spec& spec, ExpressionVariables all, int coun
 
 template <class Spec>
 void check_variables(const Spec& spec, const ExpressionVariables& all, const Place& at) {
+    // Upstream has no limit. Each one gets a copy of those before it, here and in every evaluation.
+    constexpr int kMaxVariables = 500;
+    if (!at.has_at_most(spec.variables(), kMaxVariables)) return;
     for (int i = 0; i < spec.variables_size(); ++i) {
         const auto& variable = spec.variables(i);
         if (variable.name().empty())

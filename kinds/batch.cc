@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <sstream>
 
 #include "api/codec/json.h"
@@ -56,11 +57,11 @@ void check_exit_codes(const api::batch::PodFailurePolicyOnExitCodesRequirement& 
     const Place list = at / "values";
     if (values.empty()) list.invalid_json("[]", "at least one value is required");
     list.has_at_most(values, 255);
+    std::set<std::int32_t> seen;
     for (int i = 0; i < values.size(); ++i) {
         if (rule.operator_() == "In" && values[i] == 0)
             list[i].invalid_number(0, "must not be 0 for the In operator");
-        if (std::find(values.begin(), values.begin() + i, values[i]) != values.begin() + i)
-            list[i].duplicate_json(std::to_string(values[i]));
+        if (!seen.insert(values[i]).second) list[i].duplicate_json(std::to_string(values[i]));
     }
     if (!std::is_sorted(values.begin(), values.end()))
         list.invalid_json(fmt::format("[{}]", fmt::join(values, ",")), "must be ordered");

@@ -1,6 +1,8 @@
 // The group node: runtime classes.
 
+#include <array>
 #include <boost/algorithm/string/replace.hpp>
+#include <set>
 
 #include "api/names.h"
 #include "api/proto/core_v1_reference.pb.h"
@@ -24,13 +26,10 @@ void check_scheduling(const api::node::Scheduling& scheduling, const Place& at) 
     const Place list = at / "tolerations";
     check_labels(scheduling.nodeselector(), at / "nodeSelector");
     check_tolerations(all, list);
+    std::set<std::array<std::string_view, 4>> seen;
     for (int i = 0; i < all.size(); ++i)
-        for (int k = 0; k < i; ++k)
-            if (all[i].key() == all[k].key() && all[i].operator_() == all[k].operator_() &&
-                all[i].value() == all[k].value() && all[i].effect() == all[k].effect()) {
-                list[i].duplicate_json(go_json(all[i]));
-                break;
-            }
+        if (!seen.insert({all[i].key(), all[i].operator_(), all[i].value(), all[i].effect()}).second)
+            list[i].duplicate_json(go_json(all[i]));
 }
 
 std::string bad_handler(std::string_view name) {

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "api/field_errors.h"
 #include "api/names.h"
 
 namespace api {
@@ -49,7 +50,7 @@ void check_service_path(std::string_view path, const std::string& field,
                         std::vector<FieldError>* errors) {
     if (path.empty() || path == "/") return;
     const auto invalid = [&](std::string why) {
-        errors->push_back(FieldError::invalid(field, path, std::move(why)));
+        if (has_room(errors)) errors->push_back(FieldError::invalid(field, path, std::move(why)));
     };
     if (path.front() != '/') invalid("must start with a '/'");
     std::string_view rest = path.substr(1);

@@ -63,23 +63,17 @@ base::Task<std::int32_t> take_any(Registry& registry, const core::Service* servi
                     service->metadata().name()));
 }
 
-// A port that is served by two protocols is one on the nodes, too. 0: there is none yet.
-std::int32_t same_port(const core::ServiceSpec& spec, const core::ServicePort& port) {
-    for (const auto& other : spec.ports())
-        if (other.port() == port.port() && other.protocol() != port.protocol() &&
-            other.nodeport() != 0)
-            return other.nodeport();
-    return 0;
-}
-
 base::Task<void> allocate_node_ports(Registry& registry, core::Service* service,
                                      Allocation* allocation) {
     auto* spec = service->mutable_spec();
     std::map<std::int32_t, std::int32_t> leads_to;
+    // A port that is served by two protocols is one on the nodes, too.
+    std::map<std::int32_t, std::int32_t> node_port_of;
     // First those that are asked for: none of them is given away.
     for (int i = 0; i < spec->ports_size(); ++i) {
         const std::int32_t asked = spec->ports(i).nodeport();
         if (asked == 0) continue;
+        node_port_of.emplace(spec->ports(i).port(), asked);
         CO_TRY(std::string trouble, co_await take(registry, service, asked, allocation));
         // In a new service, two ports share one only if they differ in nothing but their protocol.
         if (allocation->before.empty() &&
@@ -94,10 +88,12 @@ base::Task<void> allocate_node_ports(Registry& registry, core::Service* service,
         !spec->allocateloadbalancernodeports())
         co_return base::Status();
     for (auto& port : *spec->mutable_ports()) {
-        if (port.nodeport() == 0) port.set_nodeport(same_port(*spec, port));
         if (port.nodeport() != 0) continue;
-        CO_TRY(const std::int32_t got, co_await take_any(registry, service, allocation));
-        port.set_nodeport(got);
+        std::int32_t& shared = node_port_of[port.port()];
+        if (shared == 0) {
+            CO_TRY(shared, co_await take_any(registry, service, allocation));
+        }
+        port.set_nodeport(shared);
     }
     co_return base::Status();
 }

@@ -7,6 +7,7 @@
 
 #include "api/codec/bounded.h"
 #include "api/codec/json.h"
+#include "api/field_errors.h"
 #include "api/status.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/handlers.h"
@@ -81,7 +82,8 @@ void check_field_manager(const RequestContext& context, std::vector<api::FieldEr
     }
     if (manager.size() > kMost) errors->push_back(api::FieldError::too_long("fieldManager", kMost));
     for (std::size_t i = 0; i < manager.size(); ++i)
-        if (const auto c = static_cast<unsigned char>(manager[i]); c < 0x20 || c == 0x7f)
+        if (const auto c = static_cast<unsigned char>(manager[i]);
+            (c < 0x20 || c == 0x7f) && api::has_room(errors))
             errors->push_back(api::FieldError::invalid(
                 "fieldManager", manager,
                 fmt::format("invalid character U+{:04X} (at position {})", unsigned{c}, i)));
@@ -92,6 +94,7 @@ base::Status check_options(const RequestContext& context) {
     const RequestInfo& info = context.info;
     std::vector<api::FieldError> errors;
     for (const auto& [key, value] : info.query) {
+        if (!api::has_room(&errors)) break;
         if (key == "dryRun" && value != "All")
             errors.push_back(api::FieldError::not_supported("dryRun", value, {"All"}));
         if (key == "fieldValidation" && !value.empty() && value != "Ignore" && value != "Warn" &&

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/codec/json.h"
+#include "api/field_errors.h"
 #include "api/names.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "kinds/cells.h"
@@ -37,11 +38,18 @@ bool is_scope(std::string_view name) {
 bool fits(std::string_view scope, std::string_view resource) {
     constexpr std::string_view kCompute[] = {"cpu",           "memory",       "limits.cpu",
                                              "limits.memory", "requests.cpu", "requests.memory"};
-    if (!is_scope(scope) || !is_quota_resource(resource)) return true;
+    if (!is_scope(scope)) return true;
     if (scope == "VolumeAttributesClass")
         return resource == "persistentvolumeclaims" || resource == "requests.storage";
     return resource == "pods" ||
            (scope != "BestEffort" && std::ranges::find(kCompute, resource) != std::end(kCompute));
+}
+
+// The others fit any scope.
+std::vector<std::string_view> standard_resources(const core::ResourceQuotaSpec& spec) {
+    std::vector<std::string_view> out;
+    std::ranges::copy_if(names_of(spec.hard()), std::back_inserter(out), is_quota_resource);
+    return out;
 }
 
 void check_amounts(const Amounts& amounts, const Place& at) {
@@ -66,10 +74,12 @@ void check_scopes(const core::ResourceQuotaSpec& spec, const Place& at) {
     const auto* listed = all.as_object().if_contains("scopes");
     if (listed == nullptr) return;
     const std::string shown = api::json_text(*listed);
+    const auto resources = standard_resources(spec);
     for (const auto& scope : spec.scopes()) {
+        if (!api::has_room(at.errors())) return;
         if (!is_scope(scope)) at.invalid_json(shown, "unsupported scope");
-        for (const auto resource : names_of(spec.hard()))
-            if (!fits(scope, resource))
+        for (const auto resource : resources)
+            if (!fits(scope, resource) && api::has_room(at.errors()))
                 at.invalid_json(shown, "unsupported scope applied to resource");
     }
     check_conflicts({spec.scopes().begin(), spec.scopes().end()}, shown, at);
@@ -105,11 +115,13 @@ void check_scope_operator(const core::ScopedResourceSelectorRequirement& r, cons
 
 void check_scope_selector(const core::ResourceQuotaSpec& spec, const Place& at) {
     std::set<std::string_view> scopes;
+    const auto resources = standard_resources(spec);
     for (const auto& r : spec.scopeselector().matchexpressions()) {
+        if (!api::has_room(at.errors())) return;
         if (!is_scope(r.scopename()))
             (at / "scopeName").invalid(r.scopename(), "unsupported scope");
-        for (const auto resource : names_of(spec.hard()))
-            if (!fits(r.scopename(), resource))
+        for (const auto resource : resources)
+            if (!fits(r.scopename(), resource) && api::has_room(at.errors()))
                 at.invalid_json(go_json(spec.scopeselector()),
                                 "unsupported scope applied to resource");
         check_scope_operator(r, at);

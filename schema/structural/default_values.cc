@@ -3,6 +3,7 @@
 
 #include <boost/json.hpp>
 
+#include "api/field_errors.h"
 #include "schema/structural/checks.h"
 #include "schema/structural/definition_checks.h"
 #include "schema/structural/rules.h"
@@ -39,6 +40,7 @@ class Checker {
     // `in_meta`: within the metadata or the type of `resource`, to which `step` leads.
     void check(const Node& node, const std::string& path, const Node* resource, const Step* step,
                bool in_meta) {
+        if (!has_room(&errors_)) return;
         if (node.embedded) {
             resource = &node;
             step = nullptr;
@@ -56,7 +58,7 @@ class Checker {
             const Step next{step, name};
             const bool meta =
                 &node == resource && (name == "metadata" || name == "apiVersion" || name == "kind");
-            check(*property, path + ".properties[" + name + "]", resource, &next, in_meta || meta);
+            check(*property, property_path(path, name), resource, &next, in_meta || meta);
         }
     }
 

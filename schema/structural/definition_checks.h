@@ -21,6 +21,9 @@ struct Leniency {
     bool costly_rules = false;    // each alone; all together may not cost too much
 };
 
+// The path of a property's schema. It is cut, because every schema below would copy a long one.
+std::string property_path(const std::string& path, std::string_view name);
+
 // Upstream's spec.validation: a version's schema, or that of all. `status`: it has the subresource.
 void check_schema(const Props& schema, bool status, const Leniency& leniency,
                   const std::string& path, FieldErrors* errors);

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/field_errors.h"
 #include "api/names.h"
 #include "base/bytes.h"
 #include "schema/structural/definition.h"
@@ -48,8 +49,8 @@ void check_review_versions(const crd::CustomResourceConversion& conversion,
         const bool again = !seen.insert(versions[i]).second;
         const std::string wrong = again ? "duplicate version" : bad_dns1035_label(versions[i]);
         if (!wrong.empty())
-            errors->push_back(
-                FieldError::invalid(fmt::format("{}[{}]", path, i), versions[i], wrong));
+            add_error(errors,
+                      FieldError::invalid(fmt::format("{}[{}]", path, i), versions[i], wrong));
     }
     if (leniency.any_review_version || has_review_version(conversion)) return;
     boost::json::array told;

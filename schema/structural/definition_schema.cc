@@ -152,7 +152,7 @@ void Checker::children(const Props& s, const Node* node, const std::string& path
         }
         const Node* its_node =
             node == nullptr ? nullptr : node->properties.find(name)->second.get();
-        child(property, its_node, "properties[" + name + "]", below);
+        schema(property, its_node, property_path(path, name), below);
     }
     if (s.items().has_schema()) {
         Around below = around;
@@ -222,12 +222,14 @@ void Checker::set_items(const Props& s, const std::string& path) {
         refuse("x-kubernetes-map-type", items.has_xkubernetesmaptype(), items.xkubernetesmaptype());
 }
 
-// Whether an element may come without a value for the key.
-bool is_loose_key(const Props& items, const std::string& key) {
-    const auto it = items.properties().find(key);
-    return it != items.properties().end() && !it->second.has_default_() &&
-           std::find(items.required().begin(), items.required().end(), key) ==
-               items.required().end();
+// The properties that an element may come without.
+std::set<std::string_view> optional_properties(const Props& items) {
+    std::set<std::string_view> out;
+    for (const auto& [name, property] : items.properties())
+        if (!property.has_default_()) out.insert(name);
+    for (const auto& name : items.required())
+        out.erase(name);
+    return out;
 }
 
 void Checker::keyed_list(const Props& s, const std::string& path) {
@@ -241,9 +243,11 @@ void Checker::keyed_list(const Props& s, const std::string& path) {
         return invalid(path + ".items.type", items.type(),
                        "must be object if parent array's x-kubernetes-list-type is map");
     std::set<std::string> seen;
+    const auto optional = optional_properties(items);
     for (const auto& key : keys) {
+        if (!has_room(&errors_)) return;
         const auto it = items.properties().find(key);
-        const std::string at = path + ".items.properties[" + key + "]";
+        const std::string at = property_path(path + ".items", key);
         const auto refuse_keys = [&](const char* why) {
             add_error(&errors_, FieldError::invalid_raw(keys_path, told(keys), why));
         };
@@ -256,7 +260,7 @@ void Checker::keyed_list(const Props& s, const std::string& path) {
             invalid(at + ".type", items.type(),
                     "must be a scalar type if parent array's x-kubernetes-list-type is map");
         if (leniency_.loose_map_keys) continue;
-        if (is_loose_key(items, key))
+        if (optional.contains(key))
             required(
                 at + ".default",
                 "this property is in x-kubernetes-list-map-keys, so it must have a default or be a "
@@ -275,6 +279,13 @@ void Checker::rule_texts(const Props& s, const Node* node, const std::string& pa
     const auto has_breaks = [](std::string_view text) {
         return text.find_first_of("\r\n") != std::string_view::npos;
     };
+    const auto& rules = s.xkubernetesvalidations();
+    const auto has_path = [](const auto& rule) { return !rule.fieldpath().empty(); };
+    Node::Ptr own;
+    if (node == nullptr && std::ranges::any_of(rules, has_path) && unsupported_part(s).empty()) {
+        own = compile(s);
+        node = own.get();
+    }
     for (int i = 0; i < s.xkubernetesvalidations_size(); ++i) {
         const auto& rule = s.xkubernetesvalidations(i);
         const std::string at = fmt::format("{}.x-kubernetes-validations[{}].", path, i);
@@ -298,11 +309,8 @@ void Checker::rule_texts(const Props& s, const Node* node, const std::string& pa
         if (field.empty()) continue;
         if (is_blank(field)) invalid(at + "fieldPath", field, "must be non-empty if specified");
         if (has_breaks(field)) invalid(at + "fieldPath", field, "must not contain line breaks");
-        const bool known = node != nullptr ? find_field(field, *node).has_value()
-                           : unsupported_part(s).empty()
-                               ? find_field(field, *compile(s)).has_value()
-                               : true;
-        if (!known) invalid(at + "fieldPath", field, "must be a valid path");
+        if (node != nullptr && !find_field(field, *node))
+            invalid(at + "fieldPath", field, "must be a valid path");
     }
 }
 
@@ -363,10 +371,11 @@ bool has_loose_map_keys(const Props& schema) {
         const Props& items = s.items().schema();
         if (!is_list(s, "set") && !is_list(s, "map")) return false;
         if (items.nullable()) return true;
+        const auto optional = optional_properties(items);
         return std::any_of(s.xkuberneteslistmapkeys().begin(), s.xkuberneteslistmapkeys().end(),
                            [&](const std::string& key) {
                                const auto it = items.properties().find(key);
-                               return is_loose_key(items, key) ||
+                               return optional.contains(key) ||
                                       (it != items.properties().end() && it->second.nullable());
                            });
     });
@@ -374,6 +383,7 @@ bool has_loose_map_keys(const Props& schema) {
 
 void check_schema(const Props& schema, bool status, const Leniency& leniency,
                   const std::string& path, FieldErrors* errors) {
+    if (!has_room(errors)) return;
     const std::size_t begin = errors->size();
     if (status) check_root_fields(schema, path, errors);
     if (schema.nullable())

@@ -5,9 +5,11 @@
 #include <google/protobuf/util/message_differencer.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "api/codec/json.h"
+#include "api/field_errors.h"
 #include "api/names.h"
 #include "base/ascii.h"
 #include "schema/cel/formats.h"
@@ -30,6 +32,16 @@ bool is_established(const Definition& definition) {
     });
 }
 
+using VersionsByName = std::map<std::string_view, const Version*>;
+
+VersionsByName versions_of(const Definition* definition) {
+    VersionsByName out;
+    if (definition != nullptr)
+        for (const Version& version : definition->spec().versions())
+            out.emplace(version.name(), &version);
+    return out;
+}
+
 class Checker {
   public:
     Checker(const Definition& definition, const Definition* old, FieldErrors* errors)
@@ -39,10 +51,10 @@ class Checker {
 
   private:
     void required(std::string path, std::string detail = "") {
-        errors_.push_back(FieldError::required(std::move(path), std::move(detail)));
+        add_error(&errors_, FieldError::required(std::move(path), std::move(detail)));
     }
     void invalid(std::string path, std::string_view value, std::string detail) {
-        errors_.push_back(FieldError::invalid(std::move(path), value, std::move(detail)));
+        add_error(&errors_, FieldError::invalid(std::move(path), value, std::move(detail)));
     }
     // `mixed_case`: of which only the lower case form must be a label.
     void label(std::string path, std::string_view value, bool mixed_case = false) {
@@ -78,6 +90,7 @@ class Checker {
     const Definition& definition_;
     const crd::CustomResourceDefinitionSpec& spec_;
     const Definition* old_;
+    const VersionsByName old_versions_ = versions_of(old_);
     FieldErrors& errors_;
     Leniency leniency_;
 };
@@ -212,8 +225,10 @@ void Checker::versions() {
         storage += all[i].storage() ? 1 : 0;
         version(i, parts);
     }
+    const bool are_unique = names.size() == static_cast<std::size_t>(all.size());
+    if (are_unique && storage == 1) return;
     const std::string told = all.empty() ? "null" : shown(to_value(spec_).at("versions"));
-    if (names.size() != static_cast<std::size_t>(all.size()))
+    if (!are_unique)
         errors_.push_back(
             FieldError::invalid_raw("spec.versions", told, "must contain unique version names"));
     if (storage != 1)
@@ -222,6 +237,7 @@ void Checker::versions() {
 }
 
 void Checker::version(int i, const Alike& alike) {
+    if (!has_room(&errors_)) return;
     const Version& version = spec_.versions(i);
     const std::string path = fmt::format("spec.versions[{}]", i);
     if (const auto wrong = bad_dns1035_label(version.name()); !wrong.empty()) {
@@ -234,10 +250,9 @@ void Checker::version(int i, const Alike& alike) {
     Leniency leniency = leniency_;
     leniency.costly_rules = had_schema(version);
     const auto& all = spec_.versions();
-    const bool status = version.subresources().has_status() ||
-                        (alike.schema && std::any_of(all.begin(), all.end(), [](const Version& v) {
-                             return v.subresources().has_status();
-                         }));
+    const auto has_status = [](const Version& v) { return v.subresources().has_status(); };
+    const bool status =
+        alike.schema && i == 0 ? std::ranges::any_of(all, has_status) : has_status(version);
     if (!version.schema().has_openapiv3schema())
         required(path + ".schema.openAPIV3Schema");
     else if (!alike.schema || i == 0)
@@ -347,7 +362,7 @@ void Checker::selectable_fields(const Version& version, const std::string& path)
                 at, text,
                 "must point to a field of type string, boolean or integer. Enum string fields and "
                 "strings with formats are allowed.");
-        if (!seen.insert(field->text).second) errors_.push_back(FieldError::duplicate(at, text));
+        if (!seen.insert(field->text).second) add_error(&errors_, FieldError::duplicate(at, text));
     }
     if (seen.size() > kMostSelectableFields && !had_selectable_fields(version))
         errors_.push_back(
@@ -355,25 +370,16 @@ void Checker::selectable_fields(const Version& version, const std::string& path)
 }
 
 bool Checker::had_schema(const Version& version) const {
-    if (old_ == nullptr) return false;
-    const auto& all = old_->spec().versions();
-    return std::any_of(all.begin(), all.end(), [&](const Version& old) {
-        return old.name() == version.name() && same(old.schema(), version.schema());
-    });
+    const auto old = old_versions_.find(version.name());
+    return old != old_versions_.end() && same(old->second->schema(), version.schema());
 }
 
 bool Checker::had_selectable_fields(const Version& version) const {
-    if (old_ == nullptr) return false;
-    const auto& all = old_->spec().versions();
-    return std::any_of(all.begin(), all.end(), [&](const Version& old) {
-        const auto same_path = [](const auto& a, const auto& b) {
-            return a.jsonpath() == b.jsonpath();
-        };
-        return old.name() == version.name() &&
-               std::equal(old.selectablefields().begin(), old.selectablefields().end(),
-                          version.selectablefields().begin(), version.selectablefields().end(),
-                          same_path);
-    });
+    const auto old = old_versions_.find(version.name());
+    const auto path = &crd::SelectableField::jsonpath;
+    return old != old_versions_.end() &&
+           std::ranges::equal(old->second->selectablefields(), version.selectablefields(), {}, path,
+                              path);
 }
 
 void Checker::stored_versions() {
@@ -390,15 +396,14 @@ void Checker::stored_versions() {
             FieldError::invalid_raw(path, "[]", "must have at least one stored version"));
         return;
     }
-    const auto& all = spec_.versions();
-    for (const auto& version : all)
-        if (version.storage() &&
-            std::find(stored.begin(), stored.end(), version.name()) == stored.end())
+    const std::set<std::string_view> stored_names(stored.begin(), stored.end());
+    for (const auto& version : spec_.versions())
+        if (version.storage() && !stored_names.contains(version.name()) && has_room(&errors_))
             errors_.push_back(FieldError::invalid_raw(
                 path, told(), "must have the storage version " + version.name()));
+    const VersionsByName all = versions_of(&definition_);
     for (int i = 0; i < stored.size(); ++i)
-        if (std::none_of(all.begin(), all.end(),
-                         [&](const Version& v) { return v.name() == stored[i]; }))
+        if (!all.contains(stored[i]))
             invalid(fmt::format("{}[{}]", path, i), stored[i],
                     fmt::format(
                         "missing from spec.versions; {0} was previously a storage version, and "

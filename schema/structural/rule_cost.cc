@@ -9,8 +9,10 @@
 #include <deque>
 #include <optional>
 
+#include "api/field_errors.h"
 #include "api/proto/apiextensions_v1.pb.h"
 #include "schema/cel/cost.h"
+#include "schema/structural/definition_checks.h"
 #include "schema/structural/rules.h"
 
 namespace api::structural {
@@ -86,8 +88,7 @@ class Checker {
             check(schema.additionalproperties().schema(), *node.additional,
                   path + ".additionalProperties", below);
         for (const auto& [name, property] : node.properties)
-            check(schema.properties().at(name), *property, path + ".properties[" + name + "]",
-                  below);
+            check(schema.properties().at(name), *property, property_path(path, name), below);
     }
 
     void check_total(const std::string& path) {
@@ -110,6 +111,7 @@ class Checker {
                std::optional<std::uint64_t> count) {
         if (node.rules.empty() || node.rule_type == nullptr) return;
         const Extent* self = extent(node);
+        const std::uint64_t times = count ? *count : kLargestRequest / (least_size(node) + 1);
         for (int i = 0; i < schema.xkubernetesvalidations_size(); ++i) {
             const auto& rule = schema.xkubernetesvalidations(i);
             const std::vector<cel::Variable> variables = {
@@ -117,7 +119,6 @@ class Checker {
                 {"oldSelf",
                  rule.optionaloldself() ? cel::optional_of(node.rule_type) : node.rule_type}};
             const std::string at = fmt::format("{}.x-kubernetes-validations[{}]", path, i);
-            const std::uint64_t times = count ? *count : kLargestRequest / (least_size(node) + 1);
             observe(at + ".rule", "estimated rule cost",
                     cel::multiply_costs(cel::estimate_cost(rule.rule(), variables, *self), times));
             if (node.rules[static_cast<std::size_t>(i)].message_program)
@@ -127,7 +128,7 @@ class Checker {
     }
 
     void observe(const std::string& path, const char* what, std::uint64_t cost) {
-        if (each_ && cost > kRuleLimit) refuse(path, what, cost, kRuleLimit);
+        if (each_ && cost > kRuleLimit && has_room(&errors_)) refuse(path, what, cost, kRuleLimit);
         total_ = cel::add_costs(total_, cost);
         if (cost >= kSchemaLimit / 100) expensive_.emplace_back(path, cost);
     }

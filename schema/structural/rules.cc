@@ -5,6 +5,7 @@
 #include <boost/json.hpp>
 
 #include "api/codec/json.h"
+#include "api/field_errors.h"
 #include "api/proto/apiextensions_v1.pb.h"
 #include "base/ascii.h"
 #include "schema/structural/field_path.h"
@@ -168,7 +169,7 @@ std::vector<Rule> compile_rules(const Props& props, const Node& node) {
 
 void check_rules(const Props& schema, const Node& node, const std::string& uncorrelatable,
                  const std::string& path, FieldErrors* errors) {
-    for (std::size_t i = 0; i < node.rules.size(); ++i) {
+    for (std::size_t i = 0; i < node.rules.size() && has_room(errors); ++i) {
         const Rule& rule = node.rules[i];
         const auto& source = schema.xkubernetesvalidations(static_cast<int>(i));
         const std::string at = fmt::format("{}.x-kubernetes-validations[{}].", path, i);

@@ -6,6 +6,7 @@
 
 #include "api/field_errors.h"
 #include "api/proto/apiextensions_v1.pb.h"
+#include "schema/structural/definition_checks.h"
 #include "schema/structural/node.h"
 
 namespace api::structural {
@@ -59,10 +60,6 @@ bool is_int_or_string_pattern(const Props& s) {
     return only_type(s.anyof(0), "integer") && only_type(s.anyof(1), "string");
 }
 
-std::string property(const std::string& path, std::string_view name) {
-    return path + ".properties[" + std::string(name) + "]";
-}
-
 std::string index(const std::string& path, const char* list, int i) {
     return path + "." + list + "[" + std::to_string(i) + "]";
 }
@@ -82,7 +79,7 @@ void Checker::children(const Props& s, Level level, const std::string& path) {
         required(path + ".items", "must be specified");
     if (s.items().has_schema()) schema(s.items().schema(), Level::kItem, path + ".items");
     for (const auto& [name, child] : s.properties())
-        schema(child, Level::kField, property(path, name));
+        schema(child, Level::kField, property_path(path, name));
     if (!s.has_additionalproperties()) return;
     if (level == Level::kRoot)
         forbidden(path + ".additionalProperties", "must not be used at the root");
@@ -132,11 +129,11 @@ void Checker::type_meta(const Props& s, Level level, const std::string& path) {
     for (const char* name : {"kind", "apiVersion"}) {
         const auto it = s.properties().find(name);
         if (checked && it != s.properties().end() && it->second.type() != "string")
-            invalid(property(path, name) + ".type", it->second.type(), "must be string");
+            invalid(property_path(path, name) + ".type", it->second.type(), "must be string");
     }
     const auto it = s.properties().find("metadata");
     if (it != s.properties().end())
-        metadata(it->second, checked, level, property(path, "metadata"));
+        metadata(it->second, checked, level, property_path(path, "metadata"));
 }
 
 void Checker::metadata(const Props& s, bool checked, Level level, const std::string& path) {
@@ -175,7 +172,7 @@ void Checker::nested(const Props& s, bool skip_any_of, const std::string& path) 
     values(s, skip_any_of, false, path);
     if (s.items().has_schema()) nested(s.items().schema(), false, path + ".items");
     for (const auto& [name, child] : s.properties())
-        nested(child, false, property(path, name));
+        nested(child, false, property_path(path, name));
 
     const auto must = [&](bool wrong, const char* name, const char* what) {
         if (wrong)
@@ -197,7 +194,7 @@ void Checker::nested(const Props& s, bool skip_any_of, const std::string& path) 
     must(s.has_xkubernetesmaptype(), "x-kubernetes-map-type", "undefined");
     must(s.xkubernetesvalidations_size() > 0, "x-kubernetes-validations", "empty");
     if (s.properties().contains("metadata"))
-        forbidden(property(path, "metadata"), "must not be specified in a nested context");
+        forbidden(property_path(path, "metadata"), "must not be specified in a nested context");
 }
 
 void Checker::complete_values(const Props& values, const Props* structure, const std::string& at,
@@ -222,7 +219,7 @@ void Checker::complete(const Props& values, const Props* structure, const std::s
     for (const auto& [name, child] : values.properties()) {
         const auto it = structure->properties().find(name);
         complete(child, it == structure->properties().end() ? nullptr : &it->second,
-                 property(at, name), property(from, name));
+                 property_path(at, name), property_path(from, name));
     }
 }
 
@@ -234,6 +231,12 @@ std::string unsupported_in(const List& schemas) {
 }
 
 }  // namespace
+
+std::string property_path(const std::string& path, std::string_view name) {
+    constexpr std::size_t kLongest = 2048;
+    if (path.size() >= kLongest) return path;
+    return path + ".properties[" + std::string(name.substr(0, kLongest - path.size())) + "]";
+}
 
 std::string unsupported_part(const Props& s) {
     const std::pair<bool, const char*> parts[] = {

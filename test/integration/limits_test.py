@@ -46,13 +46,17 @@ def field(number, content):
     return bytes([number << 3 | 2]) + length + bytes([size]) + content
 
 
-def define(kind, spec, **version):
-    """The path of a new custom resource."""
+def definition(kind, spec, **version):
     schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec, "status": ANY}}}
     versions = [{"name": "v1", "served": True, "storage": True, "schema": schema, **version}]
     names = {"plural": kind.lower(), "kind": kind}
     spec = {"group": "a.test", "scope": "Cluster", "names": names, "versions": versions}
-    api.expect(201, "POST", CRDS, {"metadata": {"name": kind.lower() + ".a.test"}, "spec": spec})
+    return {"metadata": {"name": kind.lower() + ".a.test"}, "spec": spec}
+
+
+def define(kind, spec, **version):
+    """The path of a new custom resource."""
+    api.expect(201, "POST", CRDS, definition(kind, spec, **version))
     path = "/apis/a.test/v1/" + kind.lower()
     eventually("the CRD is served", lambda: api.answers(path))
     return path
@@ -155,11 +159,38 @@ def error_lists_are_bounded():
     equal((status, len(text) < 1_000_000), (422, True))
 
 
+def errors_that_quote_a_long_value_stop_early():
+    """Each character or element is an error that quotes all of them."""
+    more = "too many validation errors"
+    rejected(422, more, "POST", NS + "/configmaps?fieldManager=" + "%01" * 8000, {"metadata": {"name": "a"}})
+    for spec in (
+        {"scopes": ["Unknown"] * 200_000},
+        {"scopeSelector": {"matchExpressions": [{"scopeName": "BestEffort"}] * 20_000}},
+    ):
+        hard = {f"hugepages-{i}Mi": "1" for i in range(10_000)}
+        rejected(422, more, "POST", NS + "/resourcequotas", {"metadata": {"name": "a"}, "spec": {"hard": hard, **spec}})
+    hook = {"name": "a.b.test", "clientConfig": {"service": {"namespace": "a", "name": "a", "path": "/" * 30_000}}}
+    hooks = {"metadata": {"name": "a"}, "webhooks": [hook]}
+    rejected(422, more, "POST", ADMISSION + "/validatingwebhookconfigurations", hooks)
+    keyed = {"type": "array", "items": ANY, "x-kubernetes-list-type": "map"}
+    rejected(422, more, "POST", CRDS, definition("Keyed", {**keyed, "x-kubernetes-list-map-keys": ["a"] * 200_000}))
+
+
+def the_path_of_a_schema_is_bounded():
+    status, text = send("POST", CRDS, definition("Long", {"type": "object", "properties": {"a" * 1_000_000: {}}}))
+    equal((status, max(len(cause["field"]) for cause in json.loads(text)["details"]["causes"]) < 3000), (422, True))
+
+
 def cel_compile_errors_are_bounded():
     rule = {"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}
     spec = {"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": f"[{'a,' * 3000}]"}]}
     policy = {"metadata": {"name": "a"}, "spec": spec}
     rejected(422, "more errors were truncated", "POST", ADMISSION + "/validatingadmissionpolicies", policy)
+    spec |= {
+        "validations": [{"expression": "true"}],
+        "variables": [{"name": f"a{i}", "expression": "1"} for i in range(501)],
+    }
+    rejected(422, "must have at most 500 items", "POST", ADMISSION + "/validatingadmissionpolicies", policy)
 
 
 def with_policy(name, check, **spec):
@@ -277,6 +308,8 @@ main(
         defaults_are_bounded,
         indentation_is_bounded,
         error_lists_are_bounded,
+        errors_that_quote_a_long_value_stop_early,
+        the_path_of_a_schema_is_bounded,
         cel_compile_errors_are_bounded,
         cel_values_are_bounded,
         policies_and_match_conditions_have_a_total_cost,
