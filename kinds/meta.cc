@@ -7,6 +7,7 @@
 #include <set>
 
 #include "api/codec/json.h"
+#include "api/field_errors.h"
 #include "kinds/core/annotations.h"
 #include "kinds/shared.h"
 
@@ -34,7 +35,8 @@ std::string bad_api_version(std::string_view text) {
 void check_owners(const Meta& m, const Place& at) {
     constexpr const char* kEmpty = "must not be empty";
     const api::meta::OwnerReference* first = nullptr;
-    for (int i = 0; i < m.ownerreferences_size(); ++i) {
+    std::string all;
+    for (int i = 0; i < m.ownerreferences_size() && api::has_room(at.errors()); ++i) {
         const auto& owner = m.ownerreferences(i);
         const Place one = at[i];
         const auto needs = [&](const std::string& text, const char* field) {
@@ -49,13 +51,15 @@ void check_owners(const Meta& m, const Place& at) {
             one.invalid_json(api::to_json(owner),
                              "/v1, Kind=Event is disallowed from being an owner");
         if (!owner.controller()) continue;
-        if (first != nullptr)
-            at.invalid_json(api::json_text(api::to_value(m).at("ownerReferences")),
-                            fmt::format("Only one reference can have Controller set to true. Found "
-                                        "\"true\" in references for {}/{} and {}/{}",
-                                        first->kind(), first->name(), owner.kind(), owner.name()));
-        else
+        if (first == nullptr) {
             first = &owner;
+            continue;
+        }
+        if (all.empty()) all = api::json_text(api::to_value(m).at("ownerReferences"));
+        at.invalid_json(all,
+                        fmt::format("Only one reference can have Controller set to true. Found "
+                                    "\"true\" in references for {}/{} and {}/{}",
+                                    first->kind(), first->name(), owner.kind(), owner.name()));
     }
 }
 

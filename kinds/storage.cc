@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <map>
 #include <set>
 
 #include "api/codec/json.h"
@@ -103,16 +104,18 @@ void check_csi_node(const CSINode& node, const Place& root) {
 
 // Drivers come and go; one that stays tells the same.
 void check_csi_node_update(const CSINode& now, const CSINode& old, const Place& root) {
-    for (int i = 0; i < now.spec().drivers_size(); ++i) {
-        CSINodeDriver driver = now.spec().drivers(i);
-        for (CSINodeDriver had : old.spec().drivers()) {
-            // How many volumes fit may change.
-            driver.clear_allocatable();
-            had.clear_allocatable();
-            if (driver.name() == had.name() && !api::equivalent(driver, had))
-                (root / "spec" / "drivers").invalid_json(go_json(now.spec().drivers(i)), kStands);
-        }
-    }
+    // How many volumes fit may change.
+    const auto fixed_part = [](CSINodeDriver driver) {
+        driver.clear_allocatable();
+        return driver;
+    };
+    std::map<std::string_view, CSINodeDriver> had;
+    for (const auto& driver : old.spec().drivers())
+        had.emplace(driver.name(), fixed_part(driver));
+    for (const auto& driver : now.spec().drivers())
+        if (const auto it = had.find(driver.name());
+            it != had.end() && !api::equivalent(fixed_part(driver), it->second))
+            (root / "spec" / "drivers").invalid_json(go_json(driver), kStands);
 }
 
 void check_token(const api::storage::TokenRequest& token, const Place& at) {

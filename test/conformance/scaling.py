@@ -21,8 +21,8 @@ from servers import LoneApi
 from harness import COXSWAIN, SOURCE
 
 BYTES, ELEMENTS = 1_200_000, 150_000
-# A quarter of the size takes a quarter of the time, or a sixteenth. Below half a second, noise would decide.
-NOTABLE_SECONDS, MAX_RATIO, TIMEOUT_SECONDS = 0.5, 8, 20
+# Eight times the size takes 8 times as long, or 64. Below half a second, noise would decide.
+NOTABLE_SECONDS, MAX_RATIO, TIMEOUT_SECONDS = 0.5, 24, 20
 MAPS = set(
     "annotations attributes binaryData capacity counters data default defaultRequest extra hard labels limits "
     "matchLabels max maxLimitRequestRatio min nodeSelector options overhead parameters podFixed properties requests "
@@ -176,7 +176,7 @@ class Server(LoneApi):
                     yield f"{group.split('/', 2)[2]} {resource['kind']}", path
 
 
-def costs(api, collection, example, chosen, share, distinct):
+def costs(api, collection, example, chosen, distinct, share):
     """The CPU seconds of each request in an object's life."""
     body = grown(example, chosen, share, distinct)
     (path, value), *others = chosen
@@ -203,21 +203,23 @@ def costs(api, collection, example, chosen, share, distinct):
     return status, out
 
 
-def superlinear(api, *case, distinct):
+def superlinear(api, *case):
+    """A description of the fault, or None."""
     share = 1
     while True:
-        status, large = costs(api, *case, share, distinct)
-        if status != 413 or share < 0.05 or max(large.values()) > NOTABLE_SECONDS:
+        status, large = costs(api, *case, share)
+        seconds = sum(large.values())
+        if status != 413 or share < 0.05 or seconds > NOTABLE_SECONDS:
             break
         share /= 3
-    if max(large.values()) <= NOTABLE_SECONDS:
-        return []
-    small = costs(api, *case, share / 4, distinct)[1]
-    return [
-        f"{request} takes {seconds:.2f} s, and {small[request]:.2f} s at a quarter of the size"
-        for request, seconds in large.items()
-        if request in small and seconds > NOTABLE_SECONDS and seconds >= MAX_RATIO * small[request]
-    ]
+    if seconds <= NOTABLE_SECONDS:
+        return None
+    small = sum(costs(api, *case, share / 8)[1].values())
+    limit = max(NOTABLE_SECONDS, MAX_RATIO * small)
+    # The server's background work may have fallen into the first measurement.
+    if seconds < limit or sum(costs(api, *case, share)[1].values()) < limit:
+        return None
+    return f"{seconds:.2f} s, most for {max(large, key=large.get)}, and {small:.2f} s at an eighth of the size"
 
 
 def main(pattern=""):
@@ -238,10 +240,10 @@ def main(pattern=""):
                 continue
             seen.add(key)
             for distinct in (True, False) if len(chosen) == 1 and isinstance(chosen[0][1], list) else (True,):
-                for fault in superlinear(api, collections[kind], example, chosen, distinct=distinct):
+                if fault := superlinear(api, collections[kind], example, chosen, distinct):
                     failed += 1
                     print(f"{kind} {' and '.join(labels)}: {fault}", flush=True)
-    print(f"{len(seen)} fields and pairs, {failed} superlinear requests")
+    print(f"{len(seen)} fields and pairs, {failed} superlinear")
     return failed > 0 or not seen
 
 

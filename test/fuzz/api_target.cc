@@ -74,6 +74,12 @@ std::int64_t size_of(const net::Request& request) {
            (request.body ? std::ssize(*request.body) : 0);
 }
 
+// A CRD may decode to four times as much as other objects, and its validation is linear in that.
+std::chrono::microseconds time_allowed(const net::Request& request, std::int64_t size) {
+    const bool is_crd = request.path().starts_with("/apis/apiextensions.k8s.io/");
+    return (kFixedTime + (kTimePerByte * size)) * (is_crd ? 4 : 1);
+}
+
 void print(const net::Request& request) {
     fmt::print(stderr, "{} {:.200} as {:.40} ({} bytes)\n  {} {:?}\n", request.method,
                request.target, request.headers.get("authorization"), size_of(request),
@@ -99,7 +105,7 @@ void run(std::string_view input) {
             bytes_left = kUnlimited;
             const std::chrono::duration<double> used = base::thread_cpu_time() - began;
             if (fixture.verbose) fmt::print(stderr, "  {} in {:.3f} s\n", status, used.count());
-            CHECK(used <= kFixedTime + (kTimePerByte * size),
+            CHECK(used <= time_allowed(request, size),
                   "amplification: {:.1f} s of CPU time for {} bytes", used.count(), size);
         }
     }
