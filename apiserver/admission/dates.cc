@@ -1,5 +1,7 @@
 // Times that the server fills in where their writer has not. The kinds themselves know no clock.
 
+#include <map>
+
 #include "api/device_taints.h"
 #include "api/proto/certificates_v1.pb.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
@@ -17,14 +19,15 @@ api::meta::Time now() {
 
 base::Status date_conditions(const Admitting& write) {
     using Request = api::certificates::CertificateSigningRequest;
+    std::map<std::pair<std::string_view, std::string_view>, const api::meta::Time*> since;
+    for (const auto& old : write.old_as<Request>()->status().conditions())
+        if (old.has_lasttransitiontime())
+            since[{old.type(), old.status()}] = &old.lasttransitiontime();
     for (auto& condition : *write.object_as<Request>()->mutable_status()->mutable_conditions()) {
         if (!condition.has_lastupdatetime()) *condition.mutable_lastupdatetime() = now();
         if (condition.has_lasttransitiontime()) continue;
-        *condition.mutable_lasttransitiontime() = now();
-        for (const auto& old : write.old_as<Request>()->status().conditions())
-            if (old.type() == condition.type() && old.status() == condition.status() &&
-                old.has_lasttransitiontime())
-                *condition.mutable_lasttransitiontime() = old.lasttransitiontime();
+        const auto old = since.find({condition.type(), condition.status()});
+        *condition.mutable_lasttransitiontime() = old == since.end() ? now() : *old->second;
     }
     return {};
 }

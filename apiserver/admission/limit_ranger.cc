@@ -179,17 +179,41 @@ std::vector<api::Ptr<core::LimitRange>> ranges_for(CacheSet& caches, const api::
     return ranges;
 }
 
+// Each container can get a default or an error from each entry of each LimitRange.
+base::Status check_size(const std::vector<api::Ptr<core::LimitRange>>& ranges,
+                        const api::Message& object) {
+    constexpr std::size_t kMaxProduct = 20'000;
+    std::size_t entries = 0, containers = 1;
+    for (const auto& range : ranges)
+        for (const auto& item : range->spec().limits())
+            entries += item.min().size() + item.max().size() + item.default_().size() +
+                       item.defaultrequest().size() + item.maxlimitrequestratio().size();
+    if (object.GetDescriptor() == core::Pod::descriptor()) {
+        const auto& spec = api::as<core::Pod>(object).spec();
+        containers = std::max(1, spec.containers_size() + spec.initcontainers_size());
+    }
+    if (entries * containers <= kMaxProduct) return {};
+    return base::invalid_argument(fmt::format(
+        "the namespace's LimitRanges have {} entries, and at most {} can be applied to this object",
+        entries, kMaxProduct / containers));
+}
+
 }  // namespace
 
 void set_limit_defaults(CacheSet& caches, api::Message* pod) {
-    for (const auto& range : ranges_for(caches, *pod))
+    const auto ranges = ranges_for(caches, *pod);
+    if (!check_size(ranges, *pod)) return;  // check_limits() rejects it
+    for (const auto& range : ranges)
         set_defaults(*range, static_cast<core::Pod*>(pod));
 }
 
 base::Status check_limits(CacheSet& caches, const api::ResourceInfo& resource,
                           const api::Message& object) {
+    const auto ranges = ranges_for(caches, object);
+    if (const auto fits = check_size(ranges, object); !fits)
+        return api::forbidden(resource.qualified(), name_in_errors(object), fits.error().message);
     std::vector<std::string> faults;
-    for (const auto& range : ranges_for(caches, object)) {
+    for (const auto& range : ranges) {
         if (object.GetDescriptor() == core::Pod::descriptor())
             check_pod(*range, api::as<core::Pod>(object).spec(), &faults);
         else

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <set>
+
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/core_v1_service.pb.h"
 #include "api/util.h"
@@ -50,11 +52,11 @@ base::Status check_owner_rights(const Admitting& write) {
     remove.name = write.write.name;
     if (write.write.old && !may(remove))
         return write.refuse("cannot set an ownerRef on a resource you can't delete");
+    std::set<std::string_view> blocked;
+    for (const auto& owner : before)
+        if (owner.blockownerdeletion()) blocked.insert(owner.uid());
     for (const auto& owner : now) {
-        const auto blocks = [&](const auto& one) {
-            return one.uid() == owner.uid() && one.blockownerdeletion();
-        };
-        if (!blocks(owner) || std::ranges::any_of(before, blocks) ||
+        if (!owner.blockownerdeletion() || blocked.contains(owner.uid()) ||
             write.context.user.in_group(kMastersGroup))
             continue;
         const auto needed = finalizers_of(write, owner);
@@ -73,8 +75,11 @@ base::Status check_owner_rights(const Admitting& write) {
 
 base::Status deny_external_ips(const Admitting& write) {
     const auto* old = write.old_as<api::core::Service>();
+    std::set<std::string_view> had;
+    if (old != nullptr)
+        had.insert(old->spec().externalips().begin(), old->spec().externalips().end());
     for (const auto& ip : write.object_as<api::core::Service>()->spec().externalips())
-        if (old == nullptr || std::ranges::count(old->spec().externalips(), ip) == 0)
+        if (!had.contains(ip))
             return write.refuse("Use of external IPs is denied by admission control");
     return {};
 }

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
@@ -84,9 +85,12 @@ bool limits_secrets(const core::ServiceAccount& account) {
            value == "True";
 }
 
-bool lists(const core::ServiceAccount& account, const std::string& secret) {
-    return std::ranges::any_of(account.secrets(),
-                               [&](const auto& ref) { return ref.name() == secret; });
+template <class References>
+std::set<std::string_view> referenced_names(const References& references) {
+    std::set<std::string_view> out;
+    for (const auto& reference : references)
+        out.insert(reference.name());
+    return out;
 }
 
 // What the containers have against the account's list; "" for nothing. `kind`: "container", ….
@@ -100,16 +104,17 @@ std::string unlisted_secret(const Containers& containers, const char* kind,
             "because service account {} does not reference that secret",
             kind, container, how, secret, account.metadata().name());
     };
+    const auto listed = referenced_names(account.secrets());
     for (const auto& c : containers) {
         for (const auto& variable : c.env()) {
             const auto& from = variable.valuefrom();
             const std::string& secret = from.secretkeyref().localobjectreference().name();
-            if (from.has_secretkeyref() && !lists(account, secret))
+            if (from.has_secretkeyref() && !listed.contains(secret))
                 return told(c.name(), "envVar " + variable.name(), secret);
         }
         for (const auto& from : c.envfrom()) {
             const std::string& secret = from.secretref().localobjectreference().name();
-            if (from.has_secretref() && !lists(account, secret))
+            if (from.has_secretref() && !listed.contains(secret))
                 return told(c.name(), "envFrom", secret);
         }
     }
@@ -117,9 +122,10 @@ std::string unlisted_secret(const Containers& containers, const char* kind,
 }
 
 std::string unlisted_secret(const core::PodSpec& spec, const core::ServiceAccount& account) {
+    const auto listed = referenced_names(account.secrets());
     for (const auto& volume : spec.volumes()) {
         const std::string& secret = volume.volumesource().secret().secretname();
-        if (volume.volumesource().has_secret() && !lists(account, secret))
+        if (volume.volumesource().has_secret() && !listed.contains(secret))
             return fmt::format(
                 "volume with secret.secretName=\"{}\" is not allowed because service account {} "
                 "does not reference that secret",
@@ -127,10 +133,10 @@ std::string unlisted_secret(const core::PodSpec& spec, const core::ServiceAccoun
     }
     std::string found = unlisted_secret(spec.initcontainers(), "init container", account);
     if (found.empty()) found = unlisted_secret(spec.containers(), "container", account);
+    const auto pull_secrets = referenced_names(account.imagepullsecrets());
     for (int i = 0; found.empty() && i < spec.imagepullsecrets_size(); ++i) {
         const std::string& name = spec.imagepullsecrets(i).name();
-        if (std::ranges::none_of(account.imagepullsecrets(),
-                                 [&](const auto& ref) { return ref.name() == name; }))
+        if (!pull_secrets.contains(name))
             found = fmt::format(
                 "imagePullSecrets[{}].name=\"{}\" is not allowed because service account {} does "
                 "not reference that imagePullSecret",

@@ -83,18 +83,24 @@ void check_user(const core::ContainerStatus& status, bool windows, const Place& 
         (at / "supplementalGroups")[i].is_within(user.supplementalgroups(i), 0, kMostId);
 }
 
-bool has_claim(const core::Container& c, const core::PodStatus& status, const std::string& name) {
-    const auto is = [&](const std::string& claim, const std::string& request) {
-        return name == "claim:" + claim + (request.empty() ? "" : "/" + request);
+// By container, or "" for all of them: "claim:NAME/REQUEST".
+using Claims = std::set<std::pair<std::string_view, std::string>>;
+
+Claims claims_of(const Containers& containers, const core::PodStatus& status) {
+    Claims out;
+    const auto add = [&](std::string_view user, const std::string& claim, const std::string& part) {
+        out.emplace(user, "claim:" + claim + (part.empty() ? "" : "/" + part));
     };
-    return std::ranges::any_of(
-               c.resources().claims(),
-               [&](const auto& claim) { return is(claim.name(), claim.request()); }) ||
-           std::ranges::any_of(
-               status.extendedresourceclaimstatus().requestmappings(), [&](const auto& m) {
-                   return is(status.extendedresourceclaimstatus().resourceclaimname(),
-                             m.requestname());
-               });
+    for (const auto& [name, container] : containers)
+        for (const auto& claim : container->resources().claims())
+            add(name, claim.name(), claim.request());
+    const auto& extended = status.extendedresourceclaimstatus();
+    // No claim has a longer name, and each mapping would copy it.
+    constexpr std::size_t kLongestName = 253;
+    if (extended.resourceclaimname().size() > kLongestName) return out;
+    for (const auto& mapping : extended.requestmappings())
+        add("", extended.resourceclaimname(), mapping.requestname());
+    return out;
 }
 
 void check_health(const core::ResourceStatus& resource, const Place& at) {
@@ -112,13 +118,13 @@ void check_health(const core::ResourceStatus& resource, const Place& at) {
 }
 
 void check_allocated(const core::ContainerStatus& status, const core::Container* c,
-                     const core::PodStatus& pod, const Place& at) {
+                     const Claims& claims, const Place& at) {
     for (int i = 0; i < status.allocatedresourcesstatus_size(); ++i) {
         const auto& resource = status.allocatedresourcesstatus(i);
         const std::string& name = resource.name();
         const Place place = at[i] / "name";
         if (c != nullptr && name.starts_with("claim:")) {
-            if (!has_claim(*c, pod, name))
+            if (!claims.contains({c->name(), name}) && !claims.contains({"", name}))
                 place.invalid(name,
                               "must match one of the container's resource claims as "
                               "'claim:<claimName>/<requestName>' when "
@@ -145,12 +151,13 @@ void check_images(const core::ContainerStatus& status, const Place& at) {
 // `containers`: null: ephemeral ones, which are given nothing.
 void check_list(const Statuses& statuses, const Containers* containers, const core::Pod& pod,
                 const Place& at) {
+    const Claims claims = containers == nullptr ? Claims() : claims_of(*containers, pod.status());
     for (int i = 0; i < statuses.size(); ++i) {
         const auto& status = statuses[i];
         const Place allocated = at[i] / "allocatedResourcesStatus";
         check_user(status, pod.spec().os().name() == "windows", at[i] / "user" / "linux");
         if (containers != nullptr)
-            check_allocated(status, find(*containers, status.name()), pod.status(), allocated);
+            check_allocated(status, find(*containers, status.name()), claims, allocated);
         else if (!status.allocatedresourcesstatus().empty())
             allocated.forbidden("must not be specified in container status");
         check_images(status, at[i] / "volumeMounts");

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "api/names.h"
 #include "api/proto/core_v1_service.pb.h"
 #include "api/util.h"
@@ -76,14 +78,19 @@ Warnings endpoints_warnings(const Endpoints& endpoints, const Endpoints* /*old*/
 }
 
 Cells endpoints_cells(const api::core::Endpoints& e, const CellContext& c) {
+    // Each address with each port would be hundreds of millions.
+    constexpr std::size_t kShown = 3;
     std::vector<std::string> items;
+    std::size_t count = 0;
     for (const auto& subset : e.subsets())
         for (const auto& address : subset.addresses()) {
-            if (subset.ports().empty()) items.push_back(address.ip());
-            for (const auto& port : subset.ports())
-                items.push_back(fmt::format("{}:{}", address.ip(), port.port()));
+            count += std::max(1, subset.ports_size());
+            if (subset.ports().empty() && items.size() < kShown) items.push_back(address.ip());
+            for (int i = 0; i < subset.ports_size() && items.size() < kShown; ++i)
+                items.push_back(fmt::format("{}:{}", address.ip(), subset.ports(i).port()));
         }
-    return {e.metadata().name(), or_none(shortened(items)), age_of(e, c)};
+    const std::string more = count > kShown ? fmt::format(" + {} more...", count - kShown) : "";
+    return {e.metadata().name(), or_none(joined(items) + more), age_of(e, c)};
 }
 
 }  // namespace

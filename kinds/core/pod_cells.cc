@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <map>
+
 #include "api/pod.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "kinds/core/pod_cells.h"
@@ -117,12 +119,12 @@ Cells pod_cells(const core::Pod& pod, const CellContext& context) {
         restarts += " (" + context.age(s.restarts.last) + " ago)";
     const std::string gates = [&] {
         if (pod.spec().readinessgates().empty()) return std::string("<none>");
-        int passed = 0;
+        std::map<std::string_view, std::int64_t> true_conditions;
+        for (const auto& condition : pod.status().conditions())
+            if (condition.status() == "True") ++true_conditions[condition.type()];
+        std::int64_t passed = 0;
         for (const auto& gate : pod.spec().readinessgates())
-            for (const auto& condition : pod.status().conditions())
-                passed += condition.type() == gate.conditiontype() && condition.status() == "True"
-                              ? 1
-                              : 0;
+            passed += true_conditions[gate.conditiontype()];
         return fmt::format("{}/{}", passed, pod.spec().readinessgates_size());
     }();
     return {pod.metadata().name(),

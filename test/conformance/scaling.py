@@ -181,20 +181,20 @@ def costs(api, collection, example, chosen, distinct, share):
     body = grown(example, chosen, share, distinct)
     (path, value), *others = chosen
     # A webhook or a policy would apply to the later requests.
-    if others or not distinct or isinstance(value, str) or "admissionregistration" in collection:
+    if not distinct or isinstance(value, str) or "admissionregistration" in collection:
         status, seconds = api.measure("POST", collection + "?dryRun=All", body)
         return status, {"create": seconds}
-    of_status = path[0] == "status"
+    of_status = path[0] == "status" and not others
     status, seconds = api.measure("POST", collection, compact(example) if of_status else body)
     out = {"create": seconds}
     if status != 201 or "name" not in example.get("metadata", {}):
         return status, out
     url = f"{collection}/{example['metadata']['name']}"
     target = url + ("/status" if of_status else "")
-    backwards = grown(example, chosen, share, distinct, step=-1)
     if of_status:
         status, out["status"] = api.measure("PATCH", target, body, "merge-patch+json")
-    for patch in "strategic-merge-patch+json", "apply-patch+yaml":
+    for patch in () if others else ("strategic-merge-patch+json", "apply-patch+yaml"):
+        backwards = grown(example, chosen, share, distinct, step=-1)
         force = "&force=true" if "apply" in patch else ""
         out[patch] = api.measure("PATCH", f"{target}?dryRun=All&fieldManager=a{force}", backwards, patch)[1]
     out["table"] = api.measure("GET", url, accept="application/json;as=Table;g=meta.k8s.io;v=v1")[1]

@@ -178,6 +178,19 @@ def errors_that_quote_a_long_value_stop_early():
     rejected(422, more, "POST", CRDS, definition("Keyed", {**keyed, "x-kubernetes-list-map-keys": ["a"] * 200_000}))
 
 
+def two_long_lists_are_not_multiplied():
+    addresses = [{"ip": f"10.0.{i >> 8}.{i & 255}"} for i in range(15_000)]
+    subset = {"addresses": addresses, "ports": [{"name": f"p{i}", "port": i} for i in range(1, 15_001)]}
+    api.expect(201, "POST", NS + "/endpoints", {"metadata": {"name": "a"}, "subsets": [subset]})
+    table = api.expect(200, "GET", NS + "/endpoints/a", Accept="application/json;as=Table;g=meta.k8s.io;v=v1")
+    equal(table["rows"][0]["cells"][1], "10.0.0.0:1,10.0.0.0:2,10.0.0.0:3 + 224999997 more...")
+    limits = [{"type": "Container", "default": {f"a.test/r{i}": "1" for i in range(5000)}}]
+    api.expect(201, "POST", NS + "/limitranges", {"metadata": {"name": "a"}, "spec": {"limits": limits}})
+    many = pod(containers=[{"name": f"c{i}", "image": "i"} for i in range(1000)])
+    rejected(403, "have 10000 entries, and at most 20 can", "POST", NS + "/pods?dryRun=All", many)
+    api.expect(200, "DELETE", NS + "/limitranges/a")
+
+
 def the_path_of_a_schema_is_bounded():
     status, text = send("POST", CRDS, definition("Long", {"type": "object", "properties": {"a" * 1_000_000: {}}}))
     equal((status, max(len(cause["field"]) for cause in json.loads(text)["details"]["causes"]) < 3000), (422, True))
@@ -311,6 +324,7 @@ main(
         indentation_is_bounded,
         error_lists_are_bounded,
         errors_that_quote_a_long_value_stop_early,
+        two_long_lists_are_not_multiplied,
         the_path_of_a_schema_is_bounded,
         cel_compile_errors_are_bounded,
         cel_values_are_bounded,
