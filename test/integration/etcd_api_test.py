@@ -56,12 +56,20 @@ def a_watch_sees_the_past_and_the_present_in_order():
 
 
 def a_lease_takes_its_keys_with_it():
-    lease = c.etcdctl("lease", "grant", "4").split()[1]
+    lease = c.etcdctl("lease", "grant", "600").split()[1]
     c.etcdctl("put", "leased", "x", "--lease", lease)
     follower = next(m for m in c.status()["members"] if not m["leader"])
     contains(c.etcdctl("lease", "keep-alive", "--once", lease, endpoint=follower["client"]), "keepalived")
     contains(c.etcdctl("lease", "timetolive", lease, "--keys", endpoint=follower["client"]), "leased")
-    eventually("the lease expires", lambda: c.etcdctl("get", "leased") == "", seconds=15)
+
+    def attach_short_lease():
+        """On a stalled host, it can expire before the put."""
+        short = c.etcdctl("lease", "grant", "2").split()[1]
+        c.etcdctl("put", "leased", "x", "--lease", short)
+        return short
+
+    lease = eventually("the key has a short lease", attach_short_lease)
+    eventually("the lease expires", lambda: c.etcdctl("get", "leased") == "")
     contains(c.etcdctl("lease", "timetolive", lease), "already expired")
 
 
