@@ -8,6 +8,7 @@
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/admissionregistration_v1.pb.h"
+#include "api/util.h"
 #include "base/ascii.h"
 #include "kinds/admission_rules.h"
 #include "kinds/cells.h"
@@ -72,10 +73,21 @@ ExpressionVariables known_to(const Spec& spec, ExpressionVariables all, int coun
     return spec.has_paramkind() ? all : without(std::move(all), "params");
 }
 
+// Upstream has no limit. Each one gets a copy of those before it, here and in every evaluation.
+constexpr int kMaxVariables = 500;
+
+// A policy that was stored with more may keep them, but not change them: they are not validated.
+template <class Policy>
+void check_policy_update(const Policy& now, const Policy& old, const Place& at) {
+    const auto& variables = now.spec().variables();
+    if (variables.size() == old.spec().variables_size() &&
+        !std::ranges::equal(variables, old.spec().variables(),
+                            [](const auto& a, const auto& b) { return api::same(a, b); }))
+        (at / "spec" / "variables").has_at_most(variables, kMaxVariables);
+}
+
 template <class Spec>
 void check_variables(const Spec& spec, const ExpressionVariables& all, const Place& at) {
-    // Upstream has no limit. Each one gets a copy of those before it, here and in every evaluation.
-    constexpr int kMaxVariables = 500;
     if (!at.has_at_most(spec.variables(), kMaxVariables)) return;
     for (int i = 0; i < spec.variables_size(); ++i) {
         const auto& variable = spec.variables(i);
@@ -321,6 +333,7 @@ Rows admission_policies() {
     return {
         {"validatingadmissionpolicies",
          {.check = typed<check_validating>,
+          .check_update = typed<check_policy_update<admission::ValidatingAdmissionPolicy>>,
           .check_status = typed<check_validating_status>,
           .defaults =
               {.constants = {{"admissionregistration.v1.ValidatingAdmissionPolicySpec",
@@ -335,6 +348,7 @@ Rows admission_policies() {
           .cells = typed<policy_binding_cells<admission::ValidatingAdmissionPolicyBinding>>}},
         {"mutatingadmissionpolicies",
          {.check = typed<check_mutating>,
+          .check_update = typed<check_policy_update<admission::MutatingAdmissionPolicy>>,
           .defaults = {.constants = {{"admissionregistration.v1.MutatingAdmissionPolicySpec",
                                       "failurePolicy", "Fail"}}},
           .cells = typed<policy_cells<admission::MutatingAdmissionPolicy>>}},

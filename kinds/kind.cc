@@ -3,7 +3,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <set>
+
 #include "api/codec/equal.h"
+#include "api/field_errors.h"
+#include "api/util.h"
 #include "kinds/built_in.h"
 #include "kinds/custom.h"
 #include "kinds/meta.h"
@@ -37,6 +41,18 @@ bool has_same_marks(const api::meta::ObjectMeta& a, const api::meta::ObjectMeta&
         return (!field.map && !field.repeated) || field.name == "managedFields" ||
                api::codec::is_equal(a, b, field);
     });
+}
+
+bool only_removes_finalizers(const api::Message& object, const api::Message& old) {
+    const auto& before = api::meta_of(old);
+    const std::set<std::string_view> had(before.finalizers().begin(), before.finalizers().end());
+    if (!std::ranges::all_of(api::meta_of(object).finalizers(),
+                             [&](const std::string& name) { return had.contains(name); }))
+        return false;
+    const auto restored = api::clone(object);
+    *api::mutable_meta(restored.get())->mutable_finalizers() = before.finalizers();
+    *api::mutable_meta(restored.get())->mutable_managedfields() = before.managedfields();
+    return api::same(*restored, old);
 }
 
 }  // namespace
@@ -104,6 +120,9 @@ FieldErrors validate_update(const api::ResourceInfo& resource, const api::Messag
     rules.check_update(resource, object, old, subresource, at);
     if (const KindRules& more = rules_of(asked); &more != &rules)
         more.check_update(resource, object, old, subresource, at);
+    // A truncated list cannot show that its errors are all old, but the object must be deletable.
+    if (std::ranges::any_of(errors, api::is_overflow) && only_removes_finalizers(object, old))
+        return {};
     return errors;
 }
 

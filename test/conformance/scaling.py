@@ -18,7 +18,7 @@ import sys
 from servers import LoneApi
 
 # isort: split
-from harness import COXSWAIN, SOURCE
+from harness import COXSWAIN, SOURCE, eventually
 
 BYTES, ELEMENTS = 1_200_000, 150_000
 # Eight times the size takes 8 times as long, or 64. Below half a second, noise would decide.
@@ -200,6 +200,10 @@ def costs(api, collection, example, chosen, distinct, share):
     out["table"] = api.measure("GET", url, accept="application/json;as=Table;g=meta.k8s.io;v=v1")[1]
     out["delete"] = api.measure("DELETE", url + "?gracePeriodSeconds=0&propagationPolicy=Background")[1]
     api.measure("PATCH", url, '{"metadata":{"finalizers":null}}', "merge-patch+json")
+    if example["kind"] == "Namespace":
+        api.measure("PUT", url + "/finalize", compact({"metadata": {"name": example["metadata"]["name"]}}))
+    # An object that stays would turn the later cases into conflicts.
+    eventually(f"{url} is deleted", lambda: api.measure("GET", url)[0] in (404, 405))
     return status, out
 
 

@@ -308,6 +308,18 @@ def an_object_at_the_limit_cannot_grow_through_its_status():
     api.expect(200, "DELETE", path + "/a")
 
 
+def variables_beyond_the_limit_can_be_kept_but_not_changed():
+    path = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/old"
+    variables = [{"name": f"v{i}", "expression": "1"} for i in range(501)]
+    policy = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingAdmissionPolicy"}
+    policy |= {"metadata": {"name": "old", "uid": "u"}, "spec": {"variables": variables}}
+    api.store.etcdctl("put", "/registry/validatingadmissionpolicies/old", stdin=compact(policy))
+    api.expect(200, "PATCH", path, {"metadata": {"labels": {"a": "b"}}})
+    variables[0]["expression"] = "("
+    api.expect(422, "PATCH", path, {"spec": {"variables": variables}})
+    api.expect(200, "DELETE", path)
+
+
 def none_of_this_took_much_memory():
     status = pathlib.Path(f"/proc/{api.process.pid}/status").read_text()
     peak = int(re.search(r"VmHWM:\s+(\d+)", status)[1]) >> 10
@@ -332,6 +344,7 @@ main(
         what_is_stored_has_a_bounded_decoded_size,
         an_object_stored_above_the_limits_can_be_read_and_deleted,
         an_object_at_the_limit_cannot_grow_through_its_status,
+        variables_beyond_the_limit_can_be_kept_but_not_changed,
         none_of_this_took_much_memory,
     ]
 )
