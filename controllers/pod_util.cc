@@ -101,4 +101,11 @@ std::shared_ptr<api::core::Pod> pod_from_template(const api::core::PodTemplateSp
     return pod;
 }
 
+void set_controller(api::meta::ObjectMeta* orphan, const api::Message& owner) {
+    auto& references = *orphan->mutable_ownerreferences();
+    const auto found = std::ranges::find_if(
+        references, [&](const auto& one) { return one.uid() == api::meta_of(owner).uid(); });
+    (found == references.end() ? *references.Add() : *found) = api::controller_ref(owner);
+}
+
 }  // namespace controllers

@@ -51,4 +51,7 @@ std::shared_ptr<api::core::Pod> without_finalizer(const api::core::Pod& pod,
 std::shared_ptr<api::core::Pod> pod_from_template(const api::core::PodTemplateSpec& pod_template,
                                                   const api::Message& owner);
 
+// Makes `owner` the controller of an orphan, which may already name it as a plain owner.
+void set_controller(api::meta::ObjectMeta* orphan, const api::Message& owner);
+
 }  // namespace controllers

@@ -191,7 +191,7 @@ base::Task<ReplicaSets> Deployments::claim(DeploymentPtr d) {
     if (now->metadata().uid() != m.uid() || api::is_deleting(*now)) co_return out;
     for (const auto& rs : orphans) {
         auto next = api::copy(*rs);
-        *next->mutable_metadata()->add_ownerreferences() = api::controller_ref(*d);
+        set_controller(next->mutable_metadata(), *d);
         CO_TRY(auto adopted, co_await write(d, std::move(next)));
         out.push_back(std::move(adopted));
     }

@@ -216,7 +216,7 @@ JobTally tally_of(const JobView& view) {
         if (has_succeeded(*pod)) {
             if (index) out.succeeded_indexes.insert(*index);
             if (named_succeeded.count(uid) == 0) out.new_succeeded.push_back(pod);
-        } else if (has_failed(job, *pod)) {
+        } else if (has_failed(job, *pod) && !is_stopped_with_job(job, *pod)) {
             if (job.spec().has_backofflimitperindex()) {
                 if (fails_its_index(job, *pod)) out.failed_indexes.insert(*index);
                 auto& kept = out.kept[*index];
@@ -226,8 +226,11 @@ JobTally tally_of(const JobView& view) {
                 if (kept == nullptr || age(*kept) <= age(*pod)) kept = pod;
             }
             if (named_failed.count(uid) != 0) continue;
-            out.new_failed.push_back(pod);
-            if (counts_as_failure(job, *pod)) ++out.failed;
+            const bool counts = counts_as_failure(job, *pod);
+            const auto* target = pod_condition(*pod, "DisruptionTarget");
+            const bool is_disrupted = !counts && target != nullptr && target->status() == "True";
+            (is_disrupted ? out.new_disrupted : out.new_failed).push_back(pod);
+            if (counts) ++out.failed;
         }
     }
     // Nobody waits for the failures of an index that is done, or that has its next pod.
@@ -254,6 +257,12 @@ JobFailures failures_after(JobFailures before, const JobTally& tally) {
         if (!tally.new_succeeded.empty() && at <= success) continue;
         ++out.count;
         out.last = std::max(out.last, at);
+    }
+    // Unlike upstream, a drain does not double the backoff for each pod. The shortest one still
+    // applies, so that a pod that is evicted whenever it starts causes no hot loop.
+    for (const auto& pod : tally.new_disrupted) {
+        out.count = std::max(out.count, 1);
+        out.last = std::max(out.last, end_of_pod(*pod));
     }
     return out;
 }

@@ -32,6 +32,7 @@ struct JobTally {
     int terminating = 0;
     Pods new_succeeded;  // those that the status does not name yet
     Pods new_failed;
+    Pods new_disrupted;          // failed by a disruption that the podFailurePolicy ignores
     std::int64_t succeeded = 0;  // with what the status says
     std::int64_t failed = 0;
     base::IndexSet succeeded_indexes;

@@ -145,6 +145,14 @@ bool counts_as_failure(const Job& job, const Pod& pod) {
     return !job.spec().has_podfailurepolicy() || judge_failure(job, pod).action != "Ignore";
 }
 
+bool is_stopped_with_job(const Job& job, const Pod& pod) {
+    const auto is_outcome = [](const api::batch::JobCondition& c) {
+        return (c.type() == "SuccessCriteriaMet" || c.type() == "FailureTarget") &&
+               c.status() == "True";
+    };
+    return api::is_deleting(pod) && std::ranges::any_of(job.status().conditions(), is_outcome);
+}
+
 int failures_before(const Pod& pod, const char* which) {
     // Anybody who may edit the pod can change the annotation. Two counts and one more fit an int.
     return static_cast<int>(

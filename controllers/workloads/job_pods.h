@@ -37,6 +37,9 @@ FailureVerdict judge_failure(const api::batch::Job& job, const api::core::Pod& p
 // Whether it counts against backoffLimit, or backoffLimitPerIndex.
 bool counts_as_failure(const api::batch::Job& job, const api::core::Pod& pod);
 
+// Whether the pod is terminating while the Job's outcome is already recorded. The controller deletes
+// the remaining pods then, so their end says nothing about their work.
+bool is_stopped_with_job(const api::batch::Job& job, const api::core::Pod& pod);
 // How often the pod's index had failed before it, as far as counted, or as far as ignored.
 int failures_before(const api::core::Pod& pod, const char* which = kIndexFailures);
 // Whether this failure was one too many for its index.

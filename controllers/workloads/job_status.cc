@@ -126,6 +126,8 @@ JobCount count_ended(const JobView& view, const JobTally& tally, const std::opti
         } else if (has_failed(job, *pod) || (end && !end->success)) {
             // With a job that fails, those that still ran have failed.
             if (!counts_as_failure(job, *pod)) continue;
+            if (is_true(job.status(), "SuccessCriteriaMet") && is_stopped_with_job(job, *pod))
+                continue;
             uncounted->add_failed(uid);
             ++named;
         }

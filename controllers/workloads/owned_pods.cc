@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "client/batch.h"
 #include "controllers/patches.h"
+#include "controllers/pod_util.h"
 #include "controllers/uncached.h"
 
 namespace controllers {
@@ -136,7 +137,7 @@ base::Task<Pods> OwnedPods::claim(api::ObjectPtr owner, api::LabelSelector selec
 
 base::Task<void> OwnedPods::adopt(api::ObjectPtr owner, PodPtr pod) {
     auto next = api::copy(*pod);
-    *next->mutable_metadata()->add_ownerreferences() = api::controller_ref(*owner);
+    set_controller(next->mutable_metadata(), *owner);
     if (!options_.finalizer.empty() && !api::has_finalizer(*pod, options_.finalizer))
         next->mutable_metadata()->add_finalizers(options_.finalizer);
     CO_TRY_VOID(co_await patch_owners_and_finalizers(client_, pods_.resource(), *next));

@@ -108,7 +108,7 @@ base::Task<std::vector<RevisionPtr>> Revisions::claim(RevisionWish wish) {
     }
     for (const auto& object : orphans) {
         auto next = api::copy(*api::as<ControllerRevision>(object));
-        *next->mutable_metadata()->add_ownerreferences() = api::controller_ref(*wish.owner);
+        set_controller(next->mutable_metadata(), *wish.owner);
         CO_TRY(auto adopted, co_await client_->update<ControllerRevision>(std::move(next)));
         out.push_back(std::move(adopted));
     }
@@ -155,6 +155,8 @@ base::Task<RevisionPtr> Revisions::create(RevisionWish wish, std::int64_t number
         m->set_name(owner.name() + "-" + hash);
         *m->mutable_labels() = wish.pod_template->metadata().labels();
         (*m->mutable_labels())[kRevisionHash] = hash;
+        if (resource_.kind == "StatefulSet")
+            (*m->mutable_labels())["controller.kubernetes.io/hash"] = hash;
         *m->mutable_annotations() = owner.annotations();
         *m->add_ownerreferences() = api::controller_ref(*wish.owner);
         revision->mutable_data()->set_raw(data);

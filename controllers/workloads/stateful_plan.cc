@@ -238,7 +238,6 @@ std::shared_ptr<Pod> stateful_pod(const StatefulSet& set, int ordinal,
                                   const std::string& revision) {
     auto pod = pod_from_template(pod_template, set);
     auto* m = pod->mutable_metadata();
-    m->clear_generatename();
     m->set_name(name_of(set, ordinal));
     auto& labels = *m->mutable_labels();
     labels[kPodName] = m->name();
@@ -258,6 +257,10 @@ std::shared_ptr<Pod> stateful_pod(const StatefulSet& set, int ordinal,
         volume->mutable_volumesource()->mutable_persistentvolumeclaim()->set_claimname(name + "-" +
                                                                                        m->name());
     }
+    // As upstream, the PVCs come first.
+    auto& volumes = *spec->mutable_volumes();
+    const int claims = std::min(volumes.size(), set.spec().volumeclaimtemplates_size());
+    std::rotate(volumes.begin(), volumes.end() - claims, volumes.end());
     return pod;
 }
 

@@ -281,7 +281,7 @@ base::Task<void> StatefulSets::report(StatefulView view, int collisions) {
     status->set_currentrevision(view.current);
     status->set_updaterevision(view.update);
     status->set_observedgeneration(view.set->metadata().generation());
-    if (collisions > 0) status->set_collisioncount(collisions);
+    status->set_collisioncount(collisions);
     complete_update(view, status);
     if (api::equivalent(*next, *view.set)) co_return base::Status();
     CO_TRY(auto written, co_await client_->update_status<StatefulSet>(std::move(next)));

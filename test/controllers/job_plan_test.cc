@@ -277,6 +277,35 @@ TEST(JobStatus, CountsEachPodOnce) {
     EXPECT_EQ(status.uncountedterminatedpods().succeeded_size(), 0);
 }
 
+TEST(JobStatus, PodsThatEndWithTheJobAreNotBlamed) {
+    for (const bool success : {true, false}) {
+        const std::string type = success ? "SuccessCriteriaMet" : "FailureTarget";
+        const auto job = job_of("completionMode: Indexed, completions: 3, backoffLimitPerIndex: 0",
+                                "{conditions: [{status: 'True', type: " + type + "}]}");
+        const JobView view{job, pods_of("Failed@0 Deleting@1"), &kNone, kNow};
+        auto status = job->status();
+        const JobEnd end{success, "", ""};
+        EXPECT_EQ(names(count_ended(view, tally_of(view), end, &status).let_go), "ab");
+        EXPECT_EQ(status.failedindexes(), "0");
+        EXPECT_EQ(status.uncountedterminatedpods().failed_size(), success ? 1 : 2);
+    }
+}
+
+TEST(JobPlan, IgnoredDisruptionsDoNotDoubleTheBackoff) {
+    const auto job = job_of(
+        "parallelism: 3, podFailurePolicy: {rules: [{action: Ignore, onPodConditions: [{type: "
+        "DisruptionTarget}]}]}");
+    JobView view{job, {}, &kNone, kNow};
+    for (const auto& pod : pods_of("Failed~0 Failed~0 Failed~0")) {
+        const auto evicted = api::copy(*pod);
+        auto* condition = evicted->mutable_status()->add_conditions();
+        condition->set_type("DisruptionTarget");
+        condition->set_status("True");
+        view.pods.push_back(evicted);
+    }
+    EXPECT_EQ(step_in_words(view), "again in 10");
+}
+
 TEST(JobStatus, NamesSoManyPodsAtATime) {
     std::string many;
     for (int i = 0; i < 600; ++i)

@@ -1,3 +1,4 @@
+#include "controllers/pod_util.h"
 #include "controllers/workloads/replicaset.h"
 
 #include "api/proto/core_v1_replicationcontroller.pb.h"
@@ -111,6 +112,23 @@ TEST_F(ReplicaSetTest, AdoptsWhatMatchesAndReleasesWhatDoesNot) {
         };
         EXPECT_TRUE(co_await test::eventually(released));
         co_await has_pods(2);
+        co_await stop();
+    });
+}
+
+TEST_F(ReplicaSetTest, AdoptsAPodThatNamesItAsAPlainOwner) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        const auto set = api::as<ReplicaSet>(server_->put(replica_set("web", 1)));
+        const auto stray = controllers::pod_from_template(set->spec().template_(), *set);
+        stray->mutable_metadata()->set_name("stray");
+        stray->mutable_metadata()->mutable_ownerreferences(0)->clear_controller();
+        server_->put(stray);
+        co_await begin();
+        auto adopted = [this] {
+            return api::controller_of(*server_->find<Pod>("default/stray")) != nullptr;
+        };
+        EXPECT_TRUE(co_await test::eventually(adopted));
+        EXPECT_EQ(server_->find<Pod>("default/stray")->metadata().ownerreferences_size(), 1);
         co_await stop();
     });
 }

@@ -117,6 +117,17 @@ TEST(StatefulPlan, AnOnDeleteUpdateCompletesWhenAllPodsAreReplaced) {
     EXPECT_EQ(status.currentreplicas(), 2);
 }
 
+TEST(StatefulPlan, APodHasAGenerateNameAndItsPvcsFirst) {
+    StatefulSet set;
+    set.mutable_metadata()->set_name("db");
+    set.mutable_spec()->add_volumeclaimtemplates()->mutable_metadata()->set_name("data");
+    set.mutable_spec()->mutable_template_()->mutable_spec()->add_volumes()->set_name("config");
+    const auto pod = controllers::stateful_pod(set, 0, set.spec().template_(), "any");
+    EXPECT_EQ(pod->metadata().generatename(), "db-");
+    EXPECT_EQ(pod->spec().volumes(0).name(), "data");
+    EXPECT_EQ(pod->spec().volumes(1).name(), "config");
+}
+
 TEST(StatefulPlan, ClaimsGoWithWhatThePolicySays) {
     struct Case {
         const char* policy;
