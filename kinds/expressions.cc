@@ -94,7 +94,7 @@ void check_device_selector(const std::string& text, const Place& at) {
                                                   cel::make_type(Kind::kBool)};
         return std::make_shared<const cel::Type>(std::move(out));
     }();
-    const ExpressionVariables variables{{"device", device}};
+    const ExpressionVariables variables{{"device", device}, cel::bind_macro()};
     const auto got = compiled(text, variables, at);
     if (!got) return;
     if (!may_be(*got, Kind::kBool))

@@ -158,6 +158,11 @@ base::Result<Profile> make_profile(const file::KubeSchedulerProfile& from, const
                                     {&sets.postbind(), "postBind"},
                                     {&sets.multipoint(), "multiPoint"}})
         TRY_VOID(check_plugin_set(*set, in + name));
+    for (const auto& [set, name] : {std::pair{&sets.placementgenerate(), "placementGenerate"},
+                                    {&sets.placementscore(), "placementScore"},
+                                    {&sets.podgrouppostfilter(), "podGroupPostFilter"}})
+        if (!set->enabled().empty())
+            return base::invalid_argument(in + name + ".enabled: pod groups are not supported");
     std::vector<Use> all;
     for (const auto& plugin : built_in_plugins())
         all.push_back({std::string(plugin.name), 0, ""});

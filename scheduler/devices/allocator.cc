@@ -81,6 +81,7 @@ class Combining {
     bool next(std::size_t claim, std::size_t request);
     bool fill(std::size_t claim, std::size_t request, const Wish& wish, std::size_t from,
               std::size_t missing);
+    bool has_enough(std::size_t claim, const Wish& wish, std::size_t from, std::size_t missing);
     bool has_room(const Wish& wish, const Offer& offer);
     bool is_free(std::size_t claim, const Wish& wish, const Offer& offer);
     bool keeps_constraints(std::size_t claim, const Wish& wish, const Offer& offer) const;
@@ -213,6 +214,18 @@ bool Combining::next(std::size_t claim, std::size_t request) {
     });
 }
 
+// False if too few of the options from `from` on go with what is chosen, even each by itself.
+bool Combining::has_enough(std::size_t claim, const Wish& wish, std::size_t from,
+                           std::size_t missing) {
+    const auto& options = options_[&wish];
+    for (std::size_t i = from; missing > 0 && i < options.size() && --*budget_ >= 0; ++i) {
+        if (selector_errors_.contains({&wish, options[i]})) return true;
+        if (keeps_constraints(claim, wish, *options[i]) && is_free(claim, wish, *options[i]))
+            --missing;
+    }
+    return missing == 0;
+}
+
 // Devices of one request stand for each other: each combination is tried in one order only.
 bool Combining::fill(std::size_t claim, std::size_t request, const Wish& wish, std::size_t from,
                      std::size_t missing) {
@@ -236,7 +249,10 @@ bool Combining::fill(std::size_t claim, std::size_t request, const Wish& wish, s
             error_ = &too_many;
             return false;
         }
-        if (fill(claim, request, wish, i + 1, missing - 1)) return true;
+        // The first device fixes the matched attributes. Without this test, the search would try
+        // every subset of a group that is too small.
+        const bool is_possible = from > 0 || has_enough(claim, wish, i + 1, missing - 1);
+        if (is_possible && fill(claim, request, wish, i + 1, missing - 1)) return true;
         --depth_;
         chosen_[claim].pop_back();
     }

@@ -114,8 +114,8 @@ DeviceSelectors::CompiledPtr DeviceSelectors::find(const std::string& expression
                                                    std::int64_t* budget) const {
     if (const auto* known = compiled_.find(expression)) return *known;
     *budget -= kCompileCost * std::ssize(expression);
-    auto program =
-        cel::Program::compile(expression, {{"device", cel::make_type(cel::Type::Kind::kDyn)}});
+    auto program = cel::Program::compile(
+        expression, {{"device", cel::make_type(cel::Type::Kind::kDyn)}, cel::bind_macro()});
     if (!program) program = base::invalid_argument("CEL compile error: " + program.error().message);
     auto out = std::make_shared<const Compiled>(Compiled{std::move(program), ++last_id_});
     compiled_.put(expression, out, kProgramBytesPerByte * expression.size());

@@ -338,8 +338,11 @@ class Checker {
     }
 
     TypePtr loop(Expr& e) {
+        const bool binds = e.name == "bind";
+        if (binds && std::ranges::count(scope_, bind_macro().name, &Variable::name) == 0)
+            return undeclared(e.position, "cel");
         const TypePtr range = check(*e.args[0]);
-        const std::vector<TypePtr> types = loop_types(e, *range);
+        const std::vector<TypePtr> types = binds ? std::vector{range} : loop_types(e, *range);
         if (types.empty())
             return fail(
                 e.args[0]->position,
@@ -354,7 +357,7 @@ class Checker {
         for (std::size_t i = 1; i < e.args.size(); ++i)
             check(*e.args[i]);
         scope_.resize(before);
-        return loop_result(e, types);
+        return binds ? e.args[1]->type : loop_result(e, types);
     }
 
     TypePtr loop_result(const Expr& e, const std::vector<TypePtr>& types) {
@@ -388,6 +391,10 @@ class Checker {
 };
 
 }  // namespace
+
+Variable bind_macro() {
+    return {"@cel.bind", make_type(Type::Kind::kType)};
+}
 
 void check(Expr* expr, const std::vector<Variable>& variables, std::vector<std::string>* used,
            Issues* issues) {

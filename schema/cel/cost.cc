@@ -110,13 +110,14 @@ class Estimator {
         // One variable is a map's key; two are a key or place, and a value.
         scope_[e.slots[0]] = keys || e.slots.size() > 1 ? make(0) : element;
         if (e.slots.size() > 1) scope_[e.slots[1]] = element;
+        if (e.name == "bind") scope_[e.slots[0]] = range.extent;
         Estimate body;
         for (std::size_t i = 1; i < e.args.size(); ++i) {
             const Estimate part = estimate(*e.args[i]);
             body = {add_costs(body.cost, part.cost), part.extent};
         }
         scope_.resize(before);
-        if (e.name == "optMap" || e.name == "optFlatMap")
+        if (e.name == "bind" || e.name == "optMap" || e.name == "optFlatMap")
             return {add_costs(range.cost, body.cost), body.extent};
         // What cel-go's form of each loop does beside the body, in a round.
         const std::uint64_t round = e.name == "all"          ? 3

@@ -288,11 +288,15 @@ Value Evaluator::map(const Expr& e) {
 
 Value Evaluator::loop(const Expr& e) {
     const Value range = run(*e.args[0]);
-    if (range.is_error()) return range;
+    // An error in a bound value counts only where that is used.
+    if (range.is_error() && e.name != "bind") return range;
     const std::size_t before = frame_.size();
     frame_.resize(std::max(before, e.slots.back() + 1));
     Value out;
-    if (e.name == "optMap" || e.name == "optFlatMap") {
+    if (e.name == "bind") {
+        frame_[e.slots[0]] = range;
+        out = run(*e.args[1]);
+    } else if (e.name == "optMap" || e.name == "optFlatMap") {
         const Value* value = inside(range);
         if (range.as<Value::Optional>() == nullptr) {
             out = no_overload();

@@ -231,6 +231,12 @@ class Parser {
 
     ExprPtr member_call(ExprPtr target, const Token& name, std::size_t open) {
         std::vector<ExprPtr> args = list(")", nullptr);
+        if (name.text == "bind" && dotted_name(*target) == "cel" && args.size() == 3 &&
+            starts_with_names(args, 1)) {
+            ExprPtr value = std::move(args[1]);
+            args.erase(args.begin() + 1);
+            return loop({"bind", 1, 1, ""}, std::move(value), std::move(args), target->position);
+        }
         for (const auto& macro : kMacros)
             if (macro.name == name.text && macro.variables + macro.expressions == args.size() &&
                 starts_with_names(args, macro.variables))

@@ -21,6 +21,9 @@ struct Variable {
     TypePtr type;
 };
 
+// Declared as the last variable, this enables cel.bind(). It needs no value.
+Variable bind_macro();
+
 class Program {
   public:
     // InvalidArgument with all that is wrong, as cel-go tells it ("ERROR: <input>:1:6: …").

@@ -44,6 +44,9 @@ TEST(Configuration, DefaultPluginsAreReplacedInTheirPlaceAndOthersComeBehind) {
               "VolumeRestrictions NodeVolumeLimits VolumeBinding PodTopologySpread "
               "InterPodAffinity NodeDeclaredFeatures |");
     EXPECT_EQ(plugins("{score: {disabled: [{name: SelectorSpread}]}}"), plugins("{}"));
+    EXPECT_EQ(plugins("{placementGenerate: {}, placementScore: {}, podGroupPostFilter: {}}"),
+              plugins("{}"));
+    EXPECT_TRUE(plugins("{placementScore: {enabled: [{name: A}]}}").ends_with("not supported"));
 }
 
 struct Wrong {

@@ -1,5 +1,7 @@
 // Claims of devices, from a pod's queue to its node.
 
+#include <fmt/format.h>
+
 #include "api/codec/yaml.h"
 #include "api/proto/resource_v1.pb.h"
 #include "api/status.h"
@@ -56,6 +58,33 @@ class DevicesTest : public test::SchedulerFixture {
         return !conditions.empty() && conditions[0].message().find(text) != std::string::npos;
     }
 };
+
+TEST_F(DevicesTest, GroupsThatAreTooSmallDoNotExhaustTheSearch) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        auto scheduler = make();
+        server->put(node("n1"));
+        put<devices::DeviceClass>("cpu",
+                                  "{spec: {selectors: [{cel: {expression: \"cel.bind(unused, 1 / "
+                                  "0, cel.bind(d, device.attributes['d'], d.numa >= 0))\"}}]}}");
+        std::string cpus;
+        for (int i = 0; i < 125; ++i)
+            cpus += fmt::format("{{name: c{}, attributes: {{numa: {{int: {}}}}}}},", i,
+                                std::min(i / 31, 3));
+        put<devices::ResourceSlice>("n1",
+                                    "{spec: {driver: d, nodeName: n1, pool: {name: p, generation: "
+                                    "1, resourceSliceCount: 1}, devices: [" +
+                                        cpus + "]}}");
+        put<devices::ResourceClaim>(
+            "mine",
+            "{spec: {devices: {constraints: [{matchAttribute: d/numa}], requests: [{name: r, "
+            "exactly: {deviceClassName: cpu, allocationMode: ExactCount, count: 32}}]}}}",
+            true);
+        scheduler->start();
+        (void)co_await client->create<Pod>(pod_with("p", "mine"));
+        EXPECT_TRUE(co_await test::eventually([this] { return node_of("p") == "n1"; }));
+        co_await scheduler->stop();
+    });
+}
 
 TEST_F(DevicesTest, AClaimHasItsDeviceAndItsPodBeforeThePodHasItsNode) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
