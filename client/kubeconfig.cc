@@ -58,7 +58,7 @@ class KubeconfigEntry {
     }
     base::Status reject(std::initializer_list<const char*> fields) const {
         for (const char* field : fields)
-            if (has(field)) return error(field, "is not supported by coxctl");
+            if (has(field)) return error(field, "is not supported");
         return {};
     }
 
@@ -145,10 +145,29 @@ base::Result<std::string> read_token(const KubeconfigEntry& user) {
     return user.error("tokenFile", "cannot be read: " + text.error().message);
 }
 
+// The Authorization header for the user's name and password, or "".
+base::Result<std::string> read_basic(const KubeconfigEntry& user) {
+    TRY(const auto name, user.get<std::string>("username"));
+    TRY(const auto password, user.get<std::string>("password"));
+    return name.empty() ? "" : "Basic " + base::base64_encode(name + ":" + password);
+}
+
+// The same for "name:password@" in a URL, which is removed, so that no error can show it.
+std::string take_userinfo(std::string* url) {
+    const std::size_t host = url->find("://") == url->npos ? 0 : url->find("://") + 3;
+    const std::size_t at = url->rfind('@', url->find('/', host));
+    if (at == url->npos || at < host) return "";
+    std::string text = url->substr(host, at - host);
+    url->erase(host, at + 1 - host);
+    if (text.find(':') == text.npos) text += ':';
+    return "Basic " + base::base64_encode(net::percent_decode(text).value_or(text));
+}
+
 base::Status read_connection(const KubeconfigEntry& cluster, const KubeconfigEntry& user,
-                             net::ClientOptions* out, std::string* target) {
+                             net::ClientOptions* out, net::Request* webhook) {
     TRY_VOID(cluster.reject({"proxy-url"}));
-    TRY_VOID(user.reject({"exec", "auth-provider", "username", "password"}));
+    TRY_VOID(user.reject({"exec", "auth-provider"}));
+    if (webhook == nullptr) TRY_VOID(user.reject({"username", "password"}));
     net::ClientTls tls;
     TRY(tls.ca, cluster.pem("certificate-authority"));
     TRY(tls.server_name, cluster.get<std::string>("tls-server-name"));
@@ -160,19 +179,28 @@ base::Status read_connection(const KubeconfigEntry& cluster, const KubeconfigEnt
     // For a server without a scheme.
     bool secure = !tls.ca.empty() || !tls.certificate.empty() || tls.skip_verify;
     TRY(auto server, cluster.get<std::string>("server"));
-    if (target != nullptr) {
+    const std::string in_url = take_userinfo(&server);
+    if (webhook == nullptr && !in_url.empty())
+        return cluster.error("server", "must not contain credentials");
+    if (webhook != nullptr) {
         const auto slash = server.find('/', server.find("://") + 3);
-        *target = slash == server.npos ? "/" : server.substr(slash);
+        webhook->target = slash == server.npos ? "/" : server.substr(slash);
         server = server.substr(0, slash);
     }
     const auto endpoint = net::Endpoint::parse(server, &secure);
     if (!endpoint) return cluster.error("server", endpoint.error().message);
     out->endpoint = *endpoint;
     out->user_agent = "coxctl";
-    // Credentials are never sent in clear text.
+    // As in Go, those of the URL take precedence, and are sent even without TLS.
+    if (webhook != nullptr && !in_url.empty()) webhook->headers.add("authorization", in_url);
+    // The user's credentials are never sent in clear text.
     if (!secure) return {};
     out->tls = std::move(tls);
     TRY(out->bearer_token, read_token(user));
+    TRY(const auto basic, read_basic(user));
+    if (basic.empty()) return {};
+    if (!out->bearer_token.empty()) return user.error("username", "and a token are both set");
+    if (webhook != nullptr && in_url.empty()) webhook->headers.add("authorization", basic);
     return {};
 }
 
@@ -193,12 +221,8 @@ base::Result<KubeconfigUsers> read_kubeconfig_users(const std::string& path) {
         TRY(user.certificate, entry.pem("client-certificate"));
         TRY(user.key, entry.pem("client-key"));
         TRY(const auto token, read_token(entry));
-        TRY(const auto name, entry.get<std::string>("username"));
-        TRY(const auto password, entry.get<std::string>("password"));
-        if (!token.empty())
-            user.authorization = "Bearer " + token;
-        else if (!name.empty())
-            user.authorization = "Basic " + base::base64_encode(name + ":" + password);
+        TRY(const auto basic, read_basic(entry));
+        user.authorization = token.empty() ? basic : "Bearer " + token;
     }
     if (const auto* context = merged.find("context", merged.current_context)) {
         TRY(const auto name, context->get<std::string>("user"));
@@ -207,7 +231,7 @@ base::Result<KubeconfigUsers> read_kubeconfig_users(const std::string& path) {
     return out;
 }
 
-base::Result<Kubeconfig> read_webhook_kubeconfig(const std::string& path, std::string* target) {
+base::Result<Kubeconfig> read_webhook_kubeconfig(const std::string& path, net::Request* request) {
     const auto files = path.empty() ? default_kubeconfigs() : std::vector{path};
     MergedKubeconfig merged;
     for (const auto& file : files) {
@@ -226,9 +250,10 @@ base::Result<Kubeconfig> read_webhook_kubeconfig(const std::string& path, std::s
     const auto* user = user_name.empty() ? &anonymous : merged.find("user", user_name);
     if (cluster == nullptr)
         return context->error("cluster", "\"" + cluster_name + "\" is not defined");
+    if (user == nullptr && request != nullptr) user = &anonymous;
     if (user == nullptr) return context->error("user", "\"" + user_name + "\" is not defined");
     Kubeconfig out;
-    TRY_VOID(read_connection(*cluster, *user, &out.client, target));
+    TRY_VOID(read_connection(*cluster, *user, &out.client, request));
     TRY(out.impersonation, read_impersonation(*user));
     if (context->has("namespace")) {
         TRY(out.namespace_name, context->get<std::string>("namespace"));

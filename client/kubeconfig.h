@@ -19,8 +19,9 @@ struct Kubeconfig {
 // support: credential plugins, passwords and proxies.
 base::Result<Kubeconfig> read_kubeconfig(const std::string& path);
 
-// The same for a webhook, whose server URL may have a path. `target` receives the path, or "/".
-base::Result<Kubeconfig> read_webhook_kubeconfig(const std::string& path, std::string* target);
+// The same by kube-apiserver's rules for a webhook. `request` receives the URL's path, or "/", and
+// the header for basic authentication. A user that is not defined has no credentials.
+base::Result<Kubeconfig> read_webhook_kubeconfig(const std::string& path, net::Request* request);
 
 struct KubeconfigUser {
     net::PemSource certificate;
