@@ -3,7 +3,7 @@ subdir('proto')
 
 sources = files(
   'csi_migration.cc', 'ip.cc', 'packed_bytes.cc', 'pod.cc', 'volume_binding.cc',
-  'address_range.cc', 'bootstrap_token.cc', 'budget.cc', 'cron_schedule.cc', 'field_errors.cc',
+  'address_range.cc', 'beta_versions.cc', 'bootstrap_token.cc', 'budget.cc', 'cron_schedule.cc', 'field_errors.cc',
   'human_duration.cc', 'lease_term.cc', 'names.cc', 'node_affinity.cc', 'object.cc',
   'quantity.cc', 'references.cc', 'scheme.cc', 'selector.cc', 'service_account.cc', 'status.cc', 'util.cc', 'codec/canonical.cc', 'codec/decode.cc',
   'codec/duplicates.cc', 'codec/encode.cc', 'codec/envelope.cc', 'codec/equal.cc', 'codec/field_access.cc', 'codec/proto_files.cc', 'codec/reader.cc', 'codec/scalars.cc',

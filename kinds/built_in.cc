@@ -88,6 +88,11 @@ class BuiltInRules final : public KindRules {
         kinds::set_defaults(object);
     }
 
+    void complete_stored(api::Message* object) const {
+        kinds::set_defaults(object);
+        if (own_.complete_stored != nullptr) own_.complete_stored(object);
+    }
+
     void prepare(const Resource& resource, api::Message* object) const override {
         if (resource.subresource("status") != nullptr && !facts().keep_status_on_create)
             if (const auto* f = field(*object, "status"))
@@ -244,6 +249,10 @@ const KindRules& built_in_rules(const api::ResourceInfo& resource) {
     static const auto table = make_table();
     const auto it = table.find(&resource);
     return it == table.end() ? plain : *it->second;
+}
+
+void complete_stored(const api::ResourceInfo& resource, api::Message* object) {
+    static_cast<const BuiltInRules&>(built_in_rules(resource)).complete_stored(object);
 }
 
 }  // namespace kinds

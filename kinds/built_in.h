@@ -18,6 +18,8 @@ struct BuiltIn {
 
     // Null: there is nothing to do.
 
+    // Sets the fields, other than defaults, that an older Kubernetes release did not store.
+    void (*complete_stored)(api::Message* object) = nullptr;
     // Sets what a new object begins with (a phase, …).
     void (*prepare)(api::Message* object) = nullptr;
     // Adjusts `object` against what is stored. `subresource` is "" for the object itself.
@@ -104,5 +106,7 @@ inline constexpr auto typed = &Typed<function>::call;
 
 // Of the built-in resource; those without a row have the plainest rules.
 const KindRules& built_in_rules(const api::ResourceInfo& resource);
+// Applies the defaults and BuiltIn::complete_stored to an object that kube-apiserver stored.
+void complete_stored(const api::ResourceInfo& resource, api::Message* object);
 
 }  // namespace kinds

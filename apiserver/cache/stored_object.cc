@@ -6,12 +6,13 @@
 #include <boost/json/parse.hpp>
 #include <boost/json/value.hpp>
 
+#include "api/beta_versions.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/codec/server_json.h"
 #include "api/status.h"
 #include "base/ascii.h"
-#include "kinds/defaults.h"
+#include "kinds/built_in.h"
 #include "schema/conversion/conversion.h"
 
 namespace apiserver {
@@ -99,7 +100,7 @@ std::unique_ptr<api::Message> new_of(const api::ResourceInfo& resource) {
 const api::ResourceInfo* form_of(const api::ResourceInfo& resource, const api::TypeMeta& type) {
     if (type.api_version == resource.storage_version || type.kind.empty()) return &resource;
     const auto* found = api::find_kind(type.api_version, type.kind);
-    // A version that is no longer served has the same fields.
+    // A version that is not served.
     if (found == nullptr) return type.kind == resource.kind ? &resource : nullptr;
     return &api::stored_as(*found) == &resource ? found : nullptr;
 }
@@ -111,6 +112,11 @@ std::unique_ptr<api::Message> from_envelope(const api::ResourceInfo& resource,
     const auto* form = form_of(resource, envelope->type);
     if (form == nullptr) return nullptr;
     auto out = new_of(*form);
+    if (api::is_convertible_beta(envelope->type)) {
+        if (!api::decode_beta(envelope->type, envelope->raw, out.get())) return nullptr;
+        kinds::complete_stored(*form, out.get());
+        return out;
+    }
     if (!out->ParseFromArray(envelope->raw.data(), static_cast<int>(envelope->raw.size())))
         return nullptr;
     return form == &resource ? std::move(out) : api::convert(*out, resource);
@@ -133,6 +139,7 @@ std::unique_ptr<api::Message> from_text(const api::ResourceInfo& resource, std::
     if (form == nullptr) return nullptr;
     auto out = new_of(*form);
     if (!api::from_json(text, out.get())) return nullptr;
+    kinds::complete_stored(*form, out.get());
     return form == &resource ? std::move(out) : api::convert(*out, resource);
 }
 
@@ -216,7 +223,7 @@ std::string normalize_envelope(const api::ResourceInfo& resource, std::string_vi
         return {};
     if (!api::canonicalize(object.get())) return {};
     api::mutable_meta(object.get())->clear_selflink();
-    kinds::set_defaults(object.get());
+    kinds::complete_stored(*form, object.get());
     return api::encode_envelope(envelope->type, *object);
 }
 

@@ -198,6 +198,11 @@ void drop_unknown_source(Spec* spec) {
     if (!is_known && !spec->has_datasourceref()) spec->clear_datasource();
 }
 
+// Before Kubernetes 1.24, PVCs had no dataSourceRef.
+void complete_stored_claim(Claim* claim) {
+    if (claim->spec().has_datasource()) copy_data_source(claim->mutable_spec());
+}
+
 void prepare_claim(Claim* claim) {
     claim->mutable_status()->set_phase("Pending");
     drop_unknown_source(claim->mutable_spec());
@@ -268,7 +273,8 @@ void check_claim_spec(const Spec& spec, const Place& at) {
 }
 
 BuiltIn claim_rules() {
-    return {.prepare = typed<prepare_claim>,
+    return {.complete_stored = typed<complete_stored_claim>,
+            .prepare = typed<prepare_claim>,
             .prepare_update = typed<prepare_claim_update>,
             .check = typed<check_claim>,
             .check_update = typed<check_claim_update>,

@@ -122,7 +122,7 @@ void keep_addresses(Spec* spec, const Spec& before) {
 }
 
 void match_addresses(Spec* spec, const Spec* before) {
-    const bool is_new_only = before == nullptr
+    const bool is_new_only = before == nullptr || before->clusterips().empty()
                                  ? spec->clusterips().empty()
                                  : spec->clusterip() != before->clusterip() &&
                                        std::ranges::equal(spec->clusterips(), before->clusterips());

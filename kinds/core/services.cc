@@ -34,6 +34,12 @@ bool is_outside(const Spec& spec) {
 
 // --- what the server fills in
 
+bool allocates_node_ports(const Spec& spec) {
+    return spec.type() == "NodePort" ||
+           (spec.type() == "LoadBalancer" &&
+            (!spec.has_allocateloadbalancernodeports() || spec.allocateloadbalancernodeports()));
+}
+
 // The node ports that ports of the same names had, where they are not taken for others.
 void keep_node_ports(Spec* spec, const Spec& before) {
     std::map<std::string_view, std::int32_t> had;
@@ -70,6 +76,18 @@ void drop_unused(Spec* spec, const Spec& before) {
     if (spec->loadbalancerclass() == before.loadbalancerclass()) spec->clear_loadbalancerclass();
 }
 
+// Before Kubernetes 1.20, Services had only clusterIP. The family of a headless one depends on the
+// cluster, so it is set by the next update.
+void complete_stored_service(Service* service) {
+    auto* spec = service->mutable_spec();
+    if (!has_address(*spec)) return;
+    match_addresses(spec, nullptr);
+    if (!spec->ipfamilies().empty() || spec->clusterip() == "None") return;
+    for (const std::string& ip : spec->clusterips())
+        spec->add_ipfamilies(is_ipv6(ip) ? "IPv6" : "IPv4");
+    spec->set_ipfamilypolicy(spec->ipfamilies_size() == 2 ? "RequireDualStack" : "SingleStack");
+}
+
 void prepare_service(Service* service) {
     match_addresses(service->mutable_spec(), nullptr);
 }
@@ -81,7 +99,7 @@ void prepare_service_update(Service* service, const Service& old, std::string_vi
     const auto& before = old.spec();
     keep_addresses(spec, before);
     match_addresses(spec, &before);
-    if (has_node_ports(*spec) && has_node_ports(before)) keep_node_ports(spec, before);
+    if (allocates_node_ports(*spec) && allocates_node_ports(before)) keep_node_ports(spec, before);
     if (has_health_port(*spec) && has_health_port(before) && spec->healthchecknodeport() == 0)
         spec->set_healthchecknodeport(before.healthchecknodeport());
     drop_unused(spec, before);
@@ -356,6 +374,7 @@ void complete_service(api::core::Service* object) {
         spec->set_externaltrafficpolicy("Cluster");
     if ((outside || inside) && !spec->has_internaltrafficpolicy())
         spec->set_internaltrafficpolicy("Cluster");
+    if (spec->type() == "ExternalName") spec->clear_internaltrafficpolicy();
     if (!balanced) return;
     if (!spec->has_allocateloadbalancernodeports()) spec->set_allocateloadbalancernodeports(true);
     if (object->status().loadbalancer().ingress().empty()) return;
@@ -367,6 +386,7 @@ void complete_service(api::core::Service* object) {
 
 BuiltIn service_rules() {
     return {.facts = {.create_on_update = true, .bad_name = api::bad_dns1123_label},
+            .complete_stored = typed<complete_stored_service>,
             .prepare = typed<prepare_service>,
             .prepare_update = typed<prepare_service_update>,
             .check = typed<check_service>,

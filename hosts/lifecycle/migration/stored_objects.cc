@@ -4,6 +4,7 @@
 
 #include <map>
 
+#include "api/beta_versions.h"
 #include "api/codec/envelope.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/scheme.h"
@@ -18,7 +19,9 @@ std::string problem_of(std::string_view value) {
     const auto envelope = api::decode_envelope(value);
     if (!envelope) return "corrupt; delete them";
     const auto& [version, kind] = envelope->type;
-    if (kind == "RangeAllocation" || api::find_kind(version, kind) != nullptr) return "";
+    if (kind == "RangeAllocation" || api::find_kind(version, kind) != nullptr ||
+        api::is_convertible_beta(envelope->type))
+        return "";
     return fmt::format(
         "stored as {} {}, which Coxswain does not serve; rewrite them with kubectl replace, or "
         "delete them",

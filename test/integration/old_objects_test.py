@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""Objects as older Kubernetes releases stored them keep their meaning, and can be updated.
+
+With KUBE_APISERVER, it runs against upstream's server.
+"""
+
+import base64
+import json
+import urllib.request
+
+from configured_api import ConfiguredApi
+from harness import equal, main
+
+api = ConfiguredApi("old")
+MARKER = "pdb.kubernetes.io/deprecated-v1beta1-empty-selector-match"
+
+
+def varint(number):
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+
+def protobuf(fields):
+    """`fields` maps field numbers to numbers, strings, such maps, or lists of them."""
+    out = b""
+    for number, values in fields.items():
+        for value in values if isinstance(values, list) else [values]:
+            if isinstance(value, int):
+                out += varint(number << 3) + varint(value)
+            else:
+                content = value.encode() if isinstance(value, str) else protobuf(value)
+                out += varint(number << 3 | 2) + varint(len(content)) + content
+    return out
+
+
+def stored(version, kind, plural, fields, prefix=None):
+    """Stores it as Go would, and returns it in v1. That must be the same after an update."""
+    namespace = "" if kind == "ResourceSlice" else "default"
+    metadata = {1: "a", 3: namespace, 4: "", 5: "7c1f0a52-0000-4000-8000-000000000001", 8: {1: 1577836800}}
+    key = f"/registry/{prefix or plural}/{namespace}/a".replace("//", "/").encode()
+    value = b"k8s\0" + protobuf({1: {1: version, 2: kind}, 2: {1: metadata, **fields}})
+    put = json.dumps({"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()})
+    urllib.request.urlopen(f"http://{api.store.client}/v3/kv/put", put.encode()).close()
+    group = "/api" if version == "v1" else "/apis/" + version.split("/")[0]
+    path = f"{group}/v1{namespace and '/namespaces/default'}/{plural}/a"
+    read = api.expect(200, "GET", path)
+    api.expect(200, "PATCH", path, {"metadata": {"labels": {"a": "b"}}})
+    equal(api.expect(200, "GET", path) | {"metadata": None}, read | {"metadata": None})
+    return read
+
+
+def a_service_gets_its_families():
+    spec = {1: {2: "TCP", 3: 80}, 3: "10.96.7.7", 4: "ClusterIP"}
+    read = stored("v1", "Service", "services", {2: spec}, "services/specs")["spec"]
+    equal((read["clusterIPs"], read["ipFamilies"], read["ipFamilyPolicy"]), (["10.96.7.7"], ["IPv4"], "SingleStack"))
+
+
+def a_pvc_gets_its_data_source_ref():
+    spec = {1: "ReadWriteOnce", 2: {2: {1: "storage", 2: {1: "1Gi"}}}, 7: {2: "PersistentVolumeClaim", 3: "b"}}
+    read = stored("v1", "PersistentVolumeClaim", "persistentvolumeclaims", {2: spec})
+    equal(read["spec"]["dataSourceRef"]["name"], "b")
+
+
+def a_pdb_selects_the_same_pods():
+    for old, new in (
+        ({}, {"matchExpressions": [{"key": MARKER, "operator": "Exists"}]}),
+        ({2: {1: MARKER, 2: "DoesNotExist"}}, {}),
+        ({1: {1: "a", 2: "b"}}, {"matchLabels": {"a": "b"}}),
+    ):
+        read = stored("policy/v1beta1", "PodDisruptionBudget", "poddisruptionbudgets", {2: {2: old}})
+        equal(read["spec"]["selector"], new)
+
+
+def an_ingress_keeps_its_backends():
+    path = {1: "/", 2: {1: "web", 2: {1: 1, 2: 0, 3: "http"}}}
+    spec = {1: {1: "other", 2: {1: 0, 2: 80, 3: ""}}, 3: {1: "a.test", 2: {1: {1: path}}}}
+    read = stored("networking.k8s.io/v1beta1", "Ingress", "ingresses", {2: spec}, "ingress")["spec"]
+    equal(read["defaultBackend"], {"service": {"name": "other", "port": {"number": 80}}})
+    backend = {"service": {"name": "web", "port": {"name": "http"}}}
+    equal(read["rules"][0]["http"]["paths"], [{"path": "/", "pathType": "ImplementationSpecific", "backend": backend}])
+
+
+def an_endpoint_keeps_its_zone_and_hints():
+    topology = [{1: "topology.kubernetes.io/zone", 2: "z"}, {1: "kubernetes.io/hostname", 2: "n"}]
+    fields = {2: {1: "10.0.0.1", 5: topology, 6: "n", 7: {1: {1: "y"}}}, 4: "IPv4"}
+    [read] = stored("discovery.k8s.io/v1beta1", "EndpointSlice", "endpointslices", fields)["endpoints"]
+    equal((read["zone"], read["hints"], read.get("deprecatedTopology")), ("z", {"forZones": [{"name": "y"}]}, None))
+
+
+def devices_and_their_claims_keep_their_fields():
+    version = "resource.k8s.io/v1beta1"
+    spec = {1: "d.test", 2: {1: "p", 2: 1, 3: 1}, 3: "n", 5: 0, 6: {1: "gpu", 2: {1: {1: "index", 2: {2: 3}}}}}
+    read = stored(version, "ResourceSlice", "resourceslices", {2: spec})["spec"]
+    equal((read["devices"], read.get("allNodes")), ([{"name": "gpu", "attributes": {"index": {"int": 3}}}], None))
+    request = {1: "a", 2: "gpu", 4: "ExactCount", 5: 2}
+    spec = {1: {1: [request, {1: "b", 2: "", 4: "", 5: 0, 7: request}]}}
+    two = {"deviceClassName": "gpu", "allocationMode": "ExactCount", "count": 2}
+    requests = [{"name": "a", "exactly": two}, {"name": "b", "firstAvailable": [{"name": "a", **two}]}]
+    equal(stored(version, "ResourceClaim", "resourceclaims", {2: spec})["spec"]["devices"]["requests"], requests)
+    read = stored(version, "ResourceClaimTemplate", "resourceclaimtemplates", {2: {2: spec}})
+    equal(read["spec"]["spec"]["devices"]["requests"], requests)
+
+
+main(
+    [
+        a_service_gets_its_families,
+        a_pvc_gets_its_data_source_ref,
+        a_pdb_selects_the_same_pods,
+        an_ingress_keeps_its_backends,
+        an_endpoint_keeps_its_zone_and_hints,
+        devices_and_their_claims_keep_their_fields,
+    ]
+)
