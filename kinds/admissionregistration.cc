@@ -96,6 +96,14 @@ void check_webhooks(const Configuration& configuration, const Place& root) {
     }
 }
 
+void check_unreserved_name(const api::Message& object, const Place& at) {
+    if (const std::string& name = api::meta_of(object).name(); name.ends_with(".static.k8s.io"))
+        (at / "metadata" / "name")
+            .invalid(name,
+                     "names ending with \".static.k8s.io\" are reserved for static manifest-based "
+                     "configurations and cannot be managed via the API");
+}
+
 template <class Configuration>
 Cells webhook_cells(const Configuration& object, const CellContext& c) {
     return {object.metadata().name(), object.webhooks_size(), age_of(object, c)};
@@ -130,8 +138,10 @@ Rows admissionregistration_kinds() {
                     {"admissionregistration.v1.MutatingWebhook", "timeoutSeconds", "10"},
                     {"admissionregistration.v1.MutatingWebhook", "reinvocationPolicy", "Never"}}},
           .cells = typed<webhook_cells<admission::MutatingWebhookConfiguration>>}});
-    for (auto& row : out)
+    for (auto& row : out) {
         row.rules.facts = {.generation = true, .unconditional_update = false};
+        row.rules.check_new = check_unreserved_name;
+    }
     return out;
 }
 

@@ -51,6 +51,10 @@ void check_definition_update(const Definition& now, const Definition& old, const
     note_new(std::move(found), before, at.errors());
 }
 
+void check_definition_status(const Definition& now, const Definition& /*old*/, const Place& at) {
+    api::structural::validate_status(now, at.errors());
+}
+
 Warnings definition_warnings(const Definition& now, const Definition* old) {
     return api::structural::warnings(now, old);
 }
@@ -78,11 +82,15 @@ void complete_definition(Definition* d) {
 Rows apiextensions_kinds() {
     return {
         {"customresourcedefinitions",
-         {.facts = {.generation = true, .unconditional_update = false, .plain_finalizers = true},
+         {.facts = {.generation = true,
+                    .unconditional_update = false,
+                    .ignores_propagation_policy = true,
+                    .plain_finalizers = true},
           .prepare_delete = typed<prepare_end>,
           .check = typed<check_definition>,
           .check_new = typed<check_new_definition>,
           .check_update = typed<check_definition_update>,
+          .check_status = typed<check_definition_status>,
           .warnings = typed<definition_warnings>,
           .defaults =
               {.constants =

@@ -274,7 +274,7 @@ Cells bundle_cells(const Bundle& bundle, const CellContext& /*context*/) {
 Rows certificates_kinds() {
     return {{"podcertificaterequests", pod_certificate_rules()},
             {"clustertrustbundles",
-             {.facts = {.bad_name = api::bad_path_segment},
+             {.facts = {.unconditional_update = false, .bad_name = api::bad_path_segment},
               .check = typed<check_bundle>,
               .check_update = typed<check_bundle_update>,
               .cells = typed<bundle_cells>}},

@@ -37,6 +37,8 @@ struct Facts {
     bool orphans_dependents = false;
     // What a client should know who deletes one so.
     const char* warning_on_delete = nullptr;
+    // A deletion adds no finalizer for the garbage collector.
+    bool ignores_propagation_policy = false;
     // There is a protobuf form of its objects.
     bool protobuf = true;
     // Strategic merge patches go by what a built-in type says of its fields.

@@ -67,7 +67,8 @@ Cells migration_cells(const Migration& migration, const CellContext& /*context*/
 
 Rows storagemigration_kinds() {
     return {{"storageversionmigrations",
-             {.check = typed<check_migration>,
+             {.facts = {.unconditional_update = false},
+              .check = typed<check_migration>,
               .check_update = typed<check_migration_update>,
               .check_status = typed<check_migration_status>,
               .cells = typed<migration_cells>}}};

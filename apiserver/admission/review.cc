@@ -80,6 +80,33 @@ base::Error refusal_of(const api::admission::AdmissionResponse& answer,
     return api::from_status(std::move(status));
 }
 
+// A v1beta1 response has none of these requirements.
+base::Status check_v1_response(const api::admission::AdmissionResponse& response,
+                               const api::TypeMeta& type, const std::string& uid,
+                               bool is_mutating) {
+    if (response.uid() != uid)
+        return base::internal_error(
+            fmt::format("expected response.uid=\"{}\", got \"{}\"", uid, response.uid()));
+    if (type != api::TypeMeta{"admission.k8s.io/v1", "AdmissionReview"})
+        return base::internal_error(
+            fmt::format("expected webhook response of admission.k8s.io/v1, Kind=AdmissionReview, "
+                        "got {}, Kind={}",
+                        type.api_version, type.kind));
+    const bool has_patch = !response.patch().empty();
+    if (!has_patch && !response.has_patchtype()) return {};
+    const char* given = has_patch ? "patch" : "patchType";
+    if (!is_mutating)
+        return base::internal_error(
+            fmt::format("validating webhook may not return response.{}", given));
+    if (has_patch != response.has_patchtype())
+        return base::internal_error(fmt::format("webhook returned response.{} but not response.{}",
+                                                given, has_patch ? "patchType" : "patch"));
+    if (response.allowed() && response.patchtype() != "JSONPatch")
+        return base::internal_error(
+            fmt::format("unsupported patch type \"{}\"", response.patchtype()));
+    return {};
+}
+
 }  // namespace
 
 json::object review_request(const AdmittedWrite& write, const api::ResourceInfo& shown,
@@ -103,35 +130,23 @@ json::object review_request(const AdmittedWrite& write, const api::ResourceInfo&
     return out;
 }
 
-base::Result<Verdict> read_review(std::string_view answer, const std::string& webhook,
-                                  const std::string& review_version, const std::string& uid) {
+base::Result<Verdict> read_review(std::string_view answer, const Webhook& webhook,
+                                  const std::string& uid) {
     api::admission::AdmissionReview review;
     api::TypeMeta type;
     TRY_VOID(api::from_json(answer, &review, &type));
-    const std::string wanted = "admission.k8s.io/" + review_version;
-    if (type.api_version != wanted || type.kind != "AdmissionReview")
-        return base::internal_error(
-            fmt::format("expected webhook response of {}, Kind=AdmissionReview, got {}, Kind={}",
-                        wanted, type.api_version, type.kind));
     if (!review.has_response()) return base::internal_error("webhook response was absent");
     const auto& response = review.response();
-    // The older version did not ask for it.
-    if (response.uid() != uid && (review_version == "v1" || !response.uid().empty()))
-        return base::internal_error(
-            fmt::format("expected response.uid=\"{}\", got \"{}\"", uid, response.uid()));
+    if (webhook.review_version == "v1")
+        TRY_VOID(check_v1_response(response, type, uid, webhook.is_mutating));
     Verdict out;
     out.warnings.assign(response.warnings().begin(), response.warnings().end());
     out.annotations.insert(response.auditannotations().begin(), response.auditannotations().end());
     if (!response.allowed()) {
-        out.refusal = refusal_of(response, webhook);
+        out.refusal = refusal_of(response, webhook.name);
         return out;
     }
-    if (response.patch().empty()) return out;
-    if (response.patchtype() != "JSONPatch" && (review_version == "v1" || response.has_patchtype()))
-        return base::internal_error(
-            fmt::format("webhook returned response.patch but not response.patchType of JSONPatch "
-                        "(it is \"{}\")",
-                        response.patchtype()));
+    if (response.patch().empty() || !webhook.is_mutating) return out;
     TRY(out.patch, api::parse_json(response.patch()));
     return out;
 }

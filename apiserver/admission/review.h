@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "apiserver/admission/webhook.h"
 #include "apiserver/admission/write.h"
 #include "apiserver/registry/registry.h"
 
@@ -22,8 +23,8 @@ struct Verdict {
     std::vector<std::string> warnings;
     std::map<std::string, std::string> annotations;  // for the audit log
 };
-// An error is no refusal, but an answer that makes no sense. `webhook`: its name.
-base::Result<Verdict> read_review(std::string_view answer, const std::string& webhook,
-                                  const std::string& review_version, const std::string& uid);
+// An error is no refusal, but an answer that makes no sense.
+base::Result<Verdict> read_review(std::string_view answer, const Webhook& webhook,
+                                  const std::string& uid);
 
 }  // namespace apiserver

@@ -7,6 +7,7 @@
 #include "api/codec/json.h"
 #include "api/patch/patch.h"
 #include "api/status.h"
+#include "api/util.h"
 #include "apiserver/admission/access.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/changed.h"
@@ -125,6 +126,7 @@ const std::vector<std::shared_ptr<const Webhook>>& Webhooks::current(List* list)
             const auto& config = *registry_.admission().config;
             webhook->server.users = list == &mutating_ ? &config.mutating_webhook_users
                                                        : &config.validating_webhook_users;
+            webhook->is_mutating = list == &mutating_;
             webhook->index = list->webhooks.size();
             list->webhooks.push_back(std::move(webhook));
         }
@@ -194,6 +196,8 @@ base::Task<bool> Webhooks::mutate(AdmittedWrite write, Round* round, const Write
     if (is_exempt_from_webhooks(write)) co_return false;
     // A copy: configurations may change while one is asked.
     const auto all = current<MutatingWebhookConfiguration>(&mutating_);
+    if (round->output != nullptr && !api::same(*round->output, *write.object))
+        round->again = round->asked;
     bool changed = false;
     for (const auto& webhook : all) {
         if (round->is_second && !round->again.contains(webhook.get())) continue;
@@ -223,6 +227,8 @@ base::Task<bool> Webhooks::mutate(AdmittedWrite write, Round* round, const Write
         round->again.erase(webhook.get());
     }
     const bool once_more = changed && !round->is_second;
+    if (!round->is_second && !round->asked.empty() && write.object != nullptr)
+        round->output = api::clone(*write.object);
     round->is_second = true;
     co_return once_more;
 }
@@ -265,7 +271,7 @@ base::Task<Verdict> Webhooks::call(std::shared_ptr<const Webhook> webhook, json:
                                              std::move(headers));
     if (!answer)
         co_return base::internal_error("failed to call webhook: " + answer.error().message);
-    co_return read_review(*answer, webhook->name, webhook->review_version, uid);
+    co_return read_review(*answer, *webhook, uid);
 }
 
 }  // namespace apiserver

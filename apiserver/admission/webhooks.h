@@ -28,6 +28,7 @@ class Webhooks {
     struct Round {
         std::set<const Webhook*> asked;
         std::set<const Webhook*> again;  // the object has changed since
+        api::ObjectPtr output;           // of the first round; plugins may change it afterwards
         bool is_second = false;
     };
     // Changes `write.object`. Answers whether the built-in plug-ins, and then this in a second

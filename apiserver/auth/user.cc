@@ -44,17 +44,16 @@ base::Result<User> Authenticator::authenticate(const net::PeerIdentity* peer,
                                                                     peer->fingerprint_sha256};
         return user;
     }
-    if (!authorization.empty()) {
-        if (const auto token = bearer_token(authorization); !token.empty()) {
-            // Every token is looked at, in constant time each: the time taken tells nothing of how
-            // near a guess is.
-            const User* found = nullptr;
-            for (const auto& [known, user] : tokens_)
-                if (known.size() == token.size() &&
-                    CRYPTO_memcmp(known.data(), token.data(), token.size()) == 0)
-                    found = &user;
-            if (found != nullptr) return *found;
-        }
+    // As upstream, an Authorization header without a bearer token is ignored.
+    if (const auto token = bearer_token(authorization); !token.empty()) {
+        // Every token is looked at, in constant time each: the time taken tells nothing of how
+        // near a guess is.
+        const User* found = nullptr;
+        for (const auto& [known, user] : tokens_)
+            if (known.size() == token.size() &&
+                CRYPTO_memcmp(known.data(), token.data(), token.size()) == 0)
+                found = &user;
+        if (found != nullptr) return *found;
         return base::Error(base::Code::kUnauthenticated, "Unauthorized");
     }
     // Who shows a certificate that leads to nobody known is somebody, and not let in as nobody.

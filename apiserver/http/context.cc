@@ -171,7 +171,8 @@ base::Status check_kind(const api::TypeMeta& got, const api::TypeMeta& expected)
             "the kind of the object in the body ({}) does not match the kind of the URL ({})",
             got.kind, expected.kind));
     if (!got.api_version.empty() && !expected.api_version.empty() &&
-        got.api_version != expected.api_version)
+        got.api_version != expected.api_version &&
+        !(got.api_version == "/v1" && expected.api_version == "v1"))
         return api::bad_request(fmt::format(
             "the API version in the data ({}) does not match the expected API version ({})",
             got.api_version, expected.api_version));
@@ -285,13 +286,9 @@ base::Result<api::DeleteOptions> decode_delete_options(RequestContext& context,
             if (value != "All") return api::bad_request("dryRun must be All, not " + value);
             context.info.query.emplace_back("dryRun", value);
         }
-        if (options.has_orphandependents()) {
-            if (!out.propagation_policy.empty())
-                errors.push_back(api::FieldError::invalid(
-                    kPolicy, out.propagation_policy,
-                    "orphanDependents and deletionPropagation cannot be both set"));
-            out.propagation_policy = options.orphandependents() ? "Orphan" : "Background";
-        }
+        if (options.has_orphandependents())
+            context.info.query.emplace(context.info.query.begin(), "orphanDependents",
+                                       options.orphandependents() ? "true" : "false");
     }
     if (const auto text = context.info.param("gracePeriodSeconds"); !text.empty()) {
         char* end = nullptr;
@@ -302,6 +299,13 @@ base::Result<api::DeleteOptions> decode_delete_options(RequestContext& context,
     }
     if (const auto policy = context.info.param("propagationPolicy"); !policy.empty())
         out.propagation_policy = policy;
+    if (net::query_value(context.info.query, "orphanDependents")) {
+        if (!out.propagation_policy.empty())
+            errors.push_back(api::FieldError::invalid(
+                kPolicy, out.propagation_policy,
+                "orphanDependents and deletionPropagation cannot be both set"));
+        out.propagation_policy = context.info.flag("orphanDependents") ? "Orphan" : "Background";
+    }
     if (!out.propagation_policy.empty() && out.propagation_policy != "Orphan" &&
         out.propagation_policy != "Background" && out.propagation_policy != "Foreground")
         errors.push_back(api::FieldError::not_supported(

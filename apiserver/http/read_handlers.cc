@@ -35,6 +35,9 @@ base::Status check_list_form(const RequestContext& context) {
 
 base::Task<void> handle_get(ApiServer& server, std::shared_ptr<RequestContext> context) {
     const auto& info = context->info;
+    if (info.flag("export"))
+        co_return api::bad_request(
+            "the export parameter, deprecated since v1.14, is no longer supported");
     CO_TRY(const CachedPtr object,
            co_await get_object(server.registry(), context->resource, info.namespace_, info.name,
                                std::string(info.param("resourceVersion"))));

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/codec/bounded.h"
+#include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/field_errors.h"
 #include "api/status.h"
@@ -14,6 +15,7 @@
 #include "apiserver/http/routes.h"
 #include "apiserver/operations/patch.h"
 #include "apiserver/operations/remove_many.h"
+#include "apiserver/registry/empty_lists.h"
 #include "apiserver/registry/identity.h"
 #include "apiserver/server.h"
 #include "kinds/kind_rules.h"
@@ -215,11 +217,15 @@ base::Task<void> handle_update(ApiServer& server, std::shared_ptr<RequestContext
                             api::meta_of(*wanted).resourceversion().empty();
     // The first attempt takes the object. Retries are rare, and decode the body again.
     Registry::Transform replace =
-        [&](const api::Message&) -> base::Result<std::unique_ptr<api::Message>> {
+        [&](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
         if (!wanted) {
             TRY(wanted, decode_replacement(*context, body));
         }
         TRY_VOID(check_version_is_said(resource, api::meta_of(*wanted)));
+        boost::json::value source;
+        if (!api::is_envelope(body) && may_have_empty_list(body))
+            source = api::parse_json(body).value_or(nullptr);
+        resolve_empty_lists(source, current, wanted.get());
         return std::exchange(wanted, nullptr);
     };
     WriteResponse response(*context);
@@ -299,7 +305,10 @@ base::Task<void> handle_delete(ApiServer& server, std::shared_ptr<RequestContext
            co_await server.registry().remove(resource, info.namespace_, info.name,
                                              std::move(options), context->write_context()));
     if (!removed.immediately || tells_deleted(resource)) {
-        respond_object(*context, 200, *removed.object, type_of(resource));
+        // Upstream returns 202 only to clients that use this deprecated option.
+        const bool accepted = !removed.immediately && !info.param("orphanDependents").empty() &&
+                              !info.flag("orphanDependents");
+        respond_object(*context, accepted ? 202 : 200, *removed.object, type_of(resource));
         co_return base::Status();
     }
     api::meta::Status status;

@@ -6,6 +6,7 @@
 #include "api/patch/patch.h"
 #include "api/patch/scope.h"
 #include "api/status.h"
+#include "apiserver/registry/empty_lists.h"
 #include "apiserver/registry/identity.h"
 #include "kinds/kind_rules.h"
 #include "schema/custom_resource.h"
@@ -27,8 +28,9 @@ base::Result<boost::json::value> patched_value(const api::Message& object,
 
 // Only `scope` goes through JSON. If the patch is wrong, the result is false, and `object` has lost
 // only the lists that the patch replaces.
-bool patch_within(api::Message* object, const api::PatchScope& scope, api::PatchType patch_type,
-                  boost::json::value patch, api::JsonProblems* problems, api::Budget budget) {
+bool patch_within(api::Message* object, const api::Message& current, const api::PatchScope& scope,
+                  api::PatchType patch_type, boost::json::value patch, api::JsonProblems* problems,
+                  api::Budget budget) {
     const std::unique_ptr<api::Message> before(object->New());
     const std::unique_ptr<api::Message> after(object->New());
     scope.clear_replaced(object);
@@ -37,6 +39,7 @@ bool patch_within(api::Message* object, const api::PatchScope& scope, api::Patch
     const bool right = patched && api::from_json(api::json_text(*patched), after.get(), nullptr,
                                                  problems, &budget);
     scope.swap(object, (right ? after : before).get());
+    if (right) resolve_empty_lists(*patched, current, object);
     return right;
 }
 
@@ -89,7 +92,8 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(
     const auto scope =
         patch_type == api::PatchType::kJson ? std::nullopt : api::PatchScope::of(patch, current);
     if (scope) {
-        if (patch_within(out.get(), *scope, patch_type, std::move(patch), problems, budget))
+        if (patch_within(out.get(), current, *scope, patch_type, std::move(patch), problems,
+                         budget))
             return out;
         // Refusals show the whole object.
         TRY(patch, api::parse_json(body));
@@ -101,6 +105,7 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(
     if (!decoded) return no_object(patched, decoded.error().message);
     if (out->GetDescriptor()->full_name() == api::kCustomObject)
         TRY_VOID(check_type(got, type, patched, api::meta_of(*out), api::meta_of(current).name()));
+    resolve_empty_lists(patched, current, out.get());
     return out;
 }
 

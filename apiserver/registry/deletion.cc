@@ -90,7 +90,8 @@ Deletion plan_deletion(const api::ResourceInfo& resource, const api::Message& ol
     const kinds::KindRules& rules = kinds::rules_of(resource);
     std::shared_ptr<api::Message> object = api::clone(old);
     auto* m = api::mutable_meta(object.get());
-    set_dependents_policy(m, options.propagation_policy, rules.facts());
+    if (!rules.facts().ignores_propagation_policy)
+        set_dependents_policy(m, options.propagation_policy, rules.facts());
     if (!m->has_deletiontimestamp()) rules.prepare_delete(object.get());
     mark(m, grace_of(old, options), now);
     if (old.GetDescriptor() == Namespace::descriptor()) {

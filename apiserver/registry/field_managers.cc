@@ -9,6 +9,7 @@
 #include "api/codec/reader.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "apiserver/registry/empty_lists.h"
 #include "kinds/kind_rules.h"
 #include "kinds/status_metadata.h"
 #include "schema/apply/apply.h"
@@ -322,6 +323,7 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
         api::from_json(api::json_text(applied.object), out.get(), nullptr, nullptr, &budget);
     if (!decoded)
         return budget.exceeded() ? budget.error() : api::bad_request(decoded.error().message);
+    if (live != nullptr) resolve_empty_lists(applied.object, *live, out.get());
     applied.managers.write(api::mutable_meta(out.get())->mutable_managedfields());
     return out;
 }

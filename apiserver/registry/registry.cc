@@ -1,5 +1,7 @@
 #include "apiserver/registry/registry.h"
 
+#include <fmt/format.h>
+
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/proto/core_v1_config.pb.h"
@@ -113,23 +115,32 @@ base::Result<CachedPtr> object_in(pb::RangeResponse* range, const ObjectCache& c
     return found;
 }
 
-// An owner that is named twice is named once.
-void name_owners_once(api::meta::ObjectMeta* m, const WriteContext& context) {
+// Drops repeated owner references. Two that differ in any field both stay.
+void name_owners_once(api::meta::ObjectMeta* m, const WriteContext& context,
+                      const char* when = "") {
+    if (m->ownerreferences_size() < 2) return;
     std::set<std::string> seen;
     std::string twice;
     auto* owners = m->mutable_ownerreferences();
     const auto kept = std::remove_if(owners->begin(), owners->end(), [&](const auto& owner) {
-        if (owner.uid().empty() || seen.insert(owner.uid()).second) return false;
+        if (owner.uid().empty() || seen.insert(owner.SerializeAsString()).second) return false;
         twice += (twice.empty() ? "" : ", ") + owner.uid();
         return true;
     });
     owners->erase(kept, owners->end());
     if (!twice.empty())
-        warn({".metadata.ownerReferences contains duplicate entries; API server dedups owner "
-              "references in 1.20+, and may reject such requests as early as 1.24; please fix your "
-              "requests; duplicate UID(s) observed: " +
-              twice},
+        warn({fmt::format(".metadata.ownerReferences contains duplicate entries{}; API server "
+                          "dedups owner references in 1.20+, and may reject such requests as early "
+                          "as 1.24; please fix your requests; duplicate UID(s) observed: {}",
+                          when, twice)},
              context);
+}
+constexpr const char* kAfterMutation = " after mutating admission happens";
+
+// True if the datastore rejected the object for its size, and it may fit without its managedFields.
+// Server-side apply cannot do without them.
+bool may_retry_smaller(const base::Error& error, const WriteContext& context) {
+    return api::http_status(error) == 413 && !context.applied && !context.drops_managed_fields;
 }
 
 // What a write returns once it has its revision. Of the object and its stored `value`, it keeps
@@ -324,6 +335,7 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
     m = api::mutable_meta(shared.get());
     CO_TRY_VOID(match_namespace(resource, told.namespace_name, m));
     clear_server_meta(m);
+    name_owners_once(m, context, kAfterMutation);
     const bool generated = m->name().empty() && !m->generatename().empty();
     const std::string base_name = m->generatename().substr(0, kMaxGeneratedBase);
     if (generated) m->set_name(base_name + api::random_suffix(kSuffixLetters));
@@ -374,6 +386,11 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
             m->set_name(base_name + api::random_suffix(kSuffixLetters));
             continue;
         }
+        if (!written && may_retry_smaller(written.error(), context)) {
+            context.drops_managed_fields = true;
+            m->clear_managedfields();
+            continue;
+        }
         // A write that may have happened keeps what was allocated for it; only a refusal gives it
         // back.
         if (!written) co_return written.error();
@@ -407,6 +424,9 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
     const AdmittedWrite told{
         &asked, subresource, "UPDATE", name, api::meta_of(*old).namespace_(), out.object, old};
     CO_TRY_VOID(co_await admission_->admit(resource, told, context));
+    m = api::mutable_meta(out.object.get());
+    name_owners_once(m, context, kAfterMutation);
+    if (context.drops_managed_fields) m->clear_managedfields();
     warn(kinds::drop_gated(out.object.get(), old.get()), context);
     kinds::prepare_update(resource, out.object.get(), *old, subresource);
     CO_TRY(out.reserved, co_await admission_->reserve(told, context));
@@ -497,10 +517,15 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
             co_await admission_->release(std::move(changed->reserved), object_of(current));
             co_return room.error();
         } else {
-            CO_TRY(const auto written, co_await write(resource, key, std::move(changed->value),
-                                                      revision, context.term, &current));
-            if (written && !freed.empty()) co_await admission_->release(std::move(freed), nullptr);
-            if (written) co_return result.at(*written);
+            const auto written = co_await write(resource, key, std::move(changed->value), revision,
+                                                context.term, &current);
+            if (!written) {
+                if (!may_retry_smaller(written.error(), context)) co_return written.error();
+                context.drops_managed_fields = true;
+            } else if (*written) {
+                if (!freed.empty()) co_await admission_->release(std::move(freed), nullptr);
+                co_return result.at(**written);
+            }
         }
         co_await admission_->release(std::move(changed->reserved), object_of(current));
         fresh = true;

@@ -54,6 +54,8 @@ struct WriteContext {
     // For a caller that needs the written object only as a protobuf envelope. create() and update()
     // may then put that here and return null, which saves encoding the object a second time.
     std::string* envelope = nullptr;
+    // The registry sets this to retry a write that was too large.
+    bool drops_managed_fields = false;
 
     // Of what the API server writes by itself.
     static WriteContext own();

@@ -85,7 +85,9 @@ Cells event_cells(const api::core::Event& e, const CellContext& c) {
 }  // namespace
 
 BuiltIn event_rules() {
-    return {.facts = {.create_on_update = true, .bad_name = api::bad_path_segment},
+    return {.facts = {.create_on_update = true,
+                      .ignores_propagation_policy = true,
+                      .bad_name = api::bad_path_segment},
             .check = typed<check_event>,
             .cells = typed<event_cells>};
 }

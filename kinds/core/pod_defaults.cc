@@ -1,7 +1,6 @@
 #include "kinds/core/pod_defaults.h"
 
 #include <algorithm>
-#include <unordered_map>
 
 #include "api/pod.h"
 #include "api/proto/core_v1_pod.pb.h"
@@ -69,28 +68,6 @@ bool is_pod_level(const std::string& name) {
     return name == "cpu" || name == "memory" || name.starts_with("hugepages-");
 }
 
-void pod_level_resources(core::PodSpec* spec) {
-    if (!spec->has_resources()) return;
-    auto* resources = spec->mutable_resources();
-    auto* limits = resources->mutable_limits();
-    auto* requests = resources->mutable_requests();
-    if (limits->empty() && requests->empty()) return;
-    // Huge pages cannot be overcommitted: their limit is what the containers say.
-    std::unordered_map<std::string, api::Quantity> huge;
-    for (const auto& c : spec->containers())
-        for (const auto& [name, amount] : c.resources().limits())
-            if (name.starts_with("hugepages-")) huge[name] += api::Quantity::from(amount);
-    for (const auto& [name, amount] : huge)
-        if (!limits->contains(name) && !requests->contains(name))
-            (*limits)[name] = amount.to_message();
-    if (limits->empty()) return;
-    for (const auto& [name, amount] : api::container_requests(*spec))
-        if (is_pod_level(name) && !name.starts_with("hugepages-"))
-            requests->insert({name, amount.to_message()});
-    for (const auto& [name, amount] : *limits)
-        if (is_pod_level(name)) requests->insert({name, amount});
-}
-
 template <class Containers>
 void limits_are_requests(Containers* containers) {
     for (auto& c : *containers)
@@ -110,7 +87,6 @@ void complete_pod(core::Pod* object) {
     auto* spec = object->mutable_spec();
     limits_are_requests(spec->mutable_containers());
     limits_are_requests(spec->mutable_initcontainers());
-    pod_level_resources(spec);
     if (!spec->has_enableservicelinks()) spec->set_enableservicelinks(true);
     if (spec->hostnetwork()) {
         host_ports(spec->mutable_containers());
@@ -119,6 +95,31 @@ void complete_pod(core::Pod* object) {
 }
 
 }  // namespace
+
+void complete_pod_level_resources(core::PodSpec* spec) {
+    if (spec->resources().limits().empty() && spec->resources().requests().empty()) return;
+    auto& limits = *spec->mutable_resources()->mutable_limits();
+    auto& requests = *spec->mutable_resources()->mutable_requests();
+    const api::ResourceTotals container_limits = api::container_limits(*spec);
+    // Huge pages cannot be overcommitted, so their request follows their limit.
+    for (const auto& [name, amount] : container_limits)
+        if (name.starts_with("hugepages-") && !requests.contains(name))
+            limits.insert({name, amount.to_message()});
+    for (const auto& [name, amount] : api::container_requests(*spec))
+        if (name == "cpu" || name == "memory") requests.insert({name, amount.to_message()});
+    for (const auto& [name, amount] : limits)
+        if (is_pod_level(name)) requests.insert({name, amount});
+    for (const auto& [name, amount] : container_limits) {
+        if (!is_pod_level(name) || !requests.contains(name)) continue;
+        const auto has_limit = [&](const auto& c) { return c.resources().limits().contains(name); };
+        // One container without a limit leaves the pod without one.
+        if (std::ranges::all_of(spec->containers(), has_limit) &&
+            std::ranges::all_of(spec->initcontainers(), has_limit) &&
+            spec->ephemeralcontainers().empty())
+            limits.insert(
+                {name, std::max(amount, api::Quantity::from(requests.at(name))).to_message()});
+    }
+}
 
 Defaults pod_defaults() {
     return {.constants = {{"core.v1.PodSpec", "dnsPolicy", "ClusterFirst"},

@@ -71,8 +71,9 @@ void check_dns(const core::PodSpec& spec, const Place& at) {
                           "search list");
     for (int i = 0; i < dns.searches_size(); ++i) {
         std::string_view search = dns.searches(i);
-        if (search.size() > 1 && search.ends_with('.')) search.remove_suffix(1);
-        if (search != ".") (config / "searches")[i].obeys(search, bad_search);
+        if (search == ".") continue;
+        if (search.ends_with('.')) search.remove_suffix(1);
+        (config / "searches")[i].obeys(search, bad_search);
     }
     for (int i = 0; i < dns.options_size(); ++i)
         if (dns.options(i).name().empty()) (config / "options")[i].required("must not be empty");

@@ -112,8 +112,8 @@ void complete_pod_status(core::PodStatus* status, const core::PodStatus& old) {
     if (status->qosclass().empty()) status->set_qosclass(old.qosclass());
     if (status->observedgeneration() == 0 && old.observedgeneration() != 0)
         status->set_observedgeneration(old.observedgeneration());
-    if (status->resourceclaimstatuses().empty())
-        *status->mutable_resourceclaimstatuses() = old.resourceclaimstatuses();
+    if (!status->has_extendedresourceclaimstatus() && old.has_extendedresourceclaimstatus())
+        *status->mutable_extendedresourceclaimstatus() = old.extendedresourceclaimstatus();
 }
 
 void check_pod_status(const core::Pod& pod, const core::Pod& old, const Place& root) {

@@ -101,6 +101,7 @@ void prepare_pod(core::Pod* pod) {
     }
     // What a pod as a whole asks for depends on its containers.
     if (pod->spec().has_resources()) kinds::set_defaults(pod);
+    complete_pod_level_resources(pod->mutable_spec());
     pod->mutable_status()->set_qosclass(qos_class(pod->spec()));
 }
 
@@ -135,6 +136,7 @@ void prepare_pod_update(core::Pod* pod, const core::Pod& before, std::string_vie
         take_resources(spec.mutable_containers(), pod->spec().containers());
         take_resources(spec.mutable_initcontainers(), pod->spec().initcontainers());
         if (pod->spec().has_resources()) *spec.mutable_resources() = pod->spec().resources();
+        complete_pod_level_resources(&spec);
     } else {
         *spec.mutable_ephemeralcontainers() = pod->spec().ephemeralcontainers();
     }

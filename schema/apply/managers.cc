@@ -1,6 +1,7 @@
 #include "schema/apply/managers.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <tuple>
 
@@ -35,6 +36,8 @@ base::Status check(const meta::ManagedFieldsEntry& entry) {
 
 base::Result<Managers> Managers::parse(const Entries& entries) {
     Managers out;
+    // Clients rename managers. Of the entries with one identity, the last counts.
+    std::map<std::array<std::string_view, 4>, std::size_t> positions;
     for (const auto& entry : entries) {
         TRY_VOID(check(entry));
         Entry read;
@@ -46,7 +49,11 @@ base::Result<Managers> Managers::parse(const Entries& entries) {
         read.head.set_apiversion(entry.apiversion());
         if (entry.has_time()) *read.head.mutable_time() = entry.time();
         if (!entry.subresource().empty()) read.head.set_subresource(entry.subresource());
-        out.entries_.push_back(std::move(read));
+        const auto version = read.is_applied() ? std::string_view() : entry.apiversion();
+        const auto [position, is_new] = positions.try_emplace(
+            {entry.manager(), entry.operation(), entry.subresource(), version}, positions.size());
+        if (is_new) out.entries_.emplace_back();
+        out.entries_[position->second] = std::move(read);
     }
     return out;
 }

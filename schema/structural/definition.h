@@ -36,6 +36,8 @@ void record_stored_version(Definition* definition);
 // had wrong already may stay, and what must not change is compared. Paths are upstream's: what all
 // versions have alike is told as spec.validation, spec.subresources, ….
 void validate(const Definition& definition, const Definition* old, FieldErrors* errors);
+// For a write to /status. As upstream, it does not check status.storedVersions.
+void validate_status(const Definition& definition, FieldErrors* errors);
 
 // Groups of Kubernetes itself (*.k8s.io, *.kubernetes.io) need an approval, or a word that there is
 // none, in this annotation.

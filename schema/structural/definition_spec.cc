@@ -48,6 +48,7 @@ class Checker {
         : definition_(definition), spec_(definition.spec()), old_(old), errors_(*errors) {}
 
     void run();
+    void accepted_names() { names(definition_.status().acceptednames(), "status.acceptedNames"); }
 
   private:
     void required(std::string path, std::string detail = "") {
@@ -130,7 +131,7 @@ void Checker::run() {
     if (spec_.has_conversion())
         check_conversion(spec_.conversion(), leniency_, "spec.conversion", &errors_);
     if (old_ != nullptr) immutable();
-    names(definition_.status().acceptednames(), "status.acceptedNames");
+    accepted_names();
     stored_versions();
     approval();
     if (spec_.preserveunknownfields() && (old_ == nullptr || !old_->spec().preserveunknownfields()))
@@ -445,6 +446,10 @@ void Checker::immutable() {
 
 void validate(const Definition& definition, const Definition* old, FieldErrors* errors) {
     Checker(definition, old, errors).run();
+}
+
+void validate_status(const Definition& definition, FieldErrors* errors) {
+    Checker(definition, nullptr, errors).accepted_names();
 }
 
 }  // namespace api::structural

@@ -10,7 +10,8 @@ foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth',
     'service_account', 'serving', 'custom_resources', 'upstream_answers', 'controllers', 'stored_format', 'rights', 'security', 'authorization', 'answers', 'long_lists', 'webhooks', 'audit', 'pod_certificates', 'conversion', 'envtest', 'hosts', 'package', 'workloads', 'housekeeping', 'kubelet', 'node_joining', 'aggregation', 'deletion', 'autoscaling', 'stages', 'scheduler', 'chaos',
     'role_isolation', 'crash', 'host_safety', 'responses', 'workers', 'docs', 'wire_nodes', 'top', 'monitoring', 'shutdown', 'bursts', 'reload',
     'encryption_file', 'encryption_hosts', 'flow_control', 'overload', 'sso', 'external_access', 'admission_config', 'admission_scope', 'dual_stack',
-    'dual_stack_controllers', 'devices', 'upstream_flags', 'revocation', 'hardening', 'migration', 'migration_systemd', 'egress', 'limits', 'launchers', 'local_cluster', 'simulate']
+    'dual_stack_controllers', 'devices', 'upstream_flags', 'revocation', 'hardening', 'migration', 'migration_systemd', 'egress', 'limits', 'launchers', 'local_cluster', 'simulate',
+    'old_objects', 'write_semantics']
   test(name, in_own_network, args: [python.full_path(), files(name + '_test.py')], suite: 'integration', protocol: 'tap', timeout: 600,
     env: integration_env, priority: name in long_ones ? 1 : 0)
 endforeach

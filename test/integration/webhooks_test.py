@@ -166,11 +166,6 @@ def a_dry_run_asks_only_those_without_side_effects():
     configure("Validating", "a", hook("/warn/x"))
     create("dry", "--dry-run=server")
     equal(seen[0]["dryRun"], True)
-    some = hook("/warn/x")
-    some |= {"admissionReviewVersions": ["v1beta1", "v1"], "sideEffects": "NoneOnDryRun"}
-    configure("Validating", "a", some)
-    code, out = create("old-version", check=False)
-    contains(out, "expected webhook response of admission.k8s.io/v1beta1")
     clear()
 
 

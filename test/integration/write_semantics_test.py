@@ -1,0 +1,231 @@
+#!/usr/bin/env python3
+"""What creates, updates and deletes mean in the corners that upstream's integration tests cover.
+
+With KUBE_APISERVER, it runs against upstream's server. The tests whose names end in its version need 1.37.
+"""
+
+import base64
+import contextlib
+import json
+
+from configured_api import NS, ConfiguredApi, bearer, kubeconfig
+from harness import contains, equal, eventually, main
+from https_server import Json, serve
+
+ADMISSION = "/apis/admissionregistration.k8s.io/v1"
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+MAPS, PODS, SERVICES = NS + "/configmaps", NS + "/pods", NS + "/services"
+CONTAINER = {"name": "c", "image": "web:1"}
+
+
+class Hook(Json):
+    def answer(self, _path, review):
+        if review["kind"] == "TokenReview":
+            user = {"username": self.headers.get("Authorization", "none")}
+            return review | {"status": {"authenticated": True, "user": user}}
+        return Hook.respond(review)
+
+
+port, ca = serve(Hook, "hook.default.svc")
+api = ConfiguredApi("writes", "--enable-admission-plugins=AlwaysPullImages")
+
+
+def named(name, **fields):
+    return {"metadata": {"name": name}, **fields}
+
+
+def patch_of(*operations):
+    return base64.b64encode(json.dumps(operations).encode()).decode()
+
+
+def v1_response(review, **fields):
+    return review | {"response": {"uid": review["request"]["uid"], "allowed": True, **fields}}
+
+
+@contextlib.contextmanager
+def webhook(kind, respond, version="v1", **fields):
+    """Yields a function that sends a pod through it, expects a status, and returns the response."""
+    rule = {"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}
+    client = {"url": f"https://127.0.0.1:{port}/", "caBundle": ca}
+    hook = {"name": "a.b.test", "clientConfig": client, "rules": [rule], "sideEffects": "None", **fields}
+    path = f"{ADMISSION}/{kind}webhookconfigurations"
+
+    def create(status):
+        return api.expect(status, "POST", PODS + "?dryRun=All", named("p", spec={"containers": [CONTAINER]}))
+
+    def until(status):
+        Hook.respond = lambda review: v1_response(review, allowed=False)
+        eventually("the configuration is in force", lambda: create(status))
+
+    api.expect(201, "POST", path, named("a", webhooks=[hook | {"admissionReviewVersions": [version]}]))
+    try:
+        until(400)
+        Hook.respond = respond
+        yield create
+    finally:
+        api.expect(200, "DELETE", path + "/a")
+        until(201)
+
+
+def only_v1_webhook_responses_are_checked():
+    patch = patch_of({"op": "add", "path": "/metadata/labels", "value": {"a": "b"}})
+    with webhook("mutating", lambda _: {"response": {"allowed": True, "patch": patch}}, "v1beta1") as create:
+        equal(create(201)["metadata"]["labels"], {"a": "b"})
+    with webhook("mutating", lambda review: v1_response(review, patchType="JSONPatch")) as create:
+        contains(create(500)["message"], "webhook returned response.patchType but not response.patch")
+    with webhook("validating", lambda review: v1_response(review, patchType="JSONPatch", patch=patch)) as create:
+        contains(create(500)["message"], "validating webhook may not return response.patch")
+
+
+def a_webhook_is_reinvoked_after_a_built_in_plugin():
+    seen = []
+
+    def inject(review):
+        seen.append([one["imagePullPolicy"] for one in review["request"]["object"]["spec"]["containers"]])
+        patch = patch_of({"op": "add", "path": "/spec/containers/-", "value": CONTAINER | {"name": "side"}})
+        return v1_response(review, **({"patchType": "JSONPatch", "patch": patch} if len(seen) == 1 else {}))
+
+    with webhook("mutating", inject, reinvocationPolicy="IfNeeded") as create:
+        create(201)
+    equal(seen, [["Always"], ["Always", "Always"]])
+
+
+def only_equal_owner_references_are_merged():
+    owner = {"apiVersion": "v1", "kind": "Pod", "name": "o", "uid": "u"}
+    owners = [owner, owner | {"controller": True}]
+    patch = patch_of({"op": "add", "path": "/metadata/ownerReferences", "value": owners * 2})
+    with webhook("mutating", lambda review: v1_response(review, patchType="JSONPatch", patch=patch)) as create:
+        equal(create(201)["metadata"]["ownerReferences"], owners)
+
+
+def a_large_object_is_stored_without_its_managed_fields():
+    data = {f"{i:05}." + "k" * 90: "v" for i in range(9000)}
+    equal(api.expect(201, "POST", MAPS, named("large", data=data))["metadata"].get("managedFields"), None)
+    for method in ("put", "patch"):
+        api.expect(201, "POST", MAPS, named(method, data={"k": "v"}))
+        written = api.expect(200, method.upper(), f"{MAPS}/{method}", named(method, data=data))
+        equal(written["metadata"].get("managedFields"), None)
+
+
+def clients_can_merge_and_reset_managed_fields():
+    for method in ("PUT", "PATCH"):
+        api.expect(201, "POST", MAPS + "?fieldManager=one", named("m", data={"a": "1"}))
+        both = api.expect(200, "PATCH", MAPS + "/m?fieldManager=two", {"data": {"b": "2"}})
+        both["metadata"]["managedFields"][1]["manager"] = "one"
+        merged = api.expect(200, method, MAPS + "/m", both)
+        equal([entry["fieldsV1"] for entry in merged["metadata"]["managedFields"]], [{"f:data": {"f:b": {}}}])
+        reset = {"metadata": {"name": "m", "managedFields": []}, "data": merged["data"]}
+        equal(api.expect(200, method, MAPS + "/m", reset)["metadata"].get("managedFields"), None)
+        api.expect(200, "DELETE", MAPS + "/m")
+
+
+def only_an_empty_list_clears_claim_statuses_1_37():
+    claims = [{"name": "gpu", "resourceClaimName": "b"}]
+    pod = named("claims", spec={"containers": [CONTAINER], "resourceClaims": claims})
+    api.expect(201, "POST", PODS, pod)
+    for method in ("PUT", "PATCH"):
+        for sent, stored in ((claims, claims), (None, claims), ([], None)):
+            status = {"status": {"resourceClaimStatuses": sent}}
+            written = api.expect(200, method, PODS + "/claims/status", pod | status if method == "PUT" else status)
+            equal(written["status"].get("resourceClaimStatuses"), stored, f"{method} {sent}")
+
+
+def pod_level_resources_are_completed_1_37():
+    limited = CONTAINER | {"resources": {"limits": {"cpu": "1", "memory": "1Gi"}}}
+    both = {"cpu": "2", "memory": "1Gi"}
+    for others, expected in (([], {"limits": both}), ([CONTAINER | {"name": "unlimited"}], {})):
+        pod = named("p", spec={"containers": [limited, *others], "resources": {"requests": {"cpu": "2"}}})
+        equal(api.expect(201, "POST", PODS + "?dryRun=All", pod)["spec"]["resources"], {"requests": both, **expected})
+
+
+def a_service_drops_what_it_no_longer_needs():
+    api.expect(201, "POST", SERVICES, named("s", spec={"type": "LoadBalancer", "ports": [{"port": 80}]}))
+    closed = {"spec": {"allocateLoadBalancerNodePorts": False, "ports": [{"port": 80}]}}
+    equal(api.expect(200, "PATCH", SERVICES + "/s", closed)["spec"]["ports"][0].get("nodePort"), None)
+    external = {"spec": {"type": "ExternalName", "externalName": "a.test"}}
+    equal(api.expect(200, "PATCH", SERVICES + "/s", external)["spec"].get("internalTrafficPolicy"), None)
+
+
+def orphan_dependents_counts_in_the_query_too():
+    api.expect(201, "POST", MAPS, {"metadata": {"name": "owner", "finalizers": ["a.test/f"]}})
+    contains(api.expect(200, "DELETE", MAPS + "/owner?orphanDependents=true")["metadata"]["finalizers"], "orphan")
+    api.expect(202, "DELETE", MAPS + "/owner", {"orphanDependents": False})
+
+
+def events_and_crds_get_no_finalizer_for_dependents():
+    api.expect(201, "POST", NS + "/events", named("e", involvedObject={"namespace": "default"}))
+    equal(api.expect(200, "DELETE", NS + "/events/e?propagationPolicy=Foreground")["kind"], "Status")
+    deleted = api.expect(200, "DELETE", define("Plain") + "?propagationPolicy=Foreground")
+    equal(deleted["metadata"]["finalizers"], ["customresourcecleanup.apiextensions.k8s.io"])
+
+
+def define(kind):
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    spec = {"group": "a.test", "scope": "Cluster", "names": {"plural": kind.lower(), "kind": kind}}
+    api.expect(201, "POST", CRDS, named(kind.lower() + ".a.test", spec=spec | {"versions": [version]}))
+    return f"{CRDS}/{kind.lower()}.a.test"
+
+
+def a_crd_with_a_very_wrong_status_can_be_deleted():
+    path = define("Wrong")
+    api.expect(200, "PATCH", path + "/status", {"status": {"storedVersions": [f"v{i}" for i in range(1100)]}})
+    api.expect(200, "DELETE", path)
+    eventually("it is gone", lambda: api.expect(404, "GET", path))
+
+
+def invalid_requests_are_rejected():
+    api.expect(422, "PATCH", define("Named") + "/status", {"status": {"acceptedNames": {"plural": "-"}}})
+    api.expect(422, "POST", PODS, named("p", spec={"containers": [CONTAINER], "dnsConfig": {"searches": [".."]}}))
+    api.expect(400, "GET", NS + "?export=true")
+
+
+def unusual_requests_are_accepted():
+    api.expect(201, "POST", MAPS, named("slash", apiVersion="/v1", kind="ConfigMap"))
+    for header in ("Bearer ", "Basic YTpi"):
+        contains(api.guest.expect(403, "GET", MAPS, Authorization=header)["message"], "system:anonymous")
+
+
+def static_names_and_unconditional_updates_are_rejected_1_37():
+    api.expect(422, "POST", ADMISSION + "/validatingwebhookconfigurations", named("a.static.k8s.io"))
+    bundles = "/apis/certificates.k8s.io/v1/clustertrustbundles"
+    bundle = named("b", spec={"trustBundle": base64.b64decode(ca).decode()})
+    api.expect(201, "POST", bundles, bundle)
+    contains(api.expect(422, "PUT", bundles + "/b", bundle)["message"], "resourceVersion")
+
+
+def only_device_selectors_have_cel_bind():
+    expression = {"expression": "cel.bind(x, 1 + 1, cel.bind(x, x * x, x == 4))"}
+    device_class = named("c", spec={"selectors": [{"cel": expression}]})
+    api.expect(201, "POST", "/apis/resource.k8s.io/v1/deviceclasses", device_class)
+    policy = named("p", spec={"validations": [expression]})
+    response = api.expect(422, "POST", ADMISSION + "/validatingadmissionpolicies", policy)
+    contains(response["message"], "undeclared reference to 'cel'")
+
+
+def a_webhook_kubeconfig_can_have_a_password():
+    for in_url, user in (("", {"username": "a", "password": "b"}), ("a:%62@", {})):
+        file = kubeconfig("hook", f"https://{in_url}127.0.0.1:{port}/", ca, **user)
+        api.configure("--authentication-token-webhook-config-file=" + file)
+        equal(api.whoami(bearer("t"))["username"], "Basic YTpi")
+
+
+main(
+    [
+        only_v1_webhook_responses_are_checked,
+        a_webhook_is_reinvoked_after_a_built_in_plugin,
+        only_equal_owner_references_are_merged,
+        a_large_object_is_stored_without_its_managed_fields,
+        clients_can_merge_and_reset_managed_fields,
+        only_an_empty_list_clears_claim_statuses_1_37,
+        pod_level_resources_are_completed_1_37,
+        a_service_drops_what_it_no_longer_needs,
+        orphan_dependents_counts_in_the_query_too,
+        events_and_crds_get_no_finalizer_for_dependents,
+        a_crd_with_a_very_wrong_status_can_be_deleted,
+        invalid_requests_are_rejected,
+        unusual_requests_are_accepted,
+        static_names_and_unconditional_updates_are_rejected_1_37,
+        only_device_selectors_have_cel_bind,
+        a_webhook_kubeconfig_can_have_a_password,
+    ]
+)
