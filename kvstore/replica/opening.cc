@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "kvstore/replica/member_codec.h"
 #include "kvstore/replica/replica_impl.h"
+#include "raft/wal/recovery.h"
 
 namespace kvstore {
 
@@ -22,6 +23,10 @@ base::Status Replica::Impl::open() {
     wal_options.fallback = kept ? kept->config : to_config(options.initial_members);
     wal_options.must_exist = machine.applied().index > Index(0);
     TRY(wal, raft::Wal::open(*env.disk, std::move(wal_options), &recovered, [this] { ready(); }));
+    // A term is durable before the entries of that term. Salvaging never votes.
+    if (recovered.hard.term == Term(0) && recovered.log.last > recovered.log.base.index &&
+        !options.takes_all)
+        return raft::unrepairable("the vote record is missing", "this member could vote twice");
     if (recovered.torn_tail_cut) ++counters.torn_tails_cut;
     if (!recovered.damaged_vote.empty())
         LOG_WARN("replica", "one copy of the vote record was corrupt and is being rewritten: {}",
@@ -128,9 +133,7 @@ base::Status Replica::Impl::rebuild_log(raft::WalRecovered* recovered, const std
         config = kept->config;
     }
     const std::size_t others = config.voters() - (config.is_voter(options.id) ? 1 : 0);
-    if (others == 0)
-        return base::data_loss(
-            damage + ", and there is no other member to repair it from; restore a snapshot");
+    if (others == 0) return raft::unrepairable(damage);
     LOG_ERROR("replica", "{}; fetching the missing entries from the other members", damage);
     if (!recovered->damaged_in) {
         recovered->damaged_in = recovered->hard.term;

@@ -10,6 +10,7 @@ namespace raft::wal {
 namespace {
 constexpr std::string_view kDamageMagic = "CXLOST\x01\n";
 constexpr std::string_view kOriginMagic = "CXORIG\x01\n";
+constexpr std::string_view kNewestMagic = "CXLAST\x01\n";
 
 constexpr std::string_view kMagic = "CXWAL\x02\n";
 constexpr std::string_view kMagicOfFormat1 = "CXWAL\x01\n";
@@ -148,6 +149,14 @@ std::string encode_origin(Origin origin) {
 
 Origin parse_origin(std::string_view bytes) {
     return Origin(parse_note(kOriginMagic, bytes).value_or(0));
+}
+
+std::string encode_newest(std::uint64_t sequence) {
+    return encode_note(kNewestMagic, sequence);
+}
+
+std::uint64_t parse_newest(std::string_view bytes) {
+    return parse_note(kNewestMagic, bytes).value_or(0);
 }
 
 std::string entry_head(const Entry& entry) {

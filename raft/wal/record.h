@@ -90,6 +90,13 @@ std::string encode_origin(Origin origin);
 // Unknown if the bytes are corrupt.
 Origin parse_origin(std::string_view bytes);
 
+// The sequence number of the newest durable segment, without which its loss would leave no trace.
+// Same layout.
+inline constexpr const char* kNewestFile = "newest";
+std::string encode_newest(std::uint64_t sequence);
+// 0 if the bytes are corrupt, as after a torn write.
+std::uint64_t parse_newest(std::string_view bytes);
+
 std::string entry_head(const Entry& entry);
 std::optional<Entry> decode_entry(std::string_view body, bool with_payload);
 std::string encode_commit(Index index);

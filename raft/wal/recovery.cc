@@ -20,6 +20,13 @@ constexpr std::size_t kMaxHeader = 1U << 20U;
 constexpr std::uint64_t kMaxLsnStep = std::uint64_t{1} << 44U;
 }  // namespace
 
+base::Error unrepairable(std::string_view damage, std::string_view why) {
+    return base::data_loss(
+        fmt::format("{}, and {}. If other members have a quorum, move the data directory away and "
+                    "start again. Otherwise, restore a snapshot",
+                    damage, why));
+}
+
 base::Status WalRecovery::read_votes(Wal* wal, WalRecovered* out) {
     std::size_t damaged = 0;
     std::map<std::string, std::uint64_t> sequences;  // 0: there is none that can be read
@@ -47,7 +54,9 @@ base::Status WalRecovery::read_votes(Wal* wal, WalRecovered* out) {
     }
     // Copy 1 is written only once copy 0 is durable: if both are there and neither can be read, a
     // vote was lost.
-    if (damaged == 2) return base::data_loss("both copies of the vote record are corrupt");
+    if (damaged == 2)
+        return unrepairable("both copies of the vote record are corrupt",
+                            "this member could vote twice");
     return {};
 }
 
@@ -182,9 +191,7 @@ base::Status WalRecovery::give_up(std::size_t from, std::string_view what) {
     const Config config = known_config(from);
     const std::size_t others = config.voters() - (config.is_voter(options_.node) ? 1 : 0);
     const std::string damage = fmt::format("the Raft log is corrupt: {}", what);
-    if (others == 0)
-        return base::data_loss(
-            damage + ", and there is no other member to repair it from; restore a snapshot");
+    if (others == 0) return unrepairable(damage);
     LOG_ERROR("wal", "{}; fetching the missing entries from the other members", damage);
     if (wal_->configs_.empty()) wal_->configs_.assign(1, {Index(0), config});
     out_->damage = damage;
@@ -207,6 +214,12 @@ base::Status WalRecovery::read_origin() {
     if (!bytes) return bytes.error();
     out_->origin = wal::parse_origin(*bytes);
     return {};
+}
+
+base::Result<std::uint64_t> WalRecovery::read_newest() {
+    const auto bytes = disk_.read(wal::kNewestFile, 0, 64);
+    if (!bytes && bytes.error().code != base::Code::kNotFound) return bytes.error();
+    return bytes ? wal::parse_newest(*bytes) : 0;
 }
 
 base::Status WalRecovery::replay_record(std::size_t i, std::size_t offset,
@@ -314,12 +327,15 @@ base::Status WalRecovery::run(Wal* wal, WalRecovered* out, std::vector<std::stri
     TRY_VOID(read_votes(wal, out));
     TRY_VOID(read_damage_note());
     TRY_VOID(read_origin());
-    *next_sequence = files_.empty() ? 1 : files_.back().sequence + 1;
+    TRY(const std::uint64_t newest, read_newest());
+    *next_sequence = std::max(newest, files_.empty() ? 0 : files_.back().sequence) + 1;
     drop_void(&removes_);
     for (std::size_t i = 0; i < files_.size() && !was_cut_; ++i) {
         TRY_VOID(replay(i));
         if (i < files_.size()) keep_recent(i);
     }
+    if (out->damage.empty() && !wal->segments_.empty() && wal->segments_.back().sequence < newest)
+        TRY_VOID(give_up(files_.size(), "it ends before its segment " + wal::segment_name(newest)));
     out->torn_tail_cut = was_cut_ && out->damage.empty();
     *removes = std::move(removes_);
     if (wal->segments_.empty() && out->damage.empty()) {

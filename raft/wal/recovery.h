@@ -10,6 +10,10 @@
 
 namespace raft {
 
+// The DataLoss that stops a member from starting. It tells the operator what to do.
+base::Error unrepairable(std::string_view damage,
+                         std::string_view why = "it names no other member to repair it from");
+
 class WalRecovery {
   public:
     WalRecovery(Disk& disk, const WalOptions& options) : disk_(disk), options_(options) {}
@@ -40,6 +44,8 @@ class WalRecovery {
     base::Status give_up(std::size_t from, std::string_view what);
     base::Status read_damage_note();
     base::Status read_origin();
+    // 0 if an earlier release wrote the log.
+    base::Result<std::uint64_t> read_newest();
     const Config& known_config(std::size_t from) const;
     base::Status load(std::size_t i);
     base::Result<bool> proof_after(std::size_t i, std::size_t offset, std::uint64_t lsn);

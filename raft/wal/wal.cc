@@ -100,6 +100,13 @@ void Wal::add_record(DiskBatch* batch, RecordType type, std::string_view head,
 }
 
 void Wal::submit(DiskBatch batch, Done done) {
+    // A segment is noted after it is durable, and before anything in it is acknowledged.
+    if (!batch.creates.empty()) {
+        disk_.submit(std::exchange(batch, {}), nullptr);
+        batch.barrier = true;
+        batch.writes.push_back(
+            {wal::kNewestFile, 0, wal::encode_newest(segments_.back().sequence)});
+    }
     const std::uint64_t lsn = end_lsn();
     disk_.submit(std::move(batch), [this, alive = std::weak_ptr<bool>(alive_), lsn,
                                     done = std::move(done)]() mutable {

@@ -146,6 +146,27 @@ def the_log_alone():
     is_made_good(name, "its data is missing")
 
 
+def the_newest_log_segment():
+    name = follower()["name"]
+    c.cluster("stop-member", name)
+    is_made_good(name, "")
+    c.cluster("kill-member", name)
+    os.remove(max(files(name, "log/*.wal")))
+    is_made_good(name, "it ends before its segment")
+
+
+def both_copies_of_the_vote():
+    name = follower()["name"]
+    c.cluster("stop-member", name)
+    for path in files(name, "log/vote.*"):
+        os.remove(path)
+    c.cluster("start-member", name)
+    eventually("it says why it does not start", lambda: "the vote record is missing" in open(f"{c.dir}/{name}/log").read())
+    c.cluster("stop-member", name, check=False)
+    shutil.rmtree(f"{c.dir}/{name}/data")
+    is_made_good(name, "its data is missing")
+
+
 def a_member_without_others_says_that_it_cannot_be_repaired():
     root = tempfile.mkdtemp(prefix="coxswain-test-")
     try:
@@ -173,4 +194,5 @@ def a_member_without_others_says_that_it_cannot_be_repaired():
 
 
 main([a_record_in_the_middle_of_a_followers_log, a_record_in_the_middle_of_the_leaders_log, the_heads_of_all_log_segments, one_copy_of_the_vote,
-      the_databases_manifest, a_table_of_the_database, all_that_a_member_had, the_log_alone, a_member_without_others_says_that_it_cannot_be_repaired])
+      the_databases_manifest, a_table_of_the_database, all_that_a_member_had, the_log_alone, the_newest_log_segment, both_copies_of_the_vote,
+      a_member_without_others_says_that_it_cannot_be_repaired])

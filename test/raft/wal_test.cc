@@ -418,6 +418,7 @@ TEST_F(WalTest, AnUnreadableLastRecordCountsAsTorn) {
 TEST_F(WalTest, ASegmentShorterThanWhatFollowsItCountsAsTorn) {
     ASSERT_TRUE(open());
     append({entry(1, 1, "one")});
+    const std::string newest = disk_.files()[wal::kNewestFile];
     const std::string long_payload(9000, 'a');
     wal_->append({}, {entry(2, 1, long_payload)}, Index(0), nullptr);
     wal_->append({}, {entry(3, 1, std::string(9000, 'b'))}, Index(0), nullptr);
@@ -426,6 +427,7 @@ TEST_F(WalTest, ASegmentShorterThanWhatFollowsItCountsAsTorn) {
         if (bytes.find(long_payload) == std::string::npos) continue;
         bytes.resize(wal::parse_header(bytes, *wal::parse_segment_name(name))->size);
     }
+    disk_.files()[wal::kNewestFile] = newest;
     ASSERT_TRUE(open());
     EXPECT_TRUE(recovered_.torn_tail_cut);
     EXPECT_EQ(recovered_.damaged_in, std::nullopt);
@@ -434,6 +436,19 @@ TEST_F(WalTest, ASegmentShorterThanWhatFollowsItCountsAsTorn) {
     ASSERT_TRUE(open());
     EXPECT_EQ(recovered_.log.last, Index(2));
     EXPECT_EQ(text(2), "again");
+}
+
+TEST_F(WalTest, TheLossOfTheNewestSegmentIsReported) {
+    ASSERT_TRUE(open());
+    append({entry(1, 1, "one")});
+    append({entry(2, 1, std::string(9000, 'a'))});
+    disk_.files().at(wal::segment_name(2)).clear();
+    EXPECT_FALSE(open());
+    disk_.files().erase(wal::segment_name(2));
+    EXPECT_FALSE(open());
+    // Earlier releases do not write this file.
+    disk_.files().erase(wal::kNewestFile);
+    EXPECT_TRUE(open());
 }
 
 TEST_F(WalTest, ASegmentsDamagedHeaderIsReported) {
