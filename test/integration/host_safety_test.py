@@ -197,6 +197,34 @@ def the_config_file_drops_nothing_silently():
         contains(out, expected)
 
 
+def restart_checks_the_contents_of_every_file():
+    config, junk = host / "config.yaml", root / "junk"
+    original = config.read_text()
+    junk.write_text("not PEM")
+    files = (
+        ["root-ca-file"],
+        ["kubelet-certificate-authority"],
+        ["kubelet-client-certificate", "kubelet-client-key"],
+        ["cluster-signing-cert-file", "cluster-signing-key-file"],
+    )
+    token = f"jwt,pub-key={junk},priv-key={junk},sign-method=RS256"
+    cases = [
+        {"auto-compaction-retention": "banana"},
+        {"auth-token": token},
+        *(dict.fromkeys(keys, junk) for keys in files),
+    ]
+    try:
+        for settings in cases:
+            kept = [line for line in original.splitlines() if line.split(":")[0] not in settings]
+            config.write_text("\n".join(kept + [f"{key}: {value}" for key, value in settings.items()]))
+            code, out = coxctl("restart", check=False)
+            equal(code != 0, True, out)
+            contains(out, next(iter(settings)))
+            admin("get", "--raw", "/readyz")
+    finally:
+        config.write_text(original)
+
+
 def coxctl_reads_kubeconfigs_as_kubectl_does():
     admin("create", "namespace", "team")
     admin("run", "-n", "team", "p", "--image=nginx")
@@ -247,6 +275,7 @@ main(
         names_are_validated_and_can_be_removed,
         the_load_balancer_needs_no_anonymous_access,
         a_join_request_is_audited_and_cannot_forge_log_lines,
+        restart_checks_the_contents_of_every_file,
         coxctl_reads_kubeconfigs_as_kubectl_does,
         import_is_rejected_while_controllers_run,
         a_restore_never_reuses_revisions,

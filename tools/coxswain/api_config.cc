@@ -181,13 +181,10 @@ base::Status check_certificate_flags(const ApiConfig& c) {
         TRY_VOID(check_file(c.serving_certificate, "--tls-cert-file"));
         TRY_VOID(check_file(c.serving_key, "--tls-private-key-file"));
     }
-    if (!c.etcd_certificate.empty() || !c.etcd_key.empty()) {
-        TRY_VOID(check_file(c.etcd_certificate, "--etcd-certfile"));
-        TRY_VOID(check_file(c.etcd_key, "--etcd-keyfile"));
-    }
-    TRY_VOID(check_file_if_said(c.etcd_ca, "--etcd-cafile"));
+    TRY_VOID(check_pair(c.etcd_certificate, c.etcd_key, "--etcd", "-certfile", "-keyfile"));
+    TRY_VOID(check_ca_file(c.etcd_ca, "--etcd-cafile"));
     const auto& proxy = c.authentication.front_proxy;
-    TRY_VOID(check_file_if_said(proxy.ca_file, "--requestheader-client-ca-file"));
+    TRY_VOID(check_ca_file(proxy.ca_file, "--requestheader-client-ca-file"));
     return check_pair(proxy.client_certificate, proxy.client_key, "--proxy-client");
 }
 
@@ -208,11 +205,9 @@ base::Status check_token_flags(const ApiConfig& c) {
 }
 
 base::Status check_kubelet_flags(const ApiConfig& c) {
-    if (!c.kubelet_certificate.empty() || !c.kubelet_key.empty()) {
-        TRY_VOID(check_file(c.kubelet_certificate, "--kubelet-client-certificate"));
-        TRY_VOID(check_file(c.kubelet_key, "--kubelet-client-key"));
-    }
-    return check_file_if_said(c.kubelet_ca, "--kubelet-certificate-authority");
+    TRY_VOID(check_pair(c.kubelet_certificate, c.kubelet_key, "--kubelet-client", "-certificate",
+                        "-key"));
+    return check_ca_file(c.kubelet_ca, "--kubelet-certificate-authority");
 }
 
 }  // namespace

@@ -118,15 +118,11 @@ base::Status check(const ControllersConfig& c) {
         return base::invalid_argument("--cluster-signing-duration must be greater than 0");
     TRY_VOID(
         check_file_if_said(c.service_account_private_key, "--service-account-private-key-file"));
-    TRY_VOID(check_file_if_said(c.root_ca, "--root-ca-file"));
+    TRY_VOID(check_ca_file(c.root_ca, "--root-ca-file"));
     if (c.signing_certificate.empty() != c.signing_key.empty())
         return base::invalid_argument(
             "--cluster-signing-cert-file and --cluster-signing-key-file must be set together");
-    if (!c.signing_key.empty()) {
-        TRY_VOID(check_file(c.signing_certificate, "--cluster-signing-cert-file"));
-        TRY_VOID(check_file(c.signing_key, "--cluster-signing-key-file"));
-    }
-    return {};
+    return check_pair(c.signing_certificate, c.signing_key, "--cluster-signing");
 }
 
 void add_flags(CLI::App& app, ElectionConfig& c) {

@@ -14,6 +14,7 @@
 #include "hollow/hollow_cluster.h"
 #include "hollow/wire/wire_nodes.h"
 #include "hosts/presence.h"
+#include "net/pki.h"
 #include "scheduler/resource_metrics.h"
 #include "scheduler/scheduler.h"
 #include "tools/coxswain/certificate_signer.h"
@@ -92,7 +93,7 @@ struct ControlRole::Impl {
         if (authority_file().empty()) return;
         authority_timer.every(kLookAtAuthority, [this] {
             auto pem = base::read_file(authority_file());
-            if (pem && !pem->empty()) manager->set_root_ca(std::move(*pem));
+            if (pem && net::parse_certificate(*pem)) manager->set_root_ca(std::move(*pem));
         });
     }
 

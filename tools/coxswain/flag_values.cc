@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "net/http.h"
+#include "net/tls_session.h"
 
 namespace tools {
 
@@ -39,11 +40,24 @@ base::Status check_file_if_said(const std::string& path, const char* flag_name) 
     return path.empty() ? base::Status() : check_file(path, flag_name);
 }
 
+base::Status check_ca_file(const std::string& path, const char* flag_name) {
+    if (path.empty()) return {};
+    TRY_VOID(check_file(path, flag_name));
+    const auto loaded = net::TlsContext::for_client({.ca = net::PemSource::from_file(path)}, {});
+    return loaded ? base::Status() : loaded.error().with_context(flag_name);
+}
+
 base::Status check_pair(const std::string& certificate, const std::string& key,
-                        const std::string& name) {
+                        const std::string& name, const char* certificate_suffix,
+                        const char* key_suffix) {
     if (certificate.empty() && key.empty()) return {};
-    TRY_VOID(check_file(certificate, (name + "-cert-file").c_str()));
-    return check_file(key, (name + "-key-file").c_str());
+    TRY_VOID(check_file(certificate, (name + certificate_suffix).c_str()));
+    TRY_VOID(check_file(key, (name + key_suffix).c_str()));
+    net::ServerTls tls;
+    tls.certificate = net::PemSource::from_file(certificate);
+    tls.key = net::PemSource::from_file(key);
+    const auto loaded = net::TlsContext::for_server(std::move(tls));
+    return loaded ? base::Status() : loaded.error().with_context(name + certificate_suffix);
 }
 
 }  // namespace tools

@@ -16,8 +16,11 @@ base::Status check_address(const std::string& text, const char* flag_name, bool 
 base::Status check_file(const std::string& path, const char* flag_name);
 // The same, but `path` may be empty.
 base::Status check_file_if_said(const std::string& path, const char* flag_name);
-// `name`-cert-file and `name`-key-file: both or none of them.
+// The same for a file that must also load as a CA bundle.
+base::Status check_ca_file(const std::string& path, const char* flag_name);
+// Both are unset, or they load and match. Their flags are `name` with the suffixes.
 base::Status check_pair(const std::string& certificate, const std::string& key,
-                        const std::string& name);
+                        const std::string& name, const char* certificate_suffix = "-cert-file",
+                        const char* key_suffix = "-key-file");
 
 }  // namespace tools

@@ -117,12 +117,31 @@ base::Result<std::shared_ptr<const kvstore::Jwt>> token_signer(const Config& c) 
     return jwt;
 }
 
+// Every setting whose parsing can fail belongs here, so that StoreRole::check() covers it.
+struct ParsedSettings {
+    decltype(kvstore::Node::Options::auto_compaction) auto_compaction;
+    kvstore::EtcdServiceOptions service;
+
+    static base::Result<ParsedSettings> from(const Config& c) {
+        ParsedSettings out;
+        TRY(out.auto_compaction, kvstore::AutoCompactor::parse(c.store.auto_compaction_mode,
+                                                               c.store.auto_compaction_retention));
+        out.service.spool_directory = c.store.data_dir;
+        out.service.bcrypt_cost = c.store.bcrypt_cost;
+        TRY(out.service.progress_interval,
+            base::parse_duration("--watch-progress-notify-interval", c.store.progress_interval));
+        TRY(out.service.jwt, token_signer(c));
+        return out;
+    }
+};
+
 }  // namespace
 
 struct StoreRole::Impl {
     Impl(const Config& c, Identity i) : config(c), identity(std::move(i)), loop("store") {}
 
     base::Status open() {
+        TRY(ParsedSettings settings, ParsedSettings::from(config));
         kvstore::Machine::Options machine_options;
         machine_options.directory = config.store.data_dir + "/db";
         machine_options.now_ms = [] {
@@ -164,9 +183,7 @@ struct StoreRole::Impl {
         node_options.min_lease_ttl_seconds =
             (config.store.settings.election_ms * 3 / 2 + 999) / 1000;
         node_options.max_request_bytes = max_request_bytes();
-        TRY(node_options.auto_compaction,
-            kvstore::AutoCompactor::parse(config.store.auto_compaction_mode,
-                                          config.store.auto_compaction_retention));
+        node_options.auto_compaction = settings.auto_compaction;
         leader_calls.emplace(loop, host->replica(), member_client_tls(config));
         node_options.ask_leader = [this](const kvstore::Member& leader, std::string path,
                                          std::string message, std::string token,
@@ -190,7 +207,7 @@ struct StoreRole::Impl {
                                                std::move(node_options));
         repair.emplace(loop, *node,
                        SelfRepair::Options{config.store.data_dir, peers_file(config), restart_self});
-        return listen();
+        return listen(std::move(settings.service));
     }
 
     std::size_t max_request_bytes() const {
@@ -211,16 +228,10 @@ struct StoreRole::Impl {
         }
     }
 
-    base::Status listen() {
+    base::Status listen(kvstore::EtcdServiceOptions options) {
         service = std::make_unique<net::GrpcService>(loop, max_request_bytes() + kMessageOverhead);
         service->observe(kvstore::grpc_metrics());
         metrics = std::make_unique<kvstore::StoreMetrics>(loop, *node);
-        kvstore::EtcdServiceOptions options;
-        options.spool_directory = config.store.data_dir;
-        options.bcrypt_cost = config.store.bcrypt_cost;
-        TRY(options.progress_interval, base::parse_duration("--watch-progress-notify-interval",
-                                                            config.store.progress_interval));
-        TRY(options.jwt, token_signer(config));
         kvstore::add_etcd_services(loop, *service, *node, std::move(options));
         auto aside = [this](base::UniqueFunction<void()> work, base::UniqueFunction<void()> then) {
             machine->in_background(kvstore::Lane::kRead, std::move(work), std::move(then));
@@ -384,6 +395,7 @@ StoreRole::~StoreRole() {
 }
 
 base::Status StoreRole::check(const Config& config) {
+    TRY_VOID(ParsedSettings::from(config));
     if (config.insecure) return {};
     TRY_VOID(net::TlsContext::for_server(peer_port_tls(config)));
     TRY_VOID(net::TlsContext::for_server(client_port_tls(config)));
