@@ -416,6 +416,9 @@ bool Decoder::map(Message* m, const FieldInfo& f) {
     std::string key;
     bool first = true;
     while (in_.next_key(&key, &first)) {
+        // managedFields will repeat the key, so the stored object would not fit either.
+        if (budget_ != nullptr && f.message == nullptr && !budget_->draw(0, Budget::kElementBytes))
+            return fail(budget_->reason());
         bool added = false;
         MapValueRef value = map_value(m, f.field, key, &added);
         if (!added) problem("duplicate", key);

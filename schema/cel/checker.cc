@@ -40,6 +40,16 @@ TypePtr named_type(std::string_view name) {
     return known ? parse_type(name) : nullptr;
 }
 
+// Types share their parts, so each `{a: a}` can double one. Comparing or printing it visits all.
+constexpr std::size_t kMaxTypeNodes = 64;
+
+std::size_t count_nodes(const Type& type) {
+    std::size_t out = 1;
+    for (const TypePtr& param : type.params)
+        out += count_nodes(*param);
+    return out;
+}
+
 class Checker {
   public:
     Checker(const std::vector<Variable>& variables, std::vector<std::string>* used, Issues* issues)
@@ -47,6 +57,7 @@ class Checker {
 
     const TypePtr& check(Expr& e) {
         e.type = type_of(e);
+        if (count_nodes(*e.type) > kMaxTypeNodes) e.type = make_type(Kind::kDyn);
         return e.type;
     }
 

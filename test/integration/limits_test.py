@@ -208,6 +208,13 @@ def cel_compile_errors_are_bounded():
     rejected(422, "must have at most 500 items", "POST", ADMISSION + "/validatingadmissionpolicies", policy)
 
 
+def cel_types_are_bounded():
+    expression = "[1]" + ".map(a, {a: a})" * 20 + " + 'x'"
+    policy = {"metadata": {"name": "a"}, "spec": {"validations": [{"expression": expression}]}}
+    status, text = send("POST", ADMISSION + "/validatingadmissionpolicies", policy)
+    equal((status, len(text) < 10_000), (422, True))
+
+
 def with_policy(name, check, **spec):
     """Calls `check` with the request that the policy applies to, until it passes."""
     rule = {"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"]}
@@ -339,6 +346,7 @@ main(
         two_long_lists_are_not_multiplied,
         the_path_of_a_schema_is_bounded,
         cel_compile_errors_are_bounded,
+        cel_types_are_bounded,
         cel_values_are_bounded,
         policies_and_match_conditions_have_a_total_cost,
         what_is_stored_has_a_bounded_decoded_size,

@@ -429,7 +429,8 @@ std::string Grammar::cel(const std::string& self) {
     if (choice == 4) {
         // Each step gets the result of the one before, as x.
         const std::string macro = pick({"map", "all", "filter", "exists", "sortBy"});
-        const std::string body = one_in(2) ? cel("x") : nest("[", "x,x", "]", count());
+        const std::string body =
+            one_in(2) ? cel("x") : nest("[", pick({"x,x", "{x:x}"}), "]", count());
         return "[" + left + "]" + repeat("." + macro + "(x," + body + ")", count());
     }
     if (choice == 5) {
