@@ -6,6 +6,7 @@
 #include <map>
 #include <span>
 
+#include "api/proto/admissionregistration_v1.pb.h"
 #include "api/proto/discovery_v1.pb.h"
 #include "api/proto/networking_v1.pb.h"
 #include "api/proto/policy_v1.pb.h"
@@ -36,7 +37,8 @@ constexpr std::string_view kConvertibleVersions[] = {"admissionregistration.k8s.
                                                      "storage.k8s.io/v1beta1",
                                                      "storagemigration.k8s.io/v1beta1"};
 
-// --- Fields that moved. These functions rewrite one message, and fail if it is malformed.
+// --- Fields that moved. These functions rewrite one message, and fail if it is malformed. They
+// leave out the fields that are newer than the last release that stored the version.
 
 using Rewrite = bool (*)(UnknownFieldSet* fields);
 
@@ -193,6 +195,19 @@ void convert_disruption_budget(policy::PodDisruptionBudget* budget) {
     terms->erase(std::remove_if(terms->begin(), terms->end(), is_marker), terms->end());
 }
 
+// v1 has other defaults, or none.
+template <class Configuration>
+void convert_webhooks(Configuration* configuration) {
+    for (auto& webhook : *configuration->mutable_webhooks()) {
+        if (!webhook.has_failurepolicy()) webhook.set_failurepolicy("Ignore");
+        if (!webhook.has_matchpolicy()) webhook.set_matchpolicy("Exact");
+        if (!webhook.has_sideeffects()) webhook.set_sideeffects("Unknown");
+        if (!webhook.has_timeoutseconds()) webhook.set_timeoutseconds(30);
+        if (webhook.admissionreviewversions().empty())
+            webhook.add_admissionreviewversions("v1beta1");
+    }
+}
+
 template <class T>
 void convert_if(Message* object, void (*convert)(T*)) {
     if (object->GetDescriptor() == T::descriptor()) convert(static_cast<T*>(object));
@@ -216,6 +231,10 @@ bool decode_beta(const TypeMeta& type, std::string_view encoded, Message* out) {
     convert_if(out, convert_ingress);
     convert_if(out, convert_endpoint_slice);
     convert_if(out, convert_disruption_budget);
+    convert_if(out, convert_webhooks<admissionregistration::MutatingWebhookConfiguration>);
+    convert_if(out, convert_webhooks<admissionregistration::ValidatingWebhookConfiguration>);
+    mutable_meta(out)->mutable_annotations()->erase(
+        "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares");
     mutable_meta(out)->clear_selflink();
     return canonicalize(out).has_value();
 }

@@ -270,6 +270,7 @@ base::Result<DecodedBody> decode_body(RequestContext& context, std::string_view 
 base::Result<api::DeleteOptions> decode_delete_options(RequestContext& context,
                                                        std::string_view body) {
     constexpr const char* kPolicy = "propagationPolicy";
+    static constexpr const char* kOrphan = "orphanDependents";
     std::vector<api::FieldError> errors;
     api::DeleteOptions out;
     if (!body.empty()) {
@@ -286,9 +287,10 @@ base::Result<api::DeleteOptions> decode_delete_options(RequestContext& context,
             if (value != "All") return api::bad_request("dryRun must be All, not " + value);
             context.info.query.emplace_back("dryRun", value);
         }
+        // The body replaces the query.
+        std::erase_if(context.info.query, [](const auto& one) { return one.first == kOrphan; });
         if (options.has_orphandependents())
-            context.info.query.emplace(context.info.query.begin(), "orphanDependents",
-                                       options.orphandependents() ? "true" : "false");
+            context.info.query.emplace_back(kOrphan, options.orphandependents() ? "true" : "false");
     }
     if (const auto text = context.info.param("gracePeriodSeconds"); !text.empty()) {
         char* end = nullptr;
@@ -297,14 +299,16 @@ base::Result<api::DeleteOptions> decode_delete_options(RequestContext& context,
         if (*end != '\0') return api::bad_request("gracePeriodSeconds is not a number: " + number);
         out.grace_period_seconds = seconds;
     }
-    if (const auto policy = context.info.param("propagationPolicy"); !policy.empty())
+    const bool has_orphan = net::query_value(context.info.query, kOrphan).has_value();
+    if (const auto policy = context.info.param(kPolicy);
+        !policy.empty() && (body.empty() || !has_orphan))
         out.propagation_policy = policy;
-    if (net::query_value(context.info.query, "orphanDependents")) {
+    if (has_orphan) {
         if (!out.propagation_policy.empty())
             errors.push_back(api::FieldError::invalid(
                 kPolicy, out.propagation_policy,
                 "orphanDependents and deletionPropagation cannot be both set"));
-        out.propagation_policy = context.info.flag("orphanDependents") ? "Orphan" : "Background";
+        out.propagation_policy = context.info.flag(kOrphan) ? "Orphan" : "Background";
     }
     if (!out.propagation_policy.empty() && out.propagation_policy != "Orphan" &&
         out.propagation_policy != "Background" && out.propagation_policy != "Foreground")

@@ -107,11 +107,17 @@ bool sets_hostname(const Service& service, const Pod& pod) {
 std::vector<std::string> address_types_of(const Service& service) {
     const auto& families = service.spec().ipfamilies();
     if (!families.empty()) return {families.begin(), families.end()};
+    // It was stored before Services had families, so its pods decide.
+    if (service.spec().clusterip() == "None") return {"IPv4", "IPv6"};
     return {service.spec().clusterip().find(':') == std::string::npos ? "IPv4" : "IPv6"};
 }
 
 Subsets subsets_of(const Service& service, const PodList& pods) {
-    const std::string address_type = address_types_of(service).front();
+    const auto types = address_types_of(service);
+    const auto has_ipv6 = [](const auto& pod) { return is_ipv6(pod->status().podip()); };
+    const bool follows_pods = service.spec().ipfamilies().empty();
+    const std::string& address_type =
+        follows_pods && std::ranges::any_of(pods, has_ipv6) ? types.back() : types.front();
     const bool all = service.spec().publishnotreadyaddresses();
     PodList members;
     for (const auto& pod : pods)

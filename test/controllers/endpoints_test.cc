@@ -382,6 +382,15 @@ TEST_F(EndpointsTest, EndpointsOfAServiceWithoutSelectorAreMirrored) {
     });
 }
 
+TEST(EndpointSets, AHeadlessServiceWithoutFamiliesFollowsItsPods) {
+    const auto service = controllers_test::parse<Service>("{spec: {clusterIP: None}}");
+    EXPECT_EQ(controllers::address_types_of(*service).size(), 2U);
+    for (const std::string ip : {"10.0.0.1", "fd00::1"}) {
+        const auto pod = controllers_test::parse<Pod>("{status: {podIP: '" + ip + "'}}");
+        EXPECT_FALSE(controllers::subsets_of(*service, {pod}).subsets.empty()) << ip;
+    }
+}
+
 TEST(EndpointMirroring, MergesSubsets) {
     // One "ports=addresses" for each slice; "!" marks an address that is not ready.
     const auto mirrored = [](const std::string& subsets) {

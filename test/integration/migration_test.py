@@ -119,6 +119,8 @@ def blockers_stop_it_before_any_change():
     key = "/registry/podsecuritypolicy/old"
     etcdctl("put", key, stdin="k8s\0\n\x23\n\x0epolicy/v1beta1\x12\x11PodSecurityPolicy")
     is_rejected(CHECK, "stored as policy/v1beta1 PodSecurityPolicy")
+    etcdctl("put", key, stdin='{"apiVersion": "policy/v1beta1", "kind": "PodDisruptionBudget"}')
+    is_rejected(CHECK, "stored as JSON of a beta version")
     etcdctl("del", key)
     execute(nodes[0], "mkdir /run/small; mount -t tmpfs -o size=8m small /run/small")
     is_rejected("coxctl migrate --state-dir /run/small/state", "has 8 MiB free")

@@ -34,7 +34,7 @@ def protobuf(fields):
 
 def stored(version, kind, plural, fields, prefix=None):
     """Stores it as Go would, and returns it in v1. That must be the same after an update."""
-    namespace = "" if kind == "ResourceSlice" else "default"
+    namespace = "" if kind in ("ResourceSlice", "ValidatingWebhookConfiguration") else "default"
     metadata = {1: "a", 3: namespace, 4: "", 5: "7c1f0a52-0000-4000-8000-000000000001", 8: {1: 1577836800}}
     key = f"/registry/{prefix or plural}/{namespace}/a".replace("//", "/").encode()
     value = b"k8s\0" + protobuf({1: {1: version, 2: kind}, 2: {1: metadata, **fields}})
@@ -86,6 +86,12 @@ def an_endpoint_keeps_its_zone_and_hints():
     equal((read["zone"], read["hints"], read.get("deprecatedTopology")), ("z", {"forZones": [{"name": "y"}]}, None))
 
 
+def a_webhook_gets_the_defaults_of_its_version():
+    kind, fields = "ValidatingWebhookConfiguration", {2: {1: "a.b.test", 2: {3: "https://127.0.0.1:1"}}}
+    [read] = stored("admissionregistration.k8s.io/v1beta1", kind, kind.lower() + "s", fields)["webhooks"]
+    equal((read["admissionReviewVersions"], read["matchPolicy"], read["timeoutSeconds"]), (["v1beta1"], "Exact", 30))
+
+
 def devices_and_their_claims_keep_their_fields():
     version = "resource.k8s.io/v1beta1"
     spec = {1: "d.test", 2: {1: "p", 2: 1, 3: 1}, 3: "n", 5: 0, 6: {1: "gpu", 2: {1: {1: "index", 2: {2: 3}}}}}
@@ -107,6 +113,7 @@ main(
         a_pdb_selects_the_same_pods,
         an_ingress_keeps_its_backends,
         an_endpoint_keeps_its_zone_and_hints,
+        a_webhook_gets_the_defaults_of_its_version,
         devices_and_their_claims_keep_their_fields,
     ]
 )

@@ -149,7 +149,8 @@ def a_service_drops_what_it_no_longer_needs():
 def orphan_dependents_counts_in_the_query_too():
     api.expect(201, "POST", MAPS, {"metadata": {"name": "owner", "finalizers": ["a.test/f"]}})
     contains(api.expect(200, "DELETE", MAPS + "/owner?orphanDependents=true")["metadata"]["finalizers"], "orphan")
-    api.expect(202, "DELETE", MAPS + "/owner", {"orphanDependents": False})
+    api.expect(202, "DELETE", MAPS + "/owner?propagationPolicy=Background", {"orphanDependents": False})
+    api.expect(200, "DELETE", MAPS + "/owner?orphanDependents=true", {"propagationPolicy": "Background"})
 
 
 def events_and_crds_get_no_finalizer_for_dependents():

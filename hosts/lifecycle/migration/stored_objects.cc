@@ -15,7 +15,12 @@ namespace {
 
 // Why Coxswain could not decode the value, or "".
 std::string problem_of(std::string_view value) {
-    if (!api::is_envelope(value)) return "";
+    if (!api::is_envelope(value)) {
+        const auto type = api::peek_type(value);
+        return type && api::is_convertible_beta(*type)
+                   ? "stored as JSON of a beta version; rewrite them with kubectl replace"
+                   : "";
+    }
     const auto envelope = api::decode_envelope(value);
     if (!envelope) return "corrupt; delete them";
     const auto& [version, kind] = envelope->type;
