@@ -136,6 +136,8 @@ def pod_level_resources_are_completed_1_37():
     for others, expected in (([], {"limits": both}), ([CONTAINER | {"name": "unlimited"}], {})):
         pod = named("p", spec={"containers": [limited, *others], "resources": {"requests": {"cpu": "2"}}})
         equal(api.expect(201, "POST", PODS + "?dryRun=All", pod)["spec"]["resources"], {"requests": both, **expected})
+    pod = named("p", spec={"containers": [CONTAINER], "resources": {"limits": both}})
+    equal(api.expect(201, "POST", PODS + "?dryRun=All", pod)["spec"]["resources"]["requests"], both)
 
 
 def a_service_drops_what_it_no_longer_needs():
