@@ -9,6 +9,12 @@ sources = files(
   'codec/duplicates.cc', 'codec/encode.cc', 'codec/envelope.cc', 'codec/equal.cc', 'codec/field_access.cc', 'codec/proto_files.cc', 'codec/reader.cc', 'codec/scalars.cc',
   'codec/text.cc', 'codec/types.cc', 'codec/value.cc', 'codec/wire.cc', 'codec/yaml.cc', 'codec/yaml_text.cc', 'patch/json_patch.cc', 'patch/scope.cc', 'patch/strategic.cc')
 api_lib = static_library('api', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
+  'codec/json_equal.cc',
   cpp_pch: 'pch/objects_pch.h',
   dependencies: [base_dep, api_proto_dep, dep_json, dep_libyaml, dep_lz4])
-api_dep = declare_dependency(link_with: api_lib, dependencies: [base_dep, api_proto_dep, dep_json, dep_libyaml, dep_lz4])
+json_equal_args = []
+foreach type : ['5value', '5array', '6object']
+  json_equal_args += '-Wl,--wrap=_ZNK5boost4json' + type + '5equalERKS1_'
+endforeach
+api_dep = declare_dependency(link_with: api_lib, link_args: json_equal_args,
+  dependencies: [base_dep, api_proto_dep, dep_json, dep_libyaml, dep_lz4])

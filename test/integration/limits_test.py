@@ -327,6 +327,15 @@ def variables_beyond_the_limit_can_be_kept_but_not_changed():
     api.expect(200, "DELETE", path)
 
 
+def comparing_a_deep_value_does_not_copy_it():
+    path, spec = define("Compared", ANY), "x" * 1_000_000
+    for _ in range(400):
+        spec = {"a": spec}
+    api.expect(201, "POST", path, custom("Compared", spec | {"b": 1}))
+    equal(api.expect(200, "PATCH", path + "/a", {"spec": {"b": 2}})["metadata"]["generation"], 2)
+    none_of_this_took_much_memory()
+
+
 def none_of_this_took_much_memory():
     status = pathlib.Path(f"/proc/{api.process.pid}/status").read_text()
     peak = int(re.search(r"VmHWM:\s+(\d+)", status)[1]) >> 10
@@ -353,6 +362,7 @@ main(
         an_object_stored_above_the_limits_can_be_read_and_deleted,
         an_object_at_the_limit_cannot_grow_through_its_status,
         variables_beyond_the_limit_can_be_kept_but_not_changed,
+        comparing_a_deep_value_does_not_copy_it,
         none_of_this_took_much_memory,
     ]
 )
