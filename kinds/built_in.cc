@@ -222,7 +222,11 @@ class BuiltInRules final : public KindRules {
     void check_change(const api::Message& object, const api::Message& old, const Place& at) const {
         FieldErrors found;
         own_.check_update(object, old, Place("", &found));
-        if (!found.empty()) own_.check_update(object, *with_defaults(old), at);
+        if (found.empty()) return;
+        const auto defaulted = with_defaults(old);
+        if (!api::same(*defaulted, old)) return own_.check_update(object, *defaulted, at);
+        for (auto& error : found)
+            api::add_error(at.errors(), std::move(error));
     }
 
     const BuiltIn own_;

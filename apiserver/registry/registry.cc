@@ -483,11 +483,14 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
         // The cache may be behind: what it has neither refuses a change nor makes it one that
         // changes nothing. A write on it is refused by the store.
         if (!fresh && (!changed || changed->same || context.dry_run)) {
+            const std::int64_t cached = current->revision();
             CO_TRY(current, co_await read_store(resource, key));
-            if (changed)
-                co_await admission_->release(std::move(changed->reserved), object_of(current));
             fresh = true;
-            continue;
+            if (!current || current->revision() != cached) {
+                if (changed)
+                    co_await admission_->release(std::move(changed->reserved), object_of(current));
+                continue;
+            }
         }
         if (!changed) co_return changed.error();
         // The last finalizer of an object that is being deleted is gone: so is the object.

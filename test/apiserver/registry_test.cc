@@ -30,6 +30,24 @@ TEST_F(RegistryTest, WhatASecretSaysInPlainTextBecomesItsData) {
     EXPECT_LACKS(changed, "stringData");
 }
 
+TEST_F(RegistryTest, ARejectedUpdateIsRepeatedOnlyIfTheCacheWasBehind) {
+    const auto attempts = [this] {
+        int out = 0;
+        const auto reject = [&](const auto&) -> base::Result<std::unique_ptr<api::Message>> {
+            ++out;
+            return api::bad_request("no");
+        };
+        const auto& maps = *api::find_kind("v1", "ConfigMap");
+        EXPECT_FALSE(run(registry_.update(maps, "n", "m", "", reject, {})));
+        return out;
+    };
+    create("ConfigMap", R"({"metadata":{"name":"m"}})");
+    sync();
+    EXPECT_EQ(attempts(), 1);
+    replace("ConfigMap", "m", R"({"data":{"a":"b"}})");
+    EXPECT_EQ(attempts(), 2);
+}
+
 TEST_F(RegistryTest, AWritesEnvelopeIsWhatAReadReturns) {
     const auto& maps = *api::find_kind("v1", "ConfigMap");
     std::string envelope;
