@@ -14,6 +14,7 @@ import os
 import pathlib
 import re
 import sys
+import urllib.parse
 
 from servers import LoneApi
 
@@ -189,7 +190,7 @@ def costs(api, collection, example, chosen, distinct, share):
     out = {"create": seconds}
     if status != 201 or "name" not in example.get("metadata", {}):
         return status, out
-    url = f"{collection}/{example['metadata']['name']}"
+    url = f"{collection}/{urllib.parse.quote(example['metadata']['name'])}"
     target = url + ("/status" if of_status else "")
     if of_status:
         status, out["status"] = api.measure("PATCH", target, body, "merge-patch+json")
