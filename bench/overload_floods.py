@@ -23,6 +23,8 @@ EXPORTER = ("monitoring", "exporter")
 OPERATOR = (TENANT, "operator")
 UPLOADER = (TENANT, "uploader")
 Account = tuple[str, str]
+# A few watches are no flood: they cost the server less than the writes that they follow.
+MIN_WATCHING_NODES = 300
 
 
 @dataclasses.dataclass(frozen=True)
@@ -165,6 +167,8 @@ class Flood:
         self.latest: dict[int, Json] = {}
 
     def start(self, scenario: Scenario, nodes: int, tokens: dict[Account, str]) -> None:
+        if scenario.churns:
+            nodes = max(nodes, MIN_WATCHING_NODES)
         for number, clients in enumerate(scenario.clients):
             flags = [*clients.flags, f"--clients={max(1, round(clients.share * nodes))}"]
             if scenario.account:
