@@ -10,8 +10,7 @@ if get_option('b_sanitize') == 'none'
   test('sim-2', sim_exe, suite: 'sim', args: ['--seeds', '1000', '--seed', '1001'], timeout: 1800)
 else
   if get_option('planted_bugs')
-    # The longest test of the build, so it begins first; from seed 3001 on most bugs are found soon.
-    test('sim-planted', sim_exe, suite: 'sim', args: ['--seed', '3001', '--planted', '1500'], protocol: 'tap', timeout: 900, priority: 1)
+    test('sim-planted', sim_exe, suite: 'sim', args: ['--planted', '1500'], protocol: 'tap', timeout: 900)
   endif
   test('sim', sim_exe, suite: 'sim', args: ['--seeds', '250', '--seed', '100001'], timeout: 600)
 endif

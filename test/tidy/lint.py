@@ -98,7 +98,11 @@ def ruff(files, _build):
 def mypy(files, _build):
     sources = [file for file in files if not file.is_relative_to(ROOT / "test")]
     options = ["--strict", "--allow-untyped-calls", "--follow-imports=silent", "--ignore-missing-imports"]
-    return "".join(complaints("/usr/bin/mypy", *options, "--cache-dir=/dev/null", file) for file in sources)
+    # One run for each directory, because scripts in different ones may have the same module name.
+    groups = collections.defaultdict(list)
+    for file in sources:
+        groups[file.parent].append(file)
+    return "".join(complaints("/usr/bin/mypy", *options, "--cache-dir=/dev/null", *group) for group in groups.values())
 
 
 # Each linter with the files it reads, and a fault that it must report under that name.
