@@ -170,7 +170,7 @@ class Builder {
         bool has_key = false;
         bool merging = false;
         std::string key;
-        std::set<std::string> own;  // keys that are written in it
+        std::set<std::string> inherited;  // keys that only a merge has set
 
         bool expects_key() const { return value.is_object() && !has_key; }
     };
@@ -235,21 +235,21 @@ class Builder {
         } else if (!in.has_key) {
             in.key = key_text(v);
             in.has_key = true;
-            if (!in.own.insert(in.key).second && duplicates_ != nullptr &&
-                duplicates_->size() < kMaxProblems)
+            if (duplicates_ != nullptr && duplicates_->size() < kMaxProblems &&
+                in.value.get_object().contains(in.key) && in.inherited.erase(in.key) == 0)
                 duplicates_->push_back(fmt::format("line {}: key \"{}\" already set in map", line_,
                                                    in.key.substr(0, kMaxProblemPath)));
         } else {
             in.has_key = false;
             if (std::exchange(in.merging, false))
-                merge(&in.value.get_object(), v);
+                merge(&in, v);
             else
                 in.value.get_object().insert_or_assign(in.key, std::move(v));
         }
     }
     // As Go's decoder does it, in the order of the text: what comes later wins. Of a list of maps
     // the first one does.
-    static void merge(json::object* into, const json::value& from) {
+    static void merge(Open* into, const json::value& from) {
         if (from.is_array()) {
             const auto& maps = from.get_array();
             for (auto map = maps.rbegin(); map != maps.rend(); ++map)
@@ -258,11 +258,12 @@ class Builder {
             merge_map(into, from);
         }
     }
-    static void merge_map(json::object* into, const json::value& from) {
+    static void merge_map(Open* into, const json::value& from) {
         if (!from.is_object())
             throw Refused{"yaml: map merge requires map or sequence of maps as the value"};
         for (const auto& [key, value] : from.get_object())
-            into->insert_or_assign(key, value);
+            if (into->value.get_object().insert_or_assign(key, value).second)
+                into->inherited.emplace(key);
     }
 
     Budget* budget_;
