@@ -39,7 +39,8 @@ kv_password_lib = static_library('kvstore_password', 'server/password.cc', depen
 kv_password_dep = declare_dependency(link_with: kv_password_lib, dependencies: [dep_openssl, dep_crypt])
 
 sources = files(
-  'history_compactor.cc', 'prefixed_client.cc', 'remote_client.cc', 'server/auth_service.cc', 'server/cluster_service.cc', 'server/election_service.cc', 'server/etcd_service.cc',
+  'history_compactor.cc', 'kine.cc', 'prefixed_client.cc', 'remote_client.cc',
+  'server/auth_service.cc', 'server/cluster_service.cc', 'server/election_service.cc', 'server/etcd_service.cc',
   'server/gate.cc', 'server/grpc_metrics.cc', 'server/health_checks.cc', 'server/health_service.cc', 'server/http_paths.cc', 'server/json_codec.cc',
   'server/json_gateway.cc', 'server/jwt.cc', 'server/leader_calls.cc', 'server/lock_service.cc', 'server/maintenance_service.cc', 'server/membership_watch.cc',
   'server/range_stream.cc', 'server/store_metrics.cc', 'server/waiting.cc', 'server/watch_service.cc')
@@ -48,7 +49,8 @@ kv_server_lib = static_library('kvstore_server', joined ? run_command(join, sour
   dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
 kv_server_dep = declare_dependency(link_with: kv_server_lib, dependencies: [kv_node_dep, kv_backup_dep, kv_password_dep, net_dep, dep_openssl, dep_json])
 
-kv_restore_lib = static_library('kvstore_restore', 'backup/restore.cc', 'backup/salvage.cc', dependencies: [kv_backup_dep, kv_replica_dep])
+kv_restore_lib = static_library('kvstore_restore', 'backup/checkpoint.cc', 'backup/restore.cc', 'backup/salvage.cc',
+  dependencies: [kv_backup_dep, kv_replica_dep])
 kv_restore_dep = declare_dependency(link_with: kv_restore_lib, dependencies: [kv_backup_dep, kv_node_dep, kv_host_dep])
 
 sources = files(

@@ -119,6 +119,8 @@ class Node {
     void alarm(etcdserverpb::AlarmRequest request, Done<etcdserverpb::AlarmResponse> done);
     // Answers when the whole database was rewritten; requests go on meanwhile.
     void defragment(Done<etcdserverpb::DefragmentResponse> done);
+    // Answers when the database's files contain every write that was acknowledged before the call.
+    void flush(Done<etcdserverpb::ResponseHeader> done);
     // Members of an older version cannot take part: every target is refused, as etcd words it.
     void downgrade(etcdserverpb::DowngradeRequest request,
                    Done<etcdserverpb::DowngradeResponse> done);

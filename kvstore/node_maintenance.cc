@@ -130,6 +130,18 @@ void Node::auto_compact() {
     });
 }
 
+void Node::flush(Done<pb::ResponseHeader> done) {
+    after_read_index([this, reply = std::move(done)](base::Status confirmed) mutable {
+        if (!confirmed) return reply(confirmed.error());
+        pb::ResponseHeader header;
+        fill_header(&header);
+        machine_.sync([header, then = std::move(reply)](base::Result<raft::Position> synced) mutable {
+            if (!synced) return then(synced.error());
+            then(header);
+        });
+    });
+}
+
 void Node::defragment(Done<pb::DefragmentResponse> done) {
     defragmenting_.push_back(std::move(done));
     if (defragmenting_.size() == 1) defragment_slice({});

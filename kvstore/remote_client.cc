@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "kvstore/drained.h"
 #include "kvstore/errors.h"
+#include "kvstore/kine.h"
 
 namespace kvstore {
 
@@ -17,6 +18,7 @@ namespace {
 constexpr base::Millis kRetryPause{100};
 // Until a watch's own events have mostly said how far the store is.
 constexpr base::Millis kMarkPause{50};
+constexpr const char* kKineLeases = "kine keeps no leases, only a time to live for each write";
 
 // Whether progress that was asked for comes behind the events before it (etcd #15220).
 bool has_ordered_progress(const std::string& version) {
@@ -82,10 +84,13 @@ class RemoteClient final : public Client {
     RemoteClient(base::Loop& loop, RemoteClientOptions options)
         : timeout_(options.timeout),
           endpoint_count_(options.endpoints.size()),
+          dialect_(options.allows_kine ? Dialect::kUnknown : Dialect::kEtcd),
           channel_(loop, channel_options(options)),
           mark_(loop) {}
 
     base::Task<pb::RangeResponse> range(pb::RangeRequest r) override {
+        // kine rejects the option.
+        if (dialect_ != Dialect::kEtcd) r.set_serializable(false);
         return read<pb::RangeResponse>("/etcdserverpb.KV/Range", r.SerializeAsString());
     }
     base::Task<pb::PutResponse> put(pb::PutRequest r) override {
@@ -96,7 +101,7 @@ class RemoteClient final : public Client {
                                               r.SerializeAsString());
     }
     base::Task<pb::TxnResponse> txn(pb::TxnRequest r) override {
-        return write<pb::TxnResponse>("/etcdserverpb.KV/Txn", r.SerializeAsString());
+        return dialect_ == Dialect::kEtcd ? send_txn(r) : adapt_txn(std::move(r));
     }
     base::Task<pb::CompactionResponse> compact(pb::CompactionRequest r) override {
         return write<pb::CompactionResponse>("/etcdserverpb.KV/Compact", r.SerializeAsString());
@@ -106,8 +111,10 @@ class RemoteClient final : public Client {
                                              r.SerializeAsString());
     }
     base::Task<pb::LeaseRevokeResponse> lease_revoke(pb::LeaseRevokeRequest r) override {
-        return write<pb::LeaseRevokeResponse>("/etcdserverpb.Lease/LeaseRevoke",
-                                              r.SerializeAsString());
+        if (dialect_ == Dialect::kKine) co_return base::not_found(kKineLeases);
+        std::string request = r.SerializeAsString();
+        co_return co_await write<pb::LeaseRevokeResponse>("/etcdserverpb.Lease/LeaseRevoke",
+                                                          std::move(request));
     }
     // A drained member still responds, so nothing else moves the channel away from it.
     base::Task<pb::StatusResponse> status() override {
@@ -115,12 +122,17 @@ class RemoteClient final : public Client {
         const std::string request;
         for (std::size_t asked = 1;; ++asked) {
             auto response = co_await read<pb::StatusResponse>(path, request);
+            if (response && dialect_ == Dialect::kUnknown)
+                dialect_ = is_from_kine(*response) ? Dialect::kKine : Dialect::kEtcd;
+            // It needs no leader to serve.
+            if (response && dialect_ == Dialect::kKine) response->set_leader(1);
             if (!response || !is_drained(*response) || asked >= endpoint_count_) co_return response;
             channel_.rotate();
         }
     }
 
     base::Task<pb::LeaseKeepAliveResponse> lease_keep_alive(std::int64_t id) override {
+        if (dialect_ == Dialect::kKine) co_return base::not_found(kKineLeases);
         CO_TRY(auto stream, co_await channel_.open("/etcdserverpb.Lease/LeaseKeepAlive", timeout_));
         pb::LeaseKeepAliveRequest request;
         request.set_id(id);
@@ -171,6 +183,8 @@ class RemoteClient final : public Client {
     }
 
   private:
+    enum class Dialect { kUnknown, kEtcd, kKine };  // the first status() tells
+
     static net::GrpcChannelOptions channel_options(const RemoteClientOptions& options) {
         net::GrpcChannelOptions out;
         out.endpoints = options.endpoints;
@@ -179,6 +193,18 @@ class RemoteClient final : public Client {
         // a megabyte each may come at once.
         out.max_message = INT32_MAX;
         return out;
+    }
+
+    base::Task<pb::TxnResponse> send_txn(const pb::TxnRequest& r) {
+        return write<pb::TxnResponse>("/etcdserverpb.KV/Txn", r.SerializeAsString());
+    }
+
+    base::Task<pb::TxnResponse> adapt_txn(pb::TxnRequest r) {
+        if (dialect_ == Dialect::kUnknown) CO_TRY_VOID(co_await status());
+        if (dialect_ == Dialect::kEtcd) co_return co_await send_txn(r);
+        KineCalls calls{.range = std::bind_front(&RemoteClient::range, this),
+                        .txn = std::bind_front(&RemoteClient::send_txn, this)};
+        co_return co_await run_on_kine(std::move(calls), std::move(r));
     }
 
     // Its event comes behind all others, and says how far the store was.
@@ -230,6 +256,7 @@ class RemoteClient final : public Client {
 
     base::Millis timeout_;
     std::size_t endpoint_count_;
+    Dialect dialect_;
     net::GrpcChannel channel_;
     std::vector<std::weak_ptr<RemoteWatcher>> progress_;
     std::string marked_key_;  // "": the store tells of progress itself

@@ -16,6 +16,9 @@ struct RemoteClientOptions {
     std::vector<net::Endpoint> endpoints;
     std::optional<net::ClientTls> tls;
     base::Millis timeout{8000};  // of a call
+    // If the server turns out to be kine, transactions on several keys are split, and are then not
+    // atomic. Renewing or revoking a lease returns NotFound.
+    bool allows_kine = false;
 };
 
 // Used on `loop`, and destroyed there.

@@ -1,5 +1,5 @@
 // A local cluster in another directory than its own. Its members' ports are in their Raft logs, so
-// it becomes a new cluster that is restored from a snapshot of the old one.
+// it becomes a new cluster that is restored from a snapshot or a checkpoint of the old one.
 
 #include <fmt/format.h>
 
@@ -14,6 +14,7 @@
 #include "hosts/lifecycle/settings.h"
 #include "kvstore/admin/identity.h"
 #include "kvstore/admin/snapshots.h"
+#include "kvstore/backup/checkpoint.h"
 #include "kvstore/backup/salvage.h"
 
 namespace tools {
@@ -97,12 +98,13 @@ base::Status Cluster::relocate(std::uint16_t base_port) {
                                      .data_dir = path(member.name, "data"),
                                      .name = member.name,
                                      .token = token(),
-                                     .initial_cluster = initial_cluster()}));
+                                     .initial_cluster = initial_cluster(),
+                                     .is_checkpoint = fs::is_directory(snapshot, ec)}));
         }
         origin_ = options_.directory;
         TRY_VOID(save());
     }
-    fs::remove(snapshot, ec);
+    fs::remove_all(snapshot, ec);
     return {};
 }
 
@@ -110,7 +112,6 @@ base::Status Cluster::copy_to(const std::string& directory) const {
     std::error_code ec;
     if (fs::exists(directory, ec) && !fs::is_empty(directory, ec))
         return base::invalid_argument("--to " + directory + " is not empty");
-    // A follower may not have applied the last acknowledged writes.
     const auto leader = find("leader");
     if (!leader)
         return leader.error().with_context("start the cluster, or copy its directory with cp -a");
@@ -128,8 +129,10 @@ base::Status Cluster::copy_to(const std::string& directory) const {
             files.push_back(it->path());
     }
     if (ec) return base::errno_error(ec.value(), "list " + options_.directory);
+    TRY_VOID(call_bytes(source, "/coxswainpb.Members/Flush", "", std::chrono::minutes(1)));
     TRY_VOID(base::make_directories(directory, 0700));
-    TRY_VOID(save_snapshot(source, directory + kRelocationSnapshot));
+    TRY_VOID(kvstore::write_checkpoint(
+        {.from = path((*leader)->name, "data/db"), .to = directory + kRelocationSnapshot}));
     for (const fs::path& file : files) {
         const fs::path target = directory / file.lexically_relative(options_.directory);
         TRY_VOID(base::make_directories(target.parent_path(), 0700));

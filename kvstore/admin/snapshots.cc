@@ -127,7 +127,7 @@ std::uint64_t restored_cluster_id(const RestoreRequest& flags,
     for (const auto& m : members)
         for (const auto& url : m.peer_urls)
             names.push_back(m.name + "=" + url);
-    const std::string content = flags.tail
+    const std::string content = flags.tail || flags.is_checkpoint
                                     ? fmt::format("{} to {}", snapshot.compacted, snapshot.revision)
                                     : snapshot.sha256;
     names.push_back(fmt::format("restored from {} bump {} compacted {}", content,
@@ -140,6 +140,7 @@ base::Status restore_into(const std::string& directory, const RestoreRequest& fl
     kvstore::RestoreOptions options;
     options.snapshot = flags.file;
     options.tail = flags.tail;
+    options.is_checkpoint = flags.is_checkpoint;
     options.directory = directory;
     options.id = raft::NodeId(member_id(flags.token, flags.name));
     options.members = std::move(members);

@@ -25,6 +25,7 @@ struct RestoreRequest {
     bool mark_compacted = false;
     bool skip_hash_check = false;
     kvstore::ReadTail tail;
+    bool is_checkpoint = false;  // as in kvstore::RestoreOptions
 };
 // Makes a member's data directory, whole or not at all. InvalidArgument names the flag.
 base::Result<kvstore::Restored> restore_member(const RestoreRequest& request);

@@ -15,6 +15,7 @@ struct Row {
 };
 constexpr Row kRows[] = {
     {"/coxswainpb.Members/Change", Level::kAdministrator},
+    {"/coxswainpb.Members/Flush", Level::kAdministrator},
     {"/etcdserverpb.Auth/Authenticate", Level::kAnybody},
     {"/etcdserverpb.Cluster/MemberAdd", Level::kAdministrator},
     {"/etcdserverpb.Cluster/MemberList", Level::kSignedIn},

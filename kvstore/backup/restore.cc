@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/file.h"
 #include "base/loop.h"
+#include "kvstore/backup/checkpoint.h"
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/mvcc/snapshot.h"
 #include "kvstore/mvcc/store.h"
@@ -87,6 +88,24 @@ base::Status write_users(const SnapshotFile& file, Database& db) {
     return {};
 }
 
+// Makes `db`, which has the content of `snapshot`, the first state of a new cluster.
+base::Result<Restored> begin_cluster(const RestoreOptions& options, const raft::Config& config,
+                                     const SnapshotSummary& snapshot, Database& db) {
+    Restored out{.snapshot = snapshot};
+    out.revision = out.snapshot.revision + options.bump_revision;
+    out.cluster_id = options.cluster_id(out.snapshot);
+    db.put(schema::kMetaFormat, schema::encode_number(schema::kFormat));
+    db.put(schema::kMetaRevision, schema::encode_number(out.revision));
+    // What cannot be read any more, and was not freed yet, is freed by the store.
+    const std::int64_t compacted = options.mark_compacted ? out.revision : out.snapshot.compacted;
+    if (compacted > 0) db.put(schema::kMetaCompacted, schema::encode_number(compacted));
+    db.put(schema::kMetaApplied, schema::encode_applied(kStart.index.value(), kStart.term.value()));
+    db.put(schema::kMetaMembership, encode(raft::ConfigEntry{{}, config}));
+    db.commit();
+    TRY_VOID(db.sync());
+    return out;
+}
+
 base::Result<Restored> write_database(const RestoreOptions& options, const raft::Config& config) {
     TRY(const auto file, SnapshotFile::open(options.snapshot));
     if (!file->has_checksum() && !options.without_checksum)
@@ -94,37 +113,39 @@ base::Result<Restored> write_database(const RestoreOptions& options, const raft:
             options.snapshot +
             " has no SHA-256 checksum: it is truncated, or was copied from a data directory; add "
             "--skip-hash-check to use it anyway");
-    Restored out;
-    TRY(out.snapshot, file->summary());
-    if (out.snapshot.revision > std::numeric_limits<std::int64_t>::max() - options.bump_revision)
+    TRY(SnapshotSummary snapshot, file->summary());
+    if (snapshot.revision > std::numeric_limits<std::int64_t>::max() - options.bump_revision)
         return base::invalid_argument(fmt::format("--bump-revision {} overflows revision {}",
-                                                  options.bump_revision, out.snapshot.revision));
+                                                  options.bump_revision, snapshot.revision));
     TRY_VOID(base::make_directories(options.directory, 0700));
     DatabaseDirectory directory(options.directory + "/db", {});
     TRY(const auto db, directory.open());
     TRY_VOID(write_versions(*file, *db));
     if (options.tail) {
         TRY_VOID(db->sync());
-        TRY(const SnapshotTail tail, options.tail(out.snapshot));
+        TRY(const SnapshotTail tail, options.tail(snapshot));
         write_tail(tail, *db);
-        out.snapshot.revision = tail.revision;
+        snapshot.revision = tail.revision;
     } else {
         TRY_VOID(write_leases(*file, *db));
     }
     TRY_VOID(write_users(*file, *db));
-    out.revision = out.snapshot.revision + options.bump_revision;
-    out.cluster_id = options.cluster_id(out.snapshot);
-    db->put(schema::kMetaFormat, schema::encode_number(schema::kFormat));
-    db->put(schema::kMetaRevision, schema::encode_number(out.revision));
-    // What cannot be read any more, and was not freed yet, is freed by the store.
-    const std::int64_t compacted = options.mark_compacted ? out.revision : out.snapshot.compacted;
-    if (compacted > 0) db->put(schema::kMetaCompacted, schema::encode_number(compacted));
-    db->put(schema::kMetaApplied,
-            schema::encode_applied(kStart.index.value(), kStart.term.value()));
-    db->put(schema::kMetaMembership, encode(raft::ConfigEntry{{}, config}));
-    db->commit();
-    TRY_VOID(db->sync());
-    return out;
+    return begin_cluster(options, config, snapshot, *db);
+}
+
+base::Result<Restored> link_database(const RestoreOptions& options, const raft::Config& config) {
+    CHECK(!options.tail, "a checkpoint takes no tail");
+    TRY_VOID(base::make_directories(options.directory, 0700));
+    TRY_VOID(write_checkpoint({.from = options.snapshot, .to = options.directory + "/db"}));
+    DatabaseDirectory directory(options.directory + "/db", {});
+    TRY(const auto db, directory.open());
+    if (db->get(schema::kMetaFormat) != schema::encode_number(schema::kFormat))
+        return base::data_loss(options.snapshot + " is empty, or has another data format");
+    const MvccStore store(*db);
+    db->erase(schema::kMetaAlarms);
+    return begin_cluster(options, config,
+                         {.revision = store.revision(), .compacted = store.compacted_revision()},
+                         *db);
 }
 
 // A log without entries that begins behind kStart.
@@ -167,7 +188,7 @@ base::Status write_log(const RestoreOptions& options, std::uint64_t cluster_id,
 base::Result<Restored> restore_snapshot(const RestoreOptions& options) {
     const raft::Config config = to_config(options.members);
     CHECK(config.find(options.id) != nullptr, "the members do not contain this one");
-    TRY(Restored out, write_database(options, config));
+    TRY(Restored out, (options.is_checkpoint ? link_database : write_database)(options, config));
     TRY_VOID(write_log(options, out.cluster_id, config));
     return out;
 }

@@ -45,6 +45,8 @@ struct RestoreOptions {
     // Everything before the revision that the store then has counts as compacted: watchers that
     // would go on from an old revision are told so.
     bool mark_compacted = false;
+    // `snapshot` is a directory from write_checkpoint(). Its summary has only the two revisions.
+    bool is_checkpoint = false;
 };
 
 struct Restored {

@@ -85,6 +85,9 @@ void add_maintenance_service(GatedService& service, Node& node, const EtcdServic
         [&node](pb::DefragmentRequest, Done<pb::DefragmentResponse> done) {
             node.defragment(std::move(done));
         });
+    unary<pb::StatusRequest, pb::ResponseHeader>(
+        service, "/coxswainpb.Members/Flush",
+        [&node](pb::StatusRequest, Done<pb::ResponseHeader> done) { node.flush(std::move(done)); });
     unary(service, "/etcdserverpb.Maintenance/Downgrade", node, &Node::downgrade);
     service.streaming(
         "/etcdserverpb.Maintenance/Snapshot",

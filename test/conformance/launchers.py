@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""kwokctl, and Konnectivity's server and agent, built from their Go modules and unmodified."""
+"""kwokctl, kine, and Konnectivity's server and agent, built from their Go modules and unmodified."""
 
 import atexit
 import pathlib
@@ -7,7 +7,7 @@ import shutil
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "operators"))
-from programs import CACHE, QUICKLY, apart, go
+from programs import CACHE, QUICKLY, apart, go, installed
 
 # isort: split
 from harness import COXSWAIN, KUBECTL, SOURCE, contains, equal, eventually, kubectl, main, run, scratch
@@ -21,8 +21,13 @@ HOME = pathlib.Path(scratch())
 KUBECONFIG = str(HOME / "kubeconfig")
 
 
+def kine():
+    return installed("github.com/k3s-io/kine", "v0.17.8")
+
+
 def build():
-    """In one module, so that they share their libraries."""
+    kine()
+    # The others are in one module, so that they share their libraries.
     if (PROGRAMS / "server").exists():
         return
     PROGRAMS.mkdir(parents=True, exist_ok=True)
@@ -67,5 +72,19 @@ def konnectivity_carries_logs_and_exec():
     run(sys.executable, SOURCE / "test/integration/egress_test.py", env={"KONNECTIVITY": str(PROGRAMS)}, timeout=600)
 
 
+def the_api_server_runs_on_kine():
+    for suite in "kubectl", "custom_resources":
+        run(
+            sys.executable, SOURCE / f"test/integration/{suite}_test.py", "kine", env={"KINE": str(kine())}, timeout=600
+        )
+
+
 apart(build)
-main([kwokctl_creates_and_scales_a_cluster, kwokctl_restores_a_snapshot, konnectivity_carries_logs_and_exec])
+main(
+    [
+        kwokctl_creates_and_scales_a_cluster,
+        kwokctl_restores_a_snapshot,
+        konnectivity_carries_logs_and_exec,
+        the_api_server_runs_on_kine,
+    ]
+)

@@ -7,11 +7,11 @@ from harness import COXSWAIN, eventually, free_port, kubectl
 
 
 class Apart:
-    """API server, controllers, scheduler and hollow nodes on Coxswain's store ("store") or a stock etcd ("etcd")."""
+    """API server, controllers, scheduler and hollow nodes on Coxswain's store ("store"), a stock etcd ("etcd") or kine ("kine")."""
 
     def __init__(self, store, hollow_nodes, nodes=()):
         """`nodes`: flags of the hollow nodes."""
-        self.store = (stores.Etcd if store == "etcd" else stores.Store)(store).start()
+        self.store = {"etcd": stores.Etcd, "kine": stores.Kine, "store": stores.Store}[store](store).start()
         self.store.ready()
         self.processes = [self.store.process]
         api = f"127.0.0.1:{free_port()}"

@@ -92,7 +92,9 @@ def every_place_names_the_release():
 
 def a_clone_is_independent():
     clone = beside("a clone")
+    original.coxctl("put", "/last", "acknowledged")
     original.cluster("clone", "--to", clone.dir)
+    contains(clone.coxctl("get", "/last"), "acknowledged")
     contains(original.cluster("clone", "--to", clone.dir, check=False)[1], "is not empty")
     eventually("its own kubelet serves logs", lambda: clone.kubectl("logs", "web") is not None)
     check_independent(clone)

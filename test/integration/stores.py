@@ -2,6 +2,7 @@
 import atexit
 import contextlib
 import json
+import os
 import shutil
 import subprocess
 import tempfile
@@ -101,6 +102,27 @@ class Etcd(Server):
                               "--advertise-client-urls", "http://" + self.client, "--log-level", "error",
                               *(flags or ("--initial-cluster", f"{self.name}=http://{self.peer}")), *self.flags], self.name + ".log")
         return self
+
+
+class Kine(Server):
+    """The program in $KINE, on SQLite."""
+
+    def __init__(self, name):
+        self.name, self.client = name, f"127.0.0.1:{free_port()}"
+
+    def start(self):
+        self.process = spawn([os.environ["KINE"], "--listen-address", self.client, "--metrics-bind-address=0",
+                              f"--endpoint=sqlite://{root}/{self.name}.db?_journal=WAL&_busy_timeout=30000&_txlock=immediate"], self.name + ".log")
+        return self
+
+    def ready(self):
+        eventually("kine responds", self.revision)
+
+    def etcdctl(self, *args, **kw):
+        if args[0] != "del":
+            return super().etcdctl(*args, **kw)
+        revision = json.loads(super().etcdctl("get", args[1], "-w", "json"))["kvs"][0]["mod_revision"]
+        return super().etcdctl("txn", stdin=f'mod("{args[1]}") = "{revision}"\n\ndel {args[1]}\n\nget {args[1]}\n\n')
 
 
 class Load(threading.Thread):

@@ -180,6 +180,7 @@ struct ApiLoop {
             store = local->client(loop);
         } else {
             kvstore::RemoteClientOptions options;
+            options.allows_kine = true;
             bool secure = true;
             TRY(options.endpoints, store_endpoints(config, &secure));
             if (!config.insecure && secure) options.tls = datastore_tls(config);
