@@ -285,10 +285,16 @@ base::Task<void> CacheSet::wait_for(std::int64_t revision, base::Millis timeout)
     if (ready_ && revision_ >= revision) co_return base::Status();
     const flow::PhaseScope phase(flow::Phase::kStore);
     // Another key than ours may have moved the store on: ask for word of where it stands.
-    if (sequencer_ == nullptr)
-        store_.request_progress();
-    else if (!ready_ || sequencer_->announced_ < revision)
-        sequencer_->loop_.post([&store = sequencer_->store_] { store.request_progress(); });
+    const auto request_progress = [this, revision] {
+        if (sequencer_ == nullptr)
+            store_.request_progress();
+        else if (!ready_ || sequencer_->announced_ < revision)
+            sequencer_->loop_.post([&store = sequencer_->store_] { store.request_progress(); });
+    };
+    request_progress();
+    // etcd and kine drop the request while the watch is behind.
+    base::Timer again(loop_);
+    again.every(base::Millis(100), request_progress);
     const bool reached = co_await reach(revision, timeout);
     if (!reached)
         co_return base::unavailable("the watch cache did not catch up with the datastore in time");

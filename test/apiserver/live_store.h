@@ -41,7 +41,13 @@ class LiveStore final : public MemoryStore {
         const auto from = options.start_revision == 0 ? revision() + 1 : options.start_revision;
         co_return std::make_shared<Watch>(*this, from);
     }
-    void request_progress() override { wake_all(); }
+    int progress_requests_to_drop = 0;
+    void request_progress() override {
+        if (progress_requests_to_drop > 0)
+            --progress_requests_to_drop;
+        else
+            wake_all();
+    }
 
   private:
     struct Change {
