@@ -1,6 +1,7 @@
 // A local cluster in another directory than its own. Its members' ports are in their Raft logs, so
 // it becomes a new cluster that is restored from a snapshot or a checkpoint of the old one.
 
+#include <absl/cleanup/cleanup.h>
 #include <fmt/format.h>
 
 #include <boost/algorithm/string/replace.hpp>
@@ -109,28 +110,37 @@ base::Status Cluster::relocate(std::uint16_t base_port) {
 }
 
 base::Status Cluster::copy_to(const std::string& directory) const {
-    std::error_code ec;
-    if (fs::exists(directory, ec) && !fs::is_empty(directory, ec))
-        return base::invalid_argument("--to " + directory + " is not empty");
     const auto leader = find("leader");
     if (!leader)
         return leader.error().with_context("start the cluster, or copy its directory with cp -a");
     Target source;
     TRY(source.endpoints.emplace_back(), net::Endpoint::parse(member_url(**leader, "client")));
     source.tls = admin_tls();
+    TRY_VOID(base::make_directories(directory, 0700));
+    TRY(const auto lock, base::PlaceInUse::claim(directory));
+    std::error_code ec;
+    if (!fs::is_empty(directory, ec))
+        return ec ? base::errno_error(ec.value(), "--to " + directory)
+                  : base::invalid_argument("--to " + directory + " is not empty");
     // The list is complete before anything is written, which may be inside the source.
     std::vector<fs::path> files;
     for (fs::recursive_directory_iterator it(options_.directory, ec), end; !ec && it != end;
          it.increment(ec)) {
         const fs::path name = it->path().filename();
-        if (it.depth() == 1 && (name == "data" || name == "log" || name == "pid"))
+        const bool is_other_cluster = fs::exists(it->path() / "cluster.yaml", ec);
+        if (is_other_cluster ||
+            (it.depth() == 1 && (name == "data" || name == "log" || name == "pid")))
             it.disable_recursion_pending();
         else if (it->is_regular_file(ec) && name != "cluster.yaml")
             files.push_back(it->path());
     }
     if (ec) return base::errno_error(ec.value(), "list " + options_.directory);
     TRY_VOID(call_bytes(source, "/coxswainpb.Members/Flush", "", std::chrono::minutes(1)));
-    TRY_VOID(base::make_directories(directory, 0700));
+    // Without cluster.yaml, no command could complete or remove a partial copy.
+    absl::Cleanup discard = [&] {
+        for (const auto& entry : fs::directory_iterator(directory, ec))
+            fs::remove_all(entry.path(), ec);
+    };
     TRY_VOID(kvstore::write_checkpoint(
         {.from = path((*leader)->name, "data/db"), .to = directory + kRelocationSnapshot}));
     for (const fs::path& file : files) {
@@ -141,7 +151,9 @@ base::Status Cluster::copy_to(const std::string& directory) const {
     }
     Cluster copy = *this;
     copy.options_.directory = directory;
-    return copy.save();
+    TRY_VOID(copy.save());
+    std::move(discard).Cancel();
+    return {};
 }
 
 }  // namespace tools

@@ -168,6 +168,7 @@ base::Status write_log(const RestoreOptions& options, std::uint64_t cluster_id,
             wal_options.cluster_id = cluster_id;
             wal_options.node = options.id;
             wal_options.fallback = config;
+            wal_options.segment_bytes = 64 << 10;  // it stays empty: each start begins another
             TRY(wal, raft::Wal::open(*disk, wal_options, &recovered, nullptr));
             if (!recovered.fresh)
                 return base::invalid_argument("the data directory already contains a Raft log");

@@ -100,6 +100,27 @@ def a_clone_is_independent():
     check_independent(clone)
 
 
+def a_clone_leaves_out_clusters_inside_the_original():
+    nested = pathlib.Path(original.dir, "nested")
+    nested.mkdir()
+    for name in "cluster.yaml", "admin.kubeconfig":
+        shutil.copy(f"{original.dir}/{name}", nested)
+    clone = beside("outer")
+    original.cluster("clone", "--to", clone.dir)
+    equal(os.path.exists(clone.dir + "/nested"), False)
+    clone.cluster("down")
+
+
+def a_clone_that_does_not_fit_leaves_nothing():
+    if os.getuid() != 0:
+        raise Skip("mounting requires root")
+    small = beside("small").dir
+    os.mkdir(small)
+    script = 'mount -t tmpfs -o size=32k none "$2" && ! "$0" cluster clone --dir "$1" --to "$2" 2>&1 && ls -A "$2"'
+    (error,) = run("unshare", "--mount", "sh", "-c", script, COXCTL, original.dir, small).splitlines()
+    contains(error, "No space left")
+
+
 def a_copy_of_an_earlier_releases_directory_is_independent_and_complete():
     original.cluster("kill-member", "m1")
     eventually("a write that m1 lacks", lambda: original.coxctl("put", "/late", "write") is not None)
@@ -163,6 +184,8 @@ main(
         a_pod_that_runs_once_ends,
         every_place_names_the_release,
         a_clone_is_independent,
+        a_clone_leaves_out_clusters_inside_the_original,
+        a_clone_that_does_not_fit_leaves_nothing,
         a_copy_of_an_earlier_releases_directory_is_independent_and_complete,
         names_resolve_whatever_plugins_the_host_names,
         an_empty_root_runs_three_members,
