@@ -247,14 +247,14 @@ def sysctls(p):
     equal("kernel.shmmax" in no.message, False)
 
 
-@behaviour("Taint, Pod Eviction on taint removal", alone="node-6")
+@behaviour("Taint, Pod Eviction on taint removal", slow=True, alone="node-6")
 def taint_removed(p):
-    evicted(p, "hollow-node-6", {"x": 5}, remove=True)
+    evicted(p, "hollow-node-6", {"x": 12}, remove=True)
 
 
-@behaviour("Pod Eviction, Toleration limits", alone="node-7")
+@behaviour("Pod Eviction, Toleration limits", slow=True, alone="node-7")
 def taint_stays(p):
-    evicted(p, "hollow-node-7", {"soon": 1, "later": 6}, remove=False)
+    evicted(p, "hollow-node-7", {"soon": 1, "later": 15}, remove=False)
 
 
 def evicted(p, node, tolerates, remove):
@@ -269,7 +269,7 @@ def evicted(p, node, tolerates, remove):
         if remove:
             nodes.change(node, lambda n: n["spec"].update(taints=[t for t in n["spec"]["taints"] if t["key"] != taint["key"]]))
             before = pods.get("x")["metadata"]["uid"]
-            time.sleep(7)
+            time.sleep(tolerates["x"] + 2)
             found = pods.get("x")
             equal((found["metadata"]["uid"], "deletionTimestamp" in found["metadata"]), (before, False))
             return
@@ -277,6 +277,6 @@ def evicted(p, node, tolerates, remove):
         equal(pods.names(), ["later"])
         gone = eventually("then the other", lambda: pods.gone("later"))
         true(gone, "each after its time")
-        contains(str([e["reason"] for e in p.things("events").items()]), "TaintManagerEviction")
+        eventually("the Event", lambda: "TaintManagerEviction" in [e["reason"] for e in p.things("events").items()])
     finally:
         nodes.change(node, lambda n: n["spec"].update(taints=[t for t in n["spec"]["taints"] if t["key"] != taint["key"]]))

@@ -5,7 +5,7 @@ import json
 import time
 import urllib.parse
 
-from harness import Cluster, contains, equal, eventually, main
+from harness import Cluster, equal, eventually, main
 from https_server import Json, serve
 
 USE = {"cpu": "10m", "queue": "0"}  # of each pod; of all
@@ -72,9 +72,10 @@ def a_deployment_follows_its_use():
     c.kubectl("autoscale", "deployment", "web", "--cpu=50%", "--min=1", "--max=4")
     eventually("it is measured", lambda: "10%/50%" in c.kubectl("get", "hpa", "web"))
     USE["cpu"] = "90m"
-    eventually("more pods", lambda: replicas("deployment/web") == "2")
     eventually("as many as may be", lambda: replicas("deployment/web") == "4")
-    contains(c.kubectl("describe", "hpa", "web"), "New size: 2; reason: cpu resource utilization (percentage of request) above target")
+    # It has two replicas for only one sync period, but the Event remains.
+    step = "New size: 2; reason: cpu resource utilization (percentage of request) above target"
+    eventually("the first step", lambda: step in c.kubectl("describe", "hpa", "web"))
     USE["cpu"] = "50m"
     eventually("it rests", lambda: "DesiredWithinRange" in c.kubectl("describe", "hpa", "web") and "50%/50%" in c.kubectl("get", "hpa", "web"))
     version = replicas("hpa/web", "{.metadata.resourceVersion}")

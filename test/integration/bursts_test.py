@@ -51,9 +51,12 @@ def few_events_share_a_lease():
     equal(len(leases) <= 4 and max(leases.values()) <= 500, True, str(leases))
 
 
-def large_leases_expire_in_turn_and_a_small_one_overtakes_them():
+def leases_are_filled():
+    """Their TTL outlasts a stall of the host, and passes while the next test waits for a bookmark."""
+    global filled
+
     def fill(lease, directory, keys):
-        etcd("lease/grant", ID=lease, TTL=4)
+        etcd("lease/grant", ID=lease, TTL=10)
         puts = [{"request_put": {"key": key(f"{directory}/{lease}/{i}"), "lease": lease}} for i in range(keys)]
         etcd("kv/txn", success=puts)
         for earlier in range(1, lease + 1):
@@ -63,6 +66,9 @@ def large_leases_expire_in_turn_and_a_small_one_overtakes_them():
         fill(lease, "large", 1000)
     fill(16, "lock", 1)
     filled = int(under("lock")["header"]["revision"])
+
+
+def large_leases_expire_in_turn_and_a_small_one_overtakes_them():
     eventually("all expire", lambda: "count" not in under("large", count_only=True) and "count" not in under("lock"))
     unlocked = next(at for at in itertools.count(filled) if "count" not in under("lock", revision=at))
     contains(under("large", revision=unlocked, count_only=True), "count")
@@ -70,8 +76,9 @@ def large_leases_expire_in_turn_and_a_small_one_overtakes_them():
 
 main(
     [
+        leases_are_filled,
         connections_of_one_user_get_their_bookmarks_at_different_times,
-        few_events_share_a_lease,
         large_leases_expire_in_turn_and_a_small_one_overtakes_them,
+        few_events_share_a_lease,
     ]
 )

@@ -47,7 +47,7 @@ def used(path):
 
 
 def agree():
-    revision = c.status()["members"][0]["revision"]
+    revision = max(m["revision"] for m in c.status()["members"])
     rows = json.loads(c.coxctl("hash", "--rev", str(revision), "-o", "json"))["members"]
     return len({m["hash"] for m in rows}) == 1 and len(rows) == 3
 
@@ -141,6 +141,7 @@ def the_log_alone():
     shutil.rmtree(f"{c.dir}/{name}/data/log")
     c.cluster("start-member", name)
     eventually("it says why it does not start", lambda: "is incomplete: the Raft log is missing" in open(f"{c.dir}/{name}/log").read())
+    c.cluster("stop-member", name, check=False)
     # As it says: without either it gets both from the others.
     shutil.rmtree(f"{c.dir}/{name}/data")
     is_made_good(name, "its data is missing")

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Stock etcdctl 3.4 against a three-node cluster, and coxctl beside it."""
+import atexit
 import hashlib
 import json
 import subprocess
 import time
 
-from harness import Cluster, Failure, contains, equal, eventually, main, run
+from harness import COXCTL, Cluster, Failure, contains, equal, eventually, main, run
 
 c = Cluster()
 
@@ -104,14 +105,27 @@ def coxctl_says_the_same():
     code, text = c.coxctl("txn", "--if", "mod(x) > many", check=False)
     equal(code, 1)
     contains(text, "many is not a number")
-    lease = json.loads(c.coxctl("lease", "grant", "2", "-o", "json"))["id"]
+
+
+def coxctl_starts_to_renew_a_lease():
+    """The TTL outlasts a stall of the host, and passes while the other tests run."""
+    global renewal
+    lease = json.loads(c.coxctl("lease", "grant", "10", "-o", "json"))["id"]
     c.coxctl("put", "held", "1", "--lease", lease)
-    equal(json.loads(c.coxctl("lease", "keep-alive", lease, "--once", "-o", "json")), {"id": lease, "ttl": 2})
+    equal(json.loads(c.coxctl("lease", "keep-alive", lease, "--once", "-o", "json")), {"id": lease, "ttl": 10})
+    process = subprocess.Popen([COXCTL, "lease", "keep-alive", lease, "--cluster", c.dir], stdout=subprocess.DEVNULL)
+    atexit.register(process.kill)
+    renewal = lease, process, time.monotonic()
+
+
+def the_renewed_lease_lasts_until_it_is_revoked():
+    lease, process, began = renewal
     try:
-        c.coxctl("lease", "keep-alive", lease, timeout=4)
+        process.wait(max(0, began + 12 - time.monotonic()))
         raise Failure("keep-alive ended")
     except subprocess.TimeoutExpired:
         equal(c.coxctl("get", "held"), "held\n1\n", "a lease that is renewed")
+    process.kill()
     c.coxctl("lease", "revoke", lease)
     equal(c.coxctl("get", "held"), "", "a lease that is revoked")
     code, text = c.coxctl("lease", "keep-alive", lease, "--once", check=False)
@@ -140,7 +154,7 @@ def users_of_kubernetes_have_no_way_into_the_store():
     equal(code != 0, True, out)
 
 
-main([put_get_and_delete_on_every_member, reads_at_a_revision_and_after_compaction, transactions_choose_a_branch,
+main([coxctl_starts_to_renew_a_lease, put_get_and_delete_on_every_member, reads_at_a_revision_and_after_compaction, transactions_choose_a_branch,
       a_watch_sees_the_past_and_the_present_in_order, a_lease_takes_its_keys_with_it, members_status_and_snapshot,
-      leadership_moves_on_request, coxctl_says_the_same, users_of_kubernetes_have_no_way_into_the_store,
-      garbage_on_the_ports_does_no_harm])
+      coxctl_says_the_same, users_of_kubernetes_have_no_way_into_the_store, garbage_on_the_ports_does_no_harm,
+      the_renewed_lease_lasts_until_it_is_revoked, leadership_moves_on_request])

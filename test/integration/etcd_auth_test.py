@@ -6,7 +6,6 @@ import os
 import signal
 import ssl
 import subprocess
-import time
 import urllib.error
 import urllib.request
 
@@ -206,9 +205,9 @@ def a_watch_needs_to_read_all_of_its_range():
     for args in (("b/1",), ("--prefix", "b/"), ("a/", "b/")):
         watch = client("watch", *args, *ANN)
         contains(watch.communicate(timeout=20)[0], "permission denied")
-    watch = client("watch", "--prefix", "a/", *ANN)
+    revision = json.loads(c.etcdctl("get", "a/2", "-w", "json", *ROOT))["header"]["revision"]
+    watch = client("watch", "--prefix", "a/", "--rev", str(revision + 1), *ANN)
     try:
-        time.sleep(0.5)
         c.etcdctl("put", "a/2", "seen", *ROOT)
         equal([watch.stdout.readline().strip() for _ in range(3)], ["PUT", "a/2", "seen"])
     finally:

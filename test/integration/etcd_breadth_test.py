@@ -197,8 +197,8 @@ def history_goes_by_itself():
     contains(out, "--auto-compaction-retention")
     start("--auto-compaction-mode", "periodic", "--auto-compaction-retention", "2s")
     old = json.loads(etcdctl("put", "h", "1", "-w", "json"))["header"]["revision"]
-    etcdctl("put", "h", "2")
     began = time.monotonic()
+    etcdctl("put", "h", "2")
 
     def gone():
         etcdctl("put", "h", "3")

@@ -67,7 +67,7 @@ def grant(ttl):
 
 def renew(lease, ttl, at=None):
     """As clients do: again, when the leadership moves just now."""
-    eventually("a renewal", lambda: f"TTL({ttl})" in etcdctl("lease", "keep-alive", "--once", lease, at=at), seconds=4)
+    eventually("a renewal", lambda: f"TTL({ttl})" in etcdctl("lease", "keep-alive", "--once", lease, at=at))
 
 
 def new_leader_instead_of(old):
@@ -103,11 +103,12 @@ def a_leases_time_goes_on_after_a_change_of_leader():
 
 
 def a_paused_leader_neither_revokes_nor_reads_from_memory():
-    lease = grant(6)
+    lease = grant(9)
     etcdctl("put", "held", "yes", "--lease", lease)
     for turn in range(2):
         etcdctl("put", "turn", f"before {turn}")
         old = eventually("somebody leads", leader)
+        renew(lease, 9)
         old.process.send_signal(signal.SIGSTOP)
         try:
             new_leader_instead_of(old)
@@ -115,14 +116,14 @@ def a_paused_leader_neither_revokes_nor_reads_from_memory():
             etcdctl("put", "turn", f"after {turn}", at=rest)
             until = time.monotonic() + 9  # it has run out for who was not told
             while time.monotonic() < until:
-                renew(lease, 6, rest)
+                renew(lease, 9, rest)
                 time.sleep(0.5)
         finally:
             old.process.send_signal(signal.SIGCONT)
         code, out = etcdctl("get", "turn", "--print-value-only", at="http://" + old.client, check=False)
         if code == 0:
             equal(out, f"after {turn}\n", "a read at the member that was paused")
-        renew(lease, 6)
+        renew(lease, 9)
         equal(etcdctl("get", "held", "--print-value-only"), "yes\n", "a key of a lease that was renewed")
         eventually("the paused one follows", lambda: etcdctl("get", "turn", "--print-value-only", at="http://" + old.client) == f"after {turn}\n")
     time.sleep(1)

@@ -170,6 +170,8 @@ def the_administrator_is_never_locked_out():
     c.coxctl("start")
     for member, old in zip((a, b, c), leaked, strict=True):
         member.responds(401, old)
+        # A member writes the revocation list first.
+        eventually("a new kubeconfig", lambda member=member, old=old: member.read("admin.kubeconfig") != old)
         member.responds(200, member.read("admin.kubeconfig"))
 
 

@@ -43,7 +43,7 @@ class Server(Json):
         elif what == "warn":
             answer["warnings"] = [word]
         elif what == "slow":
-            time.sleep(3)
+            time.sleep(8)
         elif what == "stranger":
             answer["uid"] = "another"
         return {"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": answer}
@@ -55,7 +55,7 @@ port, authority = serve(Server, "hook.default.svc")
 def hook(path, **more):
     rule = {"operations": ["CREATE", "UPDATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"]}
     return {"name": path.strip("/").replace("/", "-").lower() + ".example.com", "clientConfig": {"url": f"https://127.0.0.1:{port}{path}", "caBundle": authority},
-            "rules": [rule], "sideEffects": "None", "admissionReviewVersions": ["v1"], "timeoutSeconds": 2, **more}
+            "rules": [rule], "sideEffects": "None", "admissionReviewVersions": ["v1"], "timeoutSeconds": 20, **more}
 
 
 def configure(kind, name, *hooks):
@@ -85,7 +85,7 @@ def mutating_ones_change_objects_in_their_order():
     first = seen[0]
     equal((first["operation"], first["name"], first["namespace"], first["oldObject"], first["dryRun"]), ("CREATE", "ordered", "default", None, False))
     equal((first["resource"], first["kind"]["kind"]), ({"group": "", "version": "v1", "resource": "configmaps"}, "ConfigMap"))
-    equal((first["query"], first["options"]["kind"], first["userInfo"]["username"] != ""), ("timeout=2s", "CreateOptions", True))
+    equal((first["query"], first["options"]["kind"], first["userInfo"]["username"] != ""), ("timeout=20s", "CreateOptions", True))
     clear()
 
 

@@ -34,7 +34,7 @@ def jobs_complete():
           job("ones", completions=3, parallelism=3))
     c.kubectl("wait", "--for=condition=Complete", "job/ones", "--timeout=30s")
     equal(status("job", "ones")["succeeded"], 3)
-    contains(c.kubectl("describe", "job", "ones"), "Job completed")
+    eventually("its Event", lambda: "Job completed" in c.kubectl("describe", "job", "ones"))
     pods = c.kubectl_json("get", "pods", "-l", "job-name=ones")["items"]
     equal([p["metadata"].get("finalizers") for p in pods], [None] * 3)
     eventually("its time is over, and its pods go with it", lambda: "indexed" not in c.kubectl("get", "jobs,pods", "-o", "name"))
