@@ -99,6 +99,7 @@ def success_policy(p):
 
 def missed(p, name, **kw):
     """A CronJob whose last start was missed: it begins at once, and again with the next minute."""
+    eventually("the next minute is not imminent", lambda: time.time() % 60 < 55)
     crons = p.things("cronjobs")
     made = crons.create(cron(name, LONG, **kw))
     before = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - 120))

@@ -11,7 +11,7 @@ class Apart:
 
     def __init__(self, store, hollow_nodes, nodes=()):
         """`nodes`: flags of the hollow nodes."""
-        self.store = {"etcd": stores.Etcd, "kine": stores.Kine, "store": stores.Store}[store](store).start()
+        self.store = {"etcd": stores.Etcd, "kine": stores.Kine}.get(store, stores.Store)(store).start()
         self.store.ready()
         self.processes = [self.store.process]
         api = f"127.0.0.1:{free_port()}"

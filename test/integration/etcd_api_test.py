@@ -107,6 +107,14 @@ def coxctl_says_the_same():
     contains(text, "many is not a number")
 
 
+def coxctl_hash_waits_for_a_member_that_lacks_the_revision():
+    revision = max(m["revision"] for m in c.status()["members"]) + 20
+    waiting = subprocess.Popen([COXCTL, "hash", "--rev", str(revision), "--timeout-ms=60000", "--cluster", c.dir], stdout=subprocess.DEVNULL)
+    for _ in range(20):
+        c.coxctl("put", "/hashed", "value")
+    equal(waiting.wait(90), 0)
+
+
 def coxctl_starts_to_renew_a_lease():
     """The TTL outlasts a stall of the host, and passes while the other tests run."""
     global renewal
@@ -157,4 +165,4 @@ def users_of_kubernetes_have_no_way_into_the_store():
 main([coxctl_starts_to_renew_a_lease, put_get_and_delete_on_every_member, reads_at_a_revision_and_after_compaction, transactions_choose_a_branch,
       a_watch_sees_the_past_and_the_present_in_order, a_lease_takes_its_keys_with_it, members_status_and_snapshot,
       coxctl_says_the_same, users_of_kubernetes_have_no_way_into_the_store, garbage_on_the_ports_does_no_harm,
-      the_renewed_lease_lasts_until_it_is_revoked, leadership_moves_on_request])
+      coxctl_hash_waits_for_a_member_that_lacks_the_revision, the_renewed_lease_lasts_until_it_is_revoked, leadership_moves_on_request])

@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
 #include <set>
+#include <thread>
 
 #include "base/blocking.h"
 #include "hosts/lifecycle/member_warning.h"
@@ -95,6 +96,19 @@ base::Status print_status() {
                        "restore, run coxctl leave --force on each node of the old cluster");
 }
 
+// Waits up to the target's timeout for a member that has not applied the revision yet.
+base::Result<pb::HashKVResponse> hash_at(const Target& member, std::int64_t revision) {
+    pb::HashKVRequest request;
+    request.set_revision(revision);
+    const auto until = std::chrono::steady_clock::now() + member.timeout;
+    for (;; std::this_thread::sleep_for(base::Millis(50))) {
+        auto h = call_at<pb::HashKVResponse>(member, "/etcdserverpb.Maintenance/HashKV", request);
+        if (h || !kvstore::errors::is(h.error(), kvstore::errors::future_revision()) ||
+            std::chrono::steady_clock::now() > until)
+            return h;
+    }
+}
+
 // Without a revision: at the newest of one member, for what they have each written last may differ
 // while somebody writes.
 base::Status hash(std::int64_t revision) {
@@ -104,9 +118,7 @@ base::Status hash(std::int64_t revision) {
         revision = s.header().revision();
     }
     return each_member([revision](const Target& one) -> base::Result<json::object> {
-        pb::HashKVRequest request;
-        request.set_revision(revision);
-        TRY(auto h, call_at<pb::HashKVResponse>(one, "/etcdserverpb.Maintenance/HashKV", request));
+        TRY(const auto h, hash_at(one, revision));
         return json::object{{"hash", h.hash()},
                             {"revision", h.hash_revision()},
                             {"compact_revision", h.compact_revision()}};
