@@ -27,7 +27,8 @@ if with_programs
   if is_static
     time_zones = custom_target(input: '/usr/share/zoneinfo/tzdata.zi', output: 'time_zones.cc', capture: true,
       command: [find_program('../tools/gen/time_zones.py'), '@INPUT@'])
-    program_dep = declare_dependency(link_args: '-static-pie',
+    # mold overwrites an existing output in place. Without a filler, version 2.37 leaves old relocations in it.
+    program_dep = declare_dependency(link_args: ['-static-pie'] + cpp.get_supported_link_arguments('-Wl,--filler=0x00'),
       link_whole: static_library('static_runtime', 'static_runtime.cc', time_zones, dependencies: [base_dep, dep_absl_time]))
   endif
 endif
