@@ -66,7 +66,7 @@ std::string value_of(const CLI::Option& o) {
 
 std::string default_of(const CLI::Option& o) {
     const std::string text = o.get_default_str();
-    return text == "[]" || text == "\"\"" ? "" : text;
+    return text == "[]" || text == "{}" || text == "\"\"" ? "" : text;
 }
 
 void add_option(const CLI::Option& o, std::string* out) {

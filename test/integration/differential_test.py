@@ -109,17 +109,18 @@ def text(raw):
     return base64.b64encode(raw).decode()
 
 
-def post(at, path, body):
+def post(server, path, body):
     """(status, type, JSON without what is a server's own, or of the request's text)"""
-    request = urllib.request.Request(f"http://{at}/v3/{path}", data=json.dumps(body).encode(), method="POST")
+    request = urllib.request.Request(f"http://{server.client}/v3/{path}", data=json.dumps(body).encode(), method="POST")
     try:
         with urllib.request.urlopen(request, timeout=20) as answer:
             own = {"cluster_id", "member_id", "raft_term"}
             return answer.status, answer.headers["Content-Type"], json.loads(answer.read(), object_hook=lambda o: {k: v for k, v in o.items() if k not in own})
     except urllib.error.HTTPError as e:
         said = json.loads(e.read())
-        equal(said["error"], said["message"])
-        return e.code, e.headers["Content-Type"], said["code"], said["error"] if said["error"].startswith("etcdserver: ") else "malformed"
+        if isinstance(server, Store):  # as etcd 3.4; the gateway of Debian 13's etcd has only the message
+            equal(said["error"], said["message"])
+        return e.code, e.headers["Content-Type"], said["code"], said["message"] if said["message"].startswith("etcdserver: ") else "malformed"
 
 
 def through_the_gateway():
@@ -130,10 +131,10 @@ def through_the_gateway():
     for seed in range(first, first + count):
         requests = GatewayRequests(seed)
         for server in (one, etcd):
-            equal(post(server.client, "lease/grant", {"ID": requests.lease, "TTL": "1000"})[0], 200)
+            equal(post(server, "lease/grant", {"ID": requests.lease, "TTL": "1000"})[0], 200)
         for _ in range(50):
             path, body = requests.next()
-            answers = [post(server.client, path, body) for server in (one, etcd)]
+            answers = [post(server, path, body) for server in (one, etcd)]
             equal(answers[0], answers[1], f"seed {seed}: {path} {body}")
             if answers[0][0] == 200:
                 requests.revision = int(answers[0][2]["header"]["revision"])

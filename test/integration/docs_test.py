@@ -73,7 +73,7 @@ def the_reference_is_current():
 
 
 def the_readme_examples_run():
-    contains((SOURCE / "tools/dev").read_text(), CLUSTER_UP.split("build/cluster")[1])
+    contains((SOURCE / "tools/dev").read_text().replace("$haproxy", "--haproxy"), CLUSTER_UP.split("build/cluster")[1])
     for link, target in (("build/bin", BUILD / "tools"), (".cache/kubectl", pathlib.Path(KUBECTL).parent)):
         (work / link).parent.mkdir()
         (work / link).symlink_to(target)

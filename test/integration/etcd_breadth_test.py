@@ -22,7 +22,8 @@ def start(*flags):
     process = subprocess.Popen([COXSWAIN, "store", "--insecure", "--data-dir", root + "/d", "--listen-peer", f"127.0.0.1:{free_port()}",
                                 "--listen-client", client, *flags], stdout=open(root + "/log", "a"), stderr=subprocess.STDOUT)
     try:
-        eventually("it serves", lambda: "is healthy" in etcdctl("endpoint", "health", check=False)[1])
+        # Since 3.5, etcdctl reports a member with an alarm as unhealthy.
+        eventually("it serves", lambda: etcdctl("get", "health", check=False)[0] == 0)
     except Failure as e:
         raise Failure(f"{e}; exit code {process.poll()}; it said {open(root + '/log').read()[-2000:]}") from e
 
