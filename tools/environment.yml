@@ -1,4 +1,5 @@
 # The toolchain of `TOOLCHAIN=conda tools/dev build`. The C++ libraries are close to the versions of Debian 12.
+# jemalloc is left out, because conda-forge's does not replace aligned_alloc, and then crashes in free.
 channels: [conda-forge, nodefaults]
 dependencies:
   - ccache=4.14
@@ -6,7 +7,6 @@ dependencies:
   - cli11=2.3.2
   - fmt=9.1.0
   - gxx_impl_linux-64=12.4.0
-  - jemalloc=5.3.0
   - kubernetes-client=1.34.3
   - leveldb=1.23
   - libabseil=20220623.0
