@@ -49,7 +49,8 @@ def compiler_flags(build):
         for word in shlex.split(entry["command"]):
             if word.startswith(("-D", "-isystem", "-std=")):
                 flags[word] = None
-    return [f"-I{ROOT}", f"-isystem{build}", "-w", *flags]
+    # clang-tidy 22 rejects the consteval code of fmt 10. The compiler checks the format strings.
+    return [f"-I{ROOT}", f"-isystem{build}", "-w", "-DFMT_CONSTEVAL=", *flags]
 
 
 def units_of(files):
