@@ -241,8 +241,7 @@ base::Task<void> charge_all(Admitting write, std::vector<Charge> all, bool dry_r
 // A create that is going to fail with AlreadyExists fails before it is charged. The registry
 // retries a generated name with another suffix.
 base::Task<void> check_name_is_free(Admitting write) {
-    if (write.write.old || !api::meta_of(write.subject()).generatename().empty())
-        co_return base::Status();
+    if (write.write.old || write.write.has_generated_name) co_return base::Status();
     CO_TRY_VOID(co_await write.caches().wait_fresh());
     const std::string key =
         write.resource.storage_key(write.write.namespace_name, write.write.name);

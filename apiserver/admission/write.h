@@ -29,6 +29,7 @@ struct AdmittedWrite {
     std::shared_ptr<api::Message> object;  // null: it is deleted
     api::ObjectPtr old;                    // null: it is new
     const api::DeleteOptions* deletion = nullptr;  // outlives admission; null unless it is deleted
+    bool has_generated_name = false;  // false if the client set both name and generateName
 
     bool is_of_namespace() const { return asked->group.empty() && asked->plural == "namespaces"; }
     // `request.namespace` for webhooks and policies. A Namespace counts as being in itself.

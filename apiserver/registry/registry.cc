@@ -342,6 +342,7 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
     m->set_uid(base::random_uuid());
     *m->mutable_creationtimestamp() = now();
     told.name = m->name();
+    told.has_generated_name = generated;
     warn(kinds::drop_gated(shared.get(), nullptr), context);
     kinds::prepare_create(resource, shared.get());
     CO_TRY(Reserved reserved, co_await admission_->reserve(told, context));
