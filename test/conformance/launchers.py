@@ -2,6 +2,7 @@
 """kwokctl, kine, and Konnectivity's server and agent, built from their Go modules and unmodified."""
 
 import atexit
+import json
 import pathlib
 import shutil
 import sys
@@ -39,7 +40,7 @@ def build():
 
 def kwokctl(*args):
     names = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
-    binaries = dict.fromkeys(names, COXSWAIN) | dict.fromkeys(("etcdctl", "etcdutl"), shutil.which("etcdctl"))
+    binaries = dict.fromkeys(names, COXSWAIN)
     binaries |= {"controller": PROGRAMS / "kwok", "kubectl": KUBECTL}
     env = {f"KWOK_{name.upper().replace('-', '_')}_BINARY": str(path) for name, path in binaries.items()}
     return run(PROGRAMS / "kwokctl", *args, env=env | {"HOME": str(HOME), "KUBECONFIG": KUBECONFIG}, timeout=300)
@@ -49,9 +50,23 @@ def client(line):
     return kubectl(*line.split(), config=KUBECONFIG, timeout=120)
 
 
+def prepare_for_kwokctl():
+    # kube-apiserver needs an address to advertise. Both ends of this link are in the test's own network namespace.
+    link = "link add v0 type veth peer name v1\nlink set v0 up\nlink set v1 up\n"
+    run("ip", "-batch", "-", stdin=link + "address add 192.0.2.1/24 dev v0\nroute add default dev v0\n")
+    # These two have no environment variables.
+    options = dict.fromkeys(("etcdctlBinary", "etcdutlBinary"), shutil.which("etcdctl"))
+    config = {"apiVersion": "config.kwok.x-k8s.io/v1alpha1", "kind": "KwokctlConfiguration", "options": options}
+    (HOME / ".kwok").mkdir()
+    (HOME / ".kwok/kwok.yaml").write_text(json.dumps(config))
+
+
 def kwokctl_creates_and_scales_a_cluster():
+    prepare_for_kwokctl()
     atexit.register(kwokctl, "delete", "cluster")
-    kwokctl("create", "cluster", "--runtime=binary", "--wait=60s", "--disable-qps-limits")
+    # After a restore, kwok waits until its previous Node Leases expire, by default for 200 s.
+    leases = "--node-lease-duration-seconds=4"
+    kwokctl("create", "cluster", "--runtime=binary", "--wait=60s", "--disable-qps-limits", leases)
     contains(client("get --raw /version"), "coxswain")
     kwokctl("scale", "node", "--replicas=20")
     client("create deployment web --image=a --replicas=100")
