@@ -4,6 +4,7 @@
 
 #include <array>
 #include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
 
 #include "base/bytes.h"
 #include "base/random.h"
@@ -24,6 +25,8 @@ constexpr PacketKind kCloseRequest{2, 5};   // 1 connectID
 constexpr PacketKind kCloseResponse{3, 6};  // also sent unrequested, as the end of the data
 constexpr PacketKind kDataPacket{4, 4};     // 1 connectID, 3 data
 constexpr PacketKind kDialClosed{5, 7};
+
+constexpr std::chrono::seconds kCloseTimeout{10};  // as upstream's client
 
 // net/ does not depend on protobuf, and these messages have only varints and strings.
 std::string proto_field(std::uint64_t number, std::uint64_t value) {
@@ -107,9 +110,14 @@ class KonnectivityStream final : public H2ClientStream, public TransportOwner {
         taken(std::exchange(unacknowledged_, 0));
     }
     void on_eof() override { local_->end(base::cancelled("closed")); }
+    // The server counts a tunnel as open until it has sent its close response.
     void on_end(const base::Error& why) override {
+        if (is_over_) return;
         send(kCloseRequest, proto_field(1, id_));
-        finish(why);
+        std::string discarded;
+        fill(&discarded);
+        close_timer_.expires_after(kCloseTimeout);
+        close_timer_.async_wait([this, self = shared_from_this(), why](auto) { finish(why); });
     }
 
     void send(PacketKind kind, std::string_view payload) {
@@ -128,6 +136,7 @@ class KonnectivityStream final : public H2ClientStream, public TransportOwner {
         const auto payload = proto_fields((*packet)[expected.field].bytes);
         if (!payload) return base::unavailable("it sent a malformed packet");
         if (!local_) return dialed((*payload)[1].bytes, (*payload)[2].number);
+        if (!local_->alive()) return {};
         received_.append((*payload)[3].bytes);
         local_->want_flush();
         return {};
@@ -148,6 +157,7 @@ class KonnectivityStream final : public H2ClientStream, public TransportOwner {
 
     void finish(base::Error why) {
         if (std::exchange(is_over_, true)) return;
+        close_timer_.cancel();
         if (!local_) return report(std::move(why));
         local_->close_when_flushed();
         if (const auto proxy = proxy_.lock()) proxy->close_when_flushed();
@@ -163,6 +173,7 @@ class KonnectivityStream final : public H2ClientStream, public TransportOwner {
     std::weak_ptr<Transport> proxy_;
     Transport::Socket::executor_type executor_;
     TunnelOpened done_;
+    boost::asio::steady_timer close_timer_{executor_};
     std::shared_ptr<Transport> local_;  // null until the dial has succeeded
     std::uint64_t id_ = 0;
     std::string frames_;    // an incomplete packet

@@ -18,15 +18,21 @@ function Proxy(call) {
   let socket;
   call.on('data', ({ type, dial, data }) => {
     if (type === 4 && Number(data.id) === id) socket.write(data.bytes);
+    if (type === 2) socket.destroy();
     if (type !== 0) return;
     const [host, port] = dial.address.split(':');
     const dialed = (result) => call.write({ type: 1, dialed: { ...result, random: dial.random } });
-    open += 1;
-    socket = net.connect({ host, port, family: 4 }, () => dialed({ id }));
+    socket = net.connect({ host, port, family: 4 }, () => {
+      open += 1;
+      dialed({ id });
+      socket.on('close', () => setTimeout(() => {
+        if (call.cancelled) return; // The real server's gauge then stays up too.
+        open -= 1;
+        call.write({ type: 3, closed: { id } });
+      }, 200));
+    });
     socket.on('error', (error) => dialed({ error: error.message }));
     socket.on('data', (bytes) => call.write({ type: 4, data: { id, bytes } }));
-    socket.on('end', () => call.write({ type: 3, closed: { id } }));
-    socket.on('close', () => { open -= 1; });
   });
   call.on('cancelled', () => socket?.destroy());
 }
