@@ -46,6 +46,9 @@ class Budget {
     // One element with `bytes` of text. It also pays for its indentation in a response.
     bool draw(std::size_t depth, std::size_t bytes);
     bool draw_bytes(std::size_t bytes);
+    // The key of a new member, in an object that has `members`. Only a map has very many, and each
+    // of its keys becomes an element, so a parser without types stops where the decoder would.
+    bool draw_key(std::size_t members) { return members < 1000 || draw(0, kElementBytes); }
     // A copy of `value`.
     bool draw_value(const boost::json::value& value, std::size_t depth = 0);
     // The fixed part of a message.

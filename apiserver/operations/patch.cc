@@ -30,7 +30,7 @@ base::Result<boost::json::value> patched_value(const api::Message& object,
 // only the lists that the patch replaces.
 bool patch_within(api::Message* object, const api::Message& current, const api::PatchScope& scope,
                   api::PatchType patch_type, boost::json::value patch, api::JsonProblems* problems,
-                  api::Budget budget) {
+                  api::Budget& budget) {
     const std::unique_ptr<api::Message> before(object->New());
     const std::unique_ptr<api::Message> after(object->New());
     scope.clear_replaced(object);
@@ -92,9 +92,11 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(
     const auto scope =
         patch_type == api::PatchType::kJson ? std::nullopt : api::PatchScope::of(patch, current);
     if (scope) {
+        api::Budget for_scope = budget;
         if (patch_within(out.get(), current, *scope, patch_type, std::move(patch), problems,
-                         budget))
+                         for_scope))
             return out;
+        if (for_scope.exceeded()) return for_scope.error();
         // Refusals show the whole object.
         TRY(patch, api::parse_json(body));
     }

@@ -308,6 +308,7 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
     if (live != nullptr) request.live = json_of(*live, asked);
     request.author = author_of(asked, configuration.manager, subresource);
     request.force = configuration.force;
+    request.budget = configuration.budget;
     apply::Managers managers;
     if (live != nullptr) {
         auto read = apply::Managers::parse(api::meta_of(*live).managedfields());

@@ -9,6 +9,7 @@
 #include "schema/apply/element.h"
 #include "schema/apply/last_applied.h"
 #include "schema/apply/message_types.h"
+#include "schema/apply/shape.h"
 
 namespace api::apply {
 
@@ -71,6 +72,19 @@ class ObjectChanges final : public Changes {
 json::value rest_of(const json::value& object, const FieldSet& doomed, const Type& type) {
     json::value out = without(object, doomed, type);
     return out.is_null() ? json::value(json::object()) : out;
+}
+
+// Draws what the field set of `value` will take.
+bool draw_field_set(const json::value& value, const Type& type, Budget* budget) {
+    if (!value.is_structured() || is_whole(shape_of(&value, type), type)) return true;
+    if (value.is_array())
+        return std::ranges::all_of(value.get_array(), [&](const json::value& item) {
+            return budget->draw(0, 0) && draw_field_set(item, element_type(type), budget);
+        });
+    return std::ranges::all_of(value.get_object(), [&](const auto& member) {
+        return budget->draw(0, sizeof(FieldSet::Node) + member.key().size()) &&
+               draw_field_set(member.value(), member_type(type, member.key()), budget);
+    });
 }
 
 class Application {
@@ -206,6 +220,9 @@ base::Status Application::settle_conflicts(Changes& changes) {
 }
 
 base::Result<Applied> Application::run() {
+    Budget& budget = request_.budget;
+    if (!budget.draw_value(request_.config) || !draw_field_set(request_.config, type_, &budget))
+        return budget.error();
     TRY_VOID(check_config());
     if (request_.left_out != nullptr) request_.config.get_object().erase(request_.left_out);
     own_what_was_there();

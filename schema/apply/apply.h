@@ -7,6 +7,7 @@
 #include <boost/json/value.hpp>
 #include <string>
 
+#include "api/budget.h"
 #include "schema/apply/managers.h"
 
 namespace api::apply {
@@ -32,6 +33,7 @@ struct Request {
     const char* left_out = nullptr;  // the field of the configuration that is not applied
     Author author;
     bool force = false;
+    Budget budget;  // for the configuration, and the field set that records it
 };
 
 struct Applied {
