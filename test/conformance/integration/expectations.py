@@ -1,0 +1,70 @@
+"""Compares the output of a test function with expected.txt, whose head describes the format."""
+
+import fnmatch
+import re
+
+VERDICTS = {"fails": "known failure", "differs": "deliberate difference", "n/a": "not applicable"}
+KINDS = [*VERDICTS, "excluded", "any gates"]
+
+
+def leaf_results(output):
+    """PASS, FAIL or SKIP, for each test whose result its subtests do not explain."""
+    results = {name: result for result, name in re.findall(r"^ *--- (PASS|FAIL|SKIP): (\S+) \(", output, re.M)}
+    leaves = dict(results)
+    for name, result in results.items():
+        while name := name.rpartition("/")[0]:
+            if result == "FAIL" or results.get(name) != "FAIL":
+                leaves.pop(name, None)
+    return leaves
+
+
+def covers(pattern, name):
+    return fnmatch.fnmatchcase(name, pattern) or fnmatch.fnmatchcase(name, pattern + "/*")
+
+
+class Expectations:
+    def __init__(self, text):
+        self.patterns = {kind: [] for kind in KINDS}
+        for line in text.splitlines():
+            if line.startswith(" "):
+                self.patterns[kind] += line.split()  # noqa: F821
+            elif line and not line.startswith("#"):
+                kind, _, reason = line.partition(": ")
+                if kind not in KINDS or not reason:
+                    raise SystemExit(f"expected.txt: expected KIND: REASON, found: {line}")
+
+    def excludes(self, name):
+        """`name` is a package or a function."""
+        return any(covers(p, name) or covers(p, name.split(":")[0]) for p in self.patterns["excluded"])
+
+    def ignores_gates(self, name):
+        return any(covers(pattern, name) for pattern in self.patterns["any gates"])
+
+    def listed(self):
+        """The function, the pattern and the kind of each test that should not pass."""
+        return [(re.match(r"[^:]*:?[^/]*", p)[0], p, kind) for kind in VERDICTS for p in self.patterns[kind]]
+
+    def unknown(self, names):
+        return [pattern for function, pattern, _ in self.listed() if not fnmatch.filter(names, function)]
+
+    def judge(self, name, output, is_control=False):
+        """Returns the verdict, and what was unexpected."""
+        package = name.split(":")[0]
+        results = {f"{package}:{test}": result for test, result in leaf_results(output).items()}
+        if not results or not re.search(r"^(PASS|FAIL)$", output, re.M):
+            results = {name: "FAIL"}  # a panic or a timeout, so the remaining subtests did not run
+        elif "FAIL" not in results.values() and not (
+            "PASS" in results.values() and (is_control or "shim: started kube-" in output)
+        ):
+            results = {name: "SKIP"}
+        listed = {p: kind for function, p, kind in self.listed() if covers(function, name) and not is_control}
+        bad = [test for test, result in results.items() if result == "FAIL" or (test, result) == (name, "SKIP")]
+        details = re.findall(r"shim: crashed.*", output)
+        details += [f"{results[test]} {test}" for test in bad if not any(covers(p, test) for p in listed)]
+        details += [f"listed, but did not fail: {p}" for p in listed if not any(covers(p, test) for test in bad)]
+        if details:
+            return "UNEXPECTED", details
+        # A function applies if one of its subtests does.
+        applies = "PASS" in results.values() and not any(covers(p, name) for p in listed)
+        kinds = [kind for kind in listed.values() if kind != "n/a" or not applies]
+        return VERDICTS[kinds[0]] if kinds else "passed", []

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"k8s.io/apiserver/pkg/util/compatibility"
+	"k8s.io/apiserver/pkg/util/feature"
+	basecompatibility "k8s.io/component-base/compatibility"
+	"k8s.io/component-base/featuregate"
+	"k8s.io/kubernetes/cmd/kube-apiserver/app/options"
+	"k8s.io/kubernetes/pkg/capabilities"
+)
+
+// flagValues has the values of each flag, by its name without dashes.
+type flagValues map[string][]string
+
+func (f flagValues) set(name string, value any) { f[name] = []string{fmt.Sprint(value)} }
+
+func (f flagValues) arguments() (out []string) {
+	for _, name := range slices.Sorted(maps.Keys(f)) {
+		for _, value := range f[name] {
+			out = append(out, "--"+name+"="+value)
+		}
+	}
+	return out
+}
+
+// preserve returns functions that restore a tree of option structs.
+func preserve(v reflect.Value) (restore []func()) {
+	v = reflect.Indirect(v)
+	if v.Kind() != reflect.Struct || !v.CanSet() || !strings.HasSuffix(v.Type().PkgPath(), "/options") {
+		return nil
+	}
+	saved := reflect.ValueOf(v.Interface())
+	for i := range v.NumField() {
+		restore = append(restore, preserve(v.Field(i))...)
+	}
+	return append(restore, func() { v.Set(saved) })
+}
+
+// allFlags returns the command line that produces these options.
+func allFlags(o *options.ServerRunOptions) flagValues {
+	// Defining a flag resets some fields to their defaults.
+	restore := preserve(reflect.ValueOf(o))
+	o.GenericServerRunOptions.ComponentGlobalsRegistry = basecompatibility.NewComponentGlobalsRegistry()
+	sets := o.Flags().FlagSets
+	for _, f := range restore {
+		f()
+	}
+	out := flagValues{}
+	for _, set := range sets {
+		set.VisitAll(func(flag *pflag.Flag) {
+			if list, ok := flag.Value.(pflag.SliceValue); ok {
+				out[flag.Name] = list.GetSlice()
+			} else {
+				out.set(flag.Name, flag.Value)
+			}
+		})
+	}
+	return out
+}
+
+// serverFlags returns the flags that differ from upstream's defaults, and those for which Coxswain has other defaults.
+func serverFlags(o *options.ServerRunOptions) flagValues {
+	flags, fresh := allFlags(o), options.NewServerRunOptions()
+	unbound := allFlags(fresh)
+	fresh.GenericServerRunOptions.ComponentGlobalsRegistry = basecompatibility.NewComponentGlobalsRegistry()
+	fresh.Flags()
+	defaults := allFlags(fresh)
+	maps.DeleteFunc(flags, func(name string, values []string) bool {
+		return slices.Equal(values, defaults[name]) || slices.Equal(values, unbound[name])
+	})
+	capabilities.Setup(o.AllowPrivileged, 0)
+	flags.set("allow-privileged", capabilities.Get().AllowPrivileged)
+	flags.set("enable-bootstrap-token-auth", o.Authentication.BootstrapToken.Enable)
+	if !slices.Contains(flags["enable-admission-plugins"], "NodeRestriction") {
+		flags["disable-admission-plugins"] = slices.Concat(flags["disable-admission-plugins"], []string{"NodeRestriction"})
+	}
+	return flags
+}
+
+// changedGates returns the feature gates that a test has given another value than this release's default. Tests that
+// enable all alpha or beta gates do so to cover more resources, and also apply without them.
+func changedGates(o *options.ServerRunOptions) (out []string) {
+	own := o.GenericServerRunOptions.ComponentGlobalsRegistry.FeatureGateFor(basecompatibility.DefaultKubeComponent)
+	gates := own.(featuregate.MutableVersionedFeatureGate)
+	if os.Getenv("SHIM_IGNORE_GATES") != "" || gates.Enabled("AllAlpha") || gates.Enabled("AllBeta") {
+		return nil
+	}
+	isCurrent := gates.EmulationVersion().Minor() == compatibility.DefaultBuildEffectiveVersion().BinaryVersion().Minor()
+	for name := range feature.DefaultMutableFeatureGate.GetAllVersioned() {
+		if (isCurrent || gates.ExplicitlySet(name)) && gates.Enabled(name) != defaultGates[name] {
+			out = append(out, fmt.Sprintf("%s=%t", name, gates.Enabled(name)))
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+var defaultGates = map[featuregate.Feature]bool{}
+
+func init() {
+	gates := feature.DefaultMutableFeatureGate.DeepCopy()
+	for name := range gates.GetAllVersioned() {
+		defaultGates[name] = gates.Enabled(name)
+	}
+}
