@@ -58,6 +58,7 @@ class Paths {
         TypeRef body;  // null: none
     };
     void operation(const std::string& path, const Operation& o, const ResourceInfo& r);
+    void connect(const std::string& path, const ResourceInfo& r, const Subresource& s);
     void subresource(const std::string& path, const ResourceInfo& r, const Subresource& s);
     json::object parameter(const char* name, const char* in, const char* type) const;
     // What is sent or answered of `r`. `patch`: what a PATCH sends.
@@ -129,7 +130,7 @@ void Paths::operation(const std::string& path, const Operation& o, const Resourc
         }
     }
     out["parameters"] = std::move(parameters);
-    json::object response = content(o.answer, r);
+    json::object response = o.answer ? content(o.answer, r) : json::object();
     response["description"] = "OK";
     out["responses"] = json::object{{action == "post" ? "201" : "200", response},
                                     {"401", json::object{{"description", "Unauthorized"}}}};
@@ -143,46 +144,68 @@ void Paths::operation(const std::string& path, const Operation& o, const Resourc
             in_path.push_back(parameter("name", "path", "string"));
         if (path.find("{namespace}") != std::string::npos)
             in_path.push_back(parameter("namespace", "path", "string"));
+        if (path.ends_with("{path}")) in_path.push_back(parameter("path", "path", "string"));
         item = json::object{};
         if (!in_path.empty()) item.get_object()["parameters"] = std::move(in_path);
     }
     item.get_object()[o.method] = std::move(out);
 }
 
-// "AppsV1NamespacedDeployment": the part of an operation's id that says what it is about.
-std::string subject_of(const ResourceInfo& r) {
+std::string camel_case(std::string_view words) {
     std::string out;
-    const auto capitalized = [&](std::string_view word) {
-        bool start = true;
-        for (char c : word) {
-            if (start && c >= 'a' && c <= 'z') c = static_cast<char>(c - 32);
-            start = c == '.' || c == '-';
-            if (!start) out += c;
-        }
-    };
-    capitalized(r.group.empty() ? "core" : r.group);
-    capitalized(r.version);
-    if (r.namespaced) out += "Namespaced";
-    return out.append(r.kind);
+    bool start = true;
+    for (char c : words) {
+        if (start && c >= 'a' && c <= 'z') c = static_cast<char>(c - 32);
+        start = c == '.' || c == '-';
+        if (!start) out += c;
+    }
+    return out;
+}
+
+// "RbacAuthorizationV1": what follows the verb in an operation's ID.
+std::string version_of_id(const ResourceInfo& r) {
+    std::string_view group = r.group.empty() ? "core" : r.group;
+    if (constexpr std::string_view kSuffix = ".k8s.io"; group.ends_with(kSuffix))
+        group.remove_suffix(kSuffix.size());
+    return camel_case(group) + camel_case(r.version);
+}
+
+// "AppsV1NamespacedDeployment", with `infix` after the version.
+std::string subject_of(const ResourceInfo& r, const std::string& infix = "") {
+    return version_of_id(r) + infix + (r.namespaced ? "Namespaced" : "") + std::string(r.kind);
+}
+
+// Streams and proxies, which have no objects as bodies.
+void Paths::connect(const std::string& path, const ResourceInfo& r, const Subresource& s) {
+    std::vector<const char*> methods{"get", "post"};
+    const bool is_proxy = s.name == "proxy";
+    if (is_proxy) methods.insert(methods.end(), {"delete", "head", "options", "patch", "put"});
+    for (const char* method : methods) {
+        const std::string id = "connect" + subject_of(r, camel_case(method)) + camel_case(s.name);
+        Operation one{method, "connect", id, r.api_version(), std::string(s.kind), {}, {}};
+        operation(path, one, r);
+        one.id += "WithPath";
+        if (is_proxy) operation(path + "/{path}", one, r);
+    }
 }
 
 void Paths::subresource(const std::string& path, const ResourceInfo& r, const Subresource& s) {
+    if (r.custom == nullptr && s.kind.ends_with("Options"))
+        return connect(path + "/" + std::string(s.name), r, s);
     const std::string api_version =
         s.group_version.empty() ? r.api_version() : std::string(s.group_version);
     const TypeRef type = s.kind == r.kind && api_version == r.api_version()
                              ? type_of(r, false)
                              : message_type(api_version, s.kind);
     if (!type) return;
-    std::string suffix(s.name);
-    suffix[0] = static_cast<char>(suffix[0] - 32);
     struct Row {
         const char* verb;
         const char* method;
-        const char* action;
+        const char* in_id;
     };
-    constexpr Row kRows[] = {{"get", "get", "get"},
-                             {"create", "post", "post"},
-                             {"update", "put", "put"},
+    constexpr Row kRows[] = {{"get", "get", "read"},
+                             {"create", "post", "create"},
+                             {"update", "put", "replace"},
                              {"patch", "patch", "patch"}};
     for (const auto& row : kRows) {
         if (std::find(s.verbs.begin(), s.verbs.end(), row.verb) == s.verbs.end()) continue;
@@ -191,8 +214,8 @@ void Paths::subresource(const std::string& path, const ResourceInfo& r, const Su
                              : patch                             ? message_type("v1", "Patch")
                                                                  : type;
         operation(path + "/" + std::string(s.name),
-                  {row.method, row.action, row.action + subject_of(r) + suffix, api_version,
-                   std::string(s.kind), type, body},
+                  {row.method, row.method, row.in_id + subject_of(r) + camel_case(s.name),
+                   api_version, std::string(s.kind), type, body},
                   r);
     }
 }
@@ -215,13 +238,20 @@ void Paths::add(const ResourceInfo& r) {
             path,
             {method, action, std::move(id), r.api_version(), std::string(r.kind), answer, body}, r);
     };
+    if (r.custom == nullptr && !paths_.contains(root + "/")) {
+        json::object found = content(message_type("v1", "APIResourceList"), r);
+        found["description"] = "OK";
+        auto& get = paths_[root + "/"].emplace_object()["get"].emplace_object();
+        get["operationId"] = "get" + version_of_id(r) + "APIResources";
+        get["responses"].emplace_object()["200"] = std::move(found);
+    }
     add_if("list", collection, "get", "list", "list" + subject, list, {});
     if (r.namespaced)
         add_if("list", root + "/" + std::string(r.plural), "get", "list",
-               "list" + subject + "ForAllNamespaces", list, {});
+               "list" + version_of_id(r) + std::string(r.kind) + "ForAllNamespaces", list, {});
     add_if("create", collection, "post", "post", "create" + subject, type, type);
     add_if("deletecollection", collection, "delete", "deletecollection",
-           "deleteCollection" + subject, status, options);
+           "delete" + subject_of(r, "Collection"), status, options);
     add_if("get", one, "get", "get", "read" + subject, type, {});
     add_if("update", one, "put", "put", "replace" + subject, type, type);
     add_if("patch", one, "patch", "patch", "patch" + subject, type, message_type("v1", "Patch"));

@@ -33,6 +33,7 @@ struct Required {
     int field;
 };
 constexpr Required kRequired[] = {
+#include "schema/openapi/annotate.h"
 #include "schema/openapi/required.inc"
 };
 
@@ -68,6 +69,7 @@ const Kinds& kinds() {
                 add(s.group_version.empty() ? r.api_version() : std::string(s.group_version),
                     s.kind);
         }
+        add("v1", "APIResourceList");
         add("v1", "Status");
         add("v1", "DeleteOptions");
         return out;
@@ -124,17 +126,6 @@ json::object special(codec::Form form, const Descriptor* d, Dialect dialect) {
         default:
             return {};
     }
-}
-
-// What can be said of a field from its name alone.
-const char* description_of(std::string_view name) {
-    if (name == "metadata") return "The name, labels and other metadata of the object.";
-    if (name == "creationTimestamp")
-        return "CreationTimestamp is the time at which the server created the object.";
-    if (name == "spec") return "The desired state of the object.";
-    if (name == "status") return "The most recently observed state of the object.";
-    if (name == "items") return "The objects of the list.";
-    return nullptr;
 }
 
 // stable.example.com/v1 CronTab → com.example.stable.v1.CronTab.
@@ -234,18 +225,17 @@ void Schemas::add(const Descriptor* d) {
             list.push_back(kind);
         schema["x-kubernetes-group-version-kind"] = std::move(list);
     }
-    all_[schema_name(d)] = std::move(schema);
+    json::value whole = std::move(schema);
+    annotate(schema_name(d), dialect_, &whole);
+    all_[schema_name(d)] = std::move(whole.get_object());
 }
 
 json::object Schemas::object_schema(const Descriptor* d) {
     json::object properties;
     json::array required;
     if (codec::type_info(d).type_meta) {
-        properties["apiVersion"] = json::object{
-            {"type", "string"},
-            {"description", "The API group and version of this representation of the object."}};
-        properties["kind"] =
-            json::object{{"type", "string"}, {"description", "The kind of the object."}};
+        properties["apiVersion"] = typed("string");
+        properties["kind"] = typed("string");
     }
     add_fields(d, &properties, &required);
     json::object out = typed("object");
@@ -259,13 +249,13 @@ void Schemas::add_fields(const Descriptor* d, json::object* properties, json::ar
         if (f.inlined && f.message != nullptr) {
             add_fields(f.message, properties, required);
         } else if (!f.name.empty()) {
-            (*properties)[f.name] = property(f.field, f.name);
+            (*properties)[f.name] = property(f.field);
             if (is_required(f.field)) required->push_back(text(f.name));
         }
     }
 }
 
-json::object Schemas::property(const FieldDescriptor* f, std::string_view name) {
+json::object Schemas::property(const FieldDescriptor* f) {
     json::object out;
     if (f->is_map()) {
         out = typed("object");
@@ -283,11 +273,9 @@ json::object Schemas::property(const FieldDescriptor* f, std::string_view name) 
     const auto set = [&](const char* key, const std::string& value) {
         if (!value.empty()) out[key] = text(value);
     };
-    if (const char* description = description_of(name)) out["description"] = description;
     set("x-kubernetes-patch-strategy", t.patch_strategy());
     set("x-kubernetes-patch-merge-key", t.patch_merge_key());
     set("x-kubernetes-list-type", t.list_type());
-    set("x-kubernetes-map-type", t.map_type().empty() ? t.struct_type() : t.map_type());
     if (t.list_map_key_size() > 0) {
         json::array keys;
         for (const auto& key : t.list_map_key())
@@ -298,7 +286,11 @@ json::object Schemas::property(const FieldDescriptor* f, std::string_view name) 
 }
 
 json::object Schemas::value_of(const FieldDescriptor* f) {
-    return f->message_type() == nullptr ? scalar(f) : reference(f->message_type());
+    const Descriptor* d = f->message_type();
+    if (d == nullptr) return scalar(f);
+    // Only protobuf needs a message for a list of strings.
+    const auto form = codec::type_info(d).form;
+    return form == codec::Form::kStringArray ? special(form, d, dialect_) : reference(d);
 }
 
 }  // namespace api::openapi

@@ -47,7 +47,7 @@ class Schemas {
     boost::json::object object_schema(const google::protobuf::Descriptor* d);
     void add_fields(const google::protobuf::Descriptor* d, boost::json::object* properties,
                     boost::json::array* required);
-    boost::json::object property(const google::protobuf::FieldDescriptor* f, std::string_view name);
+    boost::json::object property(const google::protobuf::FieldDescriptor* f);
     boost::json::object value_of(const google::protobuf::FieldDescriptor* f);
 
     Dialect dialect_;

@@ -173,7 +173,8 @@ Writer path_item(const json::object& o) {
         int field;
     };
     constexpr Method kMethods[] = {
-        {"get", 2}, {"put", 3}, {"post", 4}, {"delete", 5}, {"patch", 8}};
+        {"get", 2}, {"put", 3}, {"post", 4}, {"delete", 5},
+        {"options", 6}, {"head", 7}, {"patch", 8}};
     Writer out;
     for (const auto& method : kMethods)
         if (const auto* found = object_at(o, method.name))

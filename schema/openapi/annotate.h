@@ -1,0 +1,14 @@
+#pragma once
+// What the OpenAPI schema of a built-in type says beyond its protobuf message. Pure; any thread.
+
+#include <boost/json/fwd.hpp>
+#include <string_view>
+
+#include "schema/openapi/schema.h"
+
+namespace api::openapi {
+
+// Adds defaults, enums, unions and field descriptions. `name` is such as "io.k8s.api.core.v1.Pod".
+void annotate(std::string_view name, Dialect dialect, boost::json::value* schema);
+
+}  // namespace api::openapi
