@@ -159,4 +159,10 @@ base::Result<TokenClaims> parse_claims(std::string_view payload) {
     return out;
 }
 
+std::string day_of(std::chrono::system_clock::time_point time) {
+    const std::chrono::year_month_day date(std::chrono::floor<std::chrono::days>(time));
+    return fmt::format("{:04}-{:02}-{:02}", int(date.year()), unsigned(date.month()),
+                       unsigned(date.day()));
+}
+
 }  // namespace api

@@ -4,6 +4,7 @@
 // the legacy ones in secrets of type kubernetes.io/service-account-token, which do neither. Pure;
 // any thread.
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -29,6 +30,11 @@ inline constexpr const char* kAccountUidAnnotation = "kubernetes.io/service-acco
 // Of such secrets; their values are days.
 inline constexpr const char* kLastUsedLabel = "kubernetes.io/legacy-token-last-used";
 inline constexpr const char* kInvalidSinceLabel = "kubernetes.io/legacy-token-invalid-since";
+// In kube-system.
+inline constexpr const char* kTokenTrackingConfigMap =
+    "kube-apiserver-legacy-service-account-token-tracking";
+// The form of these dates, in UTC: "2001-02-03". They sort as text.
+std::string day_of(std::chrono::system_clock::time_point time);
 
 struct TokenClaims {
     struct Ref {

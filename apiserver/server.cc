@@ -20,6 +20,7 @@
 #include "apiserver/operations/reviews.h"
 #include "apiserver/operations/watch.h"
 #include "apiserver/proxy/api_services.h"
+#include "apiserver/registry/identity_lease.h"
 #include "base/activity.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -152,6 +153,7 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
         worker->options_.advertise_port = options_.advertise_port;
     start_sequencer();
     tasks_.spawn("endpoints", keep_endpoints());
+    tasks_.spawn("identity Lease", keep_identity_lease(&registry_, &tasks_));
     tasks_.spawn("storage size", report_storage_size(registry_, tasks_));
     tasks_.spawn("FlowSchema conditions", keep_flow_conditions());
     return port;
@@ -387,7 +389,7 @@ base::Task<void> ApiServer::dispatch(std::shared_ptr<RequestContext> context) {
 base::Task<void> ApiServer::identify(std::shared_ptr<RequestContext> context) {
     net::Exchange& exchange = *context->exchange;
     base::Result<User> user = std::exchange(context->user, {});
-    if (user->name.empty()) user = co_await authenticate(context->exchange, context->info.path);
+    if (user->name.empty()) user = co_await authenticate(context.get());
     // The load balancer's health check has no credentials, also where anonymous access is off.
     if (!user && is_balancer_check(context->info))
         user = User{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
@@ -444,6 +446,13 @@ base::Task<void> ApiServer::dispatch_resource(std::shared_ptr<RequestContext> co
     request_metrics_.begin(*context);
     const Forms forms{rules.facts().protobuf, !is_review(resource)};
     CO_TRY(context->accepted, negotiate(context->exchange->header("accept"), forms));
+    if (const auto shown = info.param("includeObject");
+        context->accepted.as == "Table" && !shown.empty() && shown != "Metadata" &&
+        shown != "Object" && shown != "None")
+        co_return api::bad_request(fmt::format(
+            "Unable to convert to Table as requested: includeObject: Invalid value: {:?}: must be "
+            "'Metadata', 'Object', 'None', or empty",
+            shown));
     if (info.verb == "create" && is_review(resource))
         co_return co_await handle_review(*this, context);
     if (resource.kind == "Binding" && info.verb == "create" && info.subresource.empty())

@@ -161,7 +161,7 @@ class ApiServer {
     void close_access();
     const api::ResourceInfo* resource_named(const RequestInfo& info);
     base::Task<void> dispatch_resource(std::shared_ptr<RequestContext> context);
-    base::Task<User> authenticate(std::shared_ptr<net::Exchange> exchange, std::string_view path);
+    base::Task<User> authenticate(RequestContext* context);
     // A static, bootstrap or service account token.
     base::Task<Authenticated> authenticate_own_token(std::string token,
                                                      std::vector<std::string> audiences,

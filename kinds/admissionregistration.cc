@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/codec/duplicates.h"
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/admissionregistration_v1.pb.h"
@@ -109,6 +110,27 @@ Cells webhook_cells(const Configuration& object, const CellContext& c) {
     return {object.metadata().name(), object.webhooks_size(), age_of(object, c)};
 }
 
+template <class Configuration>
+Warnings warn_of_exempt_resources(const Configuration& now, const Configuration* /*old*/) {
+    Warnings out;
+    const auto names = [](const auto& list, std::string_view word) {
+        return std::ranges::count(list, word) > 0 && std::ranges::count(list, "*") == 0;
+    };
+    for (const auto& resource : api::all_resources()) {
+        if (!resource.kind.ends_with("Review")) continue;
+        for (int i = 0; i < now.webhooks_size(); ++i)
+            for (int j = 0; j < now.webhooks(i).rules_size(); ++j)
+                if (const auto& rule = now.webhooks(i).rules(j).rule();
+                    names(rule.apigroups(), resource.group) &&
+                    names(rule.resources(), resource.plural) && out.size() < api::kMaxProblems)
+                    out.push_back(
+                        fmt::format("webhooks[{}].rules[{}]: {} is excluded from admission "
+                                    "webhooks; this rule will have no effect",
+                                    i, j, resource.qualified()));
+    }
+    return out;
+}
+
 }  // namespace
 
 Rows admissionregistration_kinds() {
@@ -116,6 +138,7 @@ Rows admissionregistration_kinds() {
     out.push_back(
         {"validatingwebhookconfigurations",
          {.check = typed<check_webhooks<admission::ValidatingWebhookConfiguration>>,
+          .warnings = typed<warn_of_exempt_resources<admission::ValidatingWebhookConfiguration>>,
           .defaults =
               {.constants =
                    {{"admissionregistration.v1.ValidatingWebhook", "failurePolicy", "Fail"},
@@ -129,6 +152,7 @@ Rows admissionregistration_kinds() {
     out.push_back(
         {"mutatingwebhookconfigurations",
          {.check = typed<check_webhooks<admission::MutatingWebhookConfiguration>>,
+          .warnings = typed<warn_of_exempt_resources<admission::MutatingWebhookConfiguration>>,
           .defaults =
               {.constants =
                    {{"admissionregistration.v1.MutatingWebhook", "failurePolicy", "Fail"},

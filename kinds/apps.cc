@@ -3,6 +3,7 @@
 
 #include "kinds/apps.h"
 
+#include "api/codec/json.h"
 #include "api/proto/apps_v1.pb.h"
 #include "api/quantity.h"
 #include "api/util.h"
@@ -80,7 +81,9 @@ void check_revision(const ControllerRevision& revision, const Place& at) {
     const std::string& data = revision.data().raw();
     if (data.empty() || data == "null")
         (at / "data").required("data is mandatory");
-    else if (data[0] != '{')
+    else if (const auto json = api::compact_json(data); !json)
+        (at / "data").invalid("<value omitted>", "error parsing data: " + json.error().message);
+    else if (!json->starts_with('{'))
         (at / "data").required("data must be a valid JSON object");
 }
 

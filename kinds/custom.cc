@@ -1,5 +1,8 @@
 #include "kinds/custom.h"
 
+#include <set>
+
+#include "api/codec/duplicates.h"
 #include "api/codec/json.h"
 #include "api/status.h"
 #include "kinds/object_type.h"
@@ -114,8 +117,23 @@ class CustomRules final : public KindRules {
             schema.validate(now.as_object(), &before.as_object(), at.errors());
     }
 
-    Warnings warnings(const api::Message& /*object*/, const api::Message* /*old*/) const override {
-        return {};
+    Warnings warnings(const api::Message& object, const api::Message* old) const override {
+        std::set<std::string_view> added;
+        for (const std::string& name : api::meta_of(object).finalizers())
+            if (name.find('/') == name.npos) added.insert(name);
+        for (const char* standard : {"orphan", "foregroundDeletion", "kubernetes"})
+            added.erase(standard);
+        if (old != nullptr)
+            for (const std::string& name : api::meta_of(*old).finalizers())
+                added.erase(name);
+        Warnings out;
+        for (const std::string_view name : added)
+            if (out.size() < api::kMaxProblems)
+                out.push_back(fmt::format(
+                    "metadata.finalizers: {:?}: prefer a domain-qualified finalizer name {}to "
+                    "avoid accidental conflicts with other finalizer writers",
+                    name, name.find('.') == name.npos ? "" : "including a path (/) "));
+        return out;
     }
 
     std::vector<const Resource*> versions(const Resource& resource) const override {

@@ -18,6 +18,11 @@ namespace {
 using api::apps::DaemonSet;
 constexpr const char* kTemplateGeneration = "deprecated.daemonset.template.generation";
 
+// As a default, it belongs to the manager that creates the DaemonSet.
+void default_template_generation(DaemonSet* set) {
+    set->mutable_metadata()->mutable_annotations()->insert({kTemplateGeneration, "0"});
+}
+
 void prepare_daemon_set(DaemonSet* set) {
     (*set->mutable_metadata()->mutable_annotations())[kTemplateGeneration] = "1";
 }
@@ -112,7 +117,8 @@ BuiltIn daemon_set_rules() {
             .check_status = typed<check_daemon_set_status>,
             .warnings = typed<warn_of_template<DaemonSet>>,
             .defaults = {.constants = {{"apps.v1.DaemonSetSpec", "revisionHistoryLimit", "10"}},
-                         .completions = {{"apps.v1.DaemonSetSpec", typed<complete_daemon_set>}}},
+                         .completions = {{"apps.v1.DaemonSet", typed<default_template_generation>},
+                                         {"apps.v1.DaemonSetSpec", typed<complete_daemon_set>}}},
             .cells = typed<daemon_set_cells>};
 }
 

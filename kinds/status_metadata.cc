@@ -8,8 +8,9 @@
 namespace kinds {
 
 std::span<const std::string_view> kept_by_status(const api::ResourceInfo& resource) {
-    static constexpr auto kAll = std::to_array<std::string_view>(
-        {"labels", "ownerReferences", "annotations", "finalizers", "generateName"});
+    static constexpr auto kAll =
+        std::to_array<std::string_view>({"labels", "ownerReferences", "deletionTimestamp",
+                                         "annotations", "finalizers", "generateName"});
     // Existing clients rely on these. Upstream adds no more.
     static constexpr auto kUnrestricted = std::to_array<std::string_view>(
         {"CertificateSigningRequest", "CronJob", "CustomResourceDefinition", "DaemonSet",
@@ -18,7 +19,7 @@ std::span<const std::string_view> kept_by_status(const api::ResourceInfo& resour
          "ResourceQuota", "Service", "StatefulSet"});
     if (resource.custom != nullptr) return kAll;
     if (resource.kind == "Deployment") return std::span(kAll).first(1);
-    if (resource.kind == "Pod") return std::span(kAll).subspan(1, 1);
+    if (resource.kind == "Pod") return std::span(kAll).subspan(1, 2);
     if (std::ranges::count(kUnrestricted, resource.kind) > 0) return {};
     return kAll;
 }
@@ -34,9 +35,9 @@ void reset_status_metadata(const api::ResourceInfo& resource, const api::meta::O
             *written->mutable_annotations() = stored.annotations();
         else if (field == "finalizers")
             *written->mutable_finalizers() = stored.finalizers();
-        else if (stored.has_generatename())
+        else if (field == "generateName" && stored.has_generatename())
             written->set_generatename(stored.generatename());
-        else
+        else if (field == "generateName")
             written->clear_generatename();
     }
 }

@@ -107,6 +107,7 @@ struct HttpClient::Impl : std::enable_shared_from_this<HttpClient::Impl> {
     void fail_waiting(const base::Error& error);
     void submit_h2(const std::shared_ptr<ClientCall>& call);
     void schedule_pump();
+    void retire_connections();
     void tick();
     void close();
 
@@ -319,12 +320,23 @@ void HttpClient::Impl::schedule_pump() {
     });
 }
 
+// Calls in progress finish. Later ones get a new connection, with the current certificate.
+void HttpClient::Impl::retire_connections() {
+    if (const auto c = std::exchange(h2, nullptr); c && !c->ended()) {
+        h2_old.push_back(c);
+        c->retire();
+    }
+    for (const auto& c : std::vector(h1))
+        c->retire();
+    schedule_pump();
+}
+
 void HttpClient::Impl::tick() {
     auto self = shared_from_this();
     const auto now = steady_clock::now();
     if (tls && now - reloaded > std::chrono::seconds(5)) {
         reloaded = now;
-        tls->reload_if_changed();
+        if (tls->reload_if_changed()) retire_connections();
         if (tls_of_one) tls_of_one->reload_if_changed();
     }
     if (auto c = h2) c->tick(now);

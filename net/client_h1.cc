@@ -123,7 +123,7 @@ void H1ClientConnection::finish_call(bool keep) {
     call->on_taken = nullptr;
     call->got_end(std::move(parser_.head().trailers));
     idle_since_ = std::chrono::steady_clock::now();
-    if (!keep) {
+    if (!keep || retired_) {
         ended_ = true;
         transport_->close_when_flushed();
     }

@@ -139,6 +139,11 @@ class H1ClientConnection final : public TransportOwner,
     bool idle() const { return !ended_ && !call_; }
     base::SteadyTime idle_since() const { return idle_since_; }
     void run(const std::shared_ptr<ClientCall>& call);
+    // Closes it once it is idle.
+    void retire() {
+        retired_ = true;
+        if (idle()) close(base::cancelled("retired"));
+    }
     void close(const base::Error& why);
 
     void on_open() override {}
@@ -165,6 +170,7 @@ class H1ClientConnection final : public TransportOwner,
     bool answered_ = false;  // the first byte of the response is in
     bool ended_ = false;
     bool used_ = false;
+    bool retired_ = false;
 };
 
 // Takes `transport` over for this request.

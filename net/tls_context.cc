@@ -407,18 +407,19 @@ std::string TlsContext::stamp() const {
     return out;
 }
 
-void TlsContext::reload_if_changed() {
+bool TlsContext::reload_if_changed() {
     warn_of_end();
     const std::string now = stamp();
-    if (now == stamp_) return;
+    if (now == stamp_) return false;
     if (const base::Status status = load(); !status) {
         // Tried once for each change: files are often replaced one after the other.
         LOG_WARN("net", "cannot reload the changed TLS files; keeping the previous ones: {}",
                  status.error().message);
         stamp_ = now;
-    } else {
-        LOG_INFO("net", "reloaded the changed TLS files");
+        return false;
     }
+    LOG_INFO("net", "reloaded the changed TLS files");
+    return true;
 }
 
 }  // namespace net

@@ -171,6 +171,11 @@ base::Status TlsSession::feed(std::string_view bytes, std::string_view* plain, s
             base::Error error = tls_error("TLS handshake");
             if (verify != X509_V_OK)
                 error.message += fmt::format(" ({})", X509_verify_cert_error_string(verify));
+            // Go's text, which users search for and clients match.
+            if (verify == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT ||
+                verify == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN ||
+                verify == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY)
+                error.message += ": x509: certificate signed by unknown authority";
             return error;
         }
     }

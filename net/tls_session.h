@@ -49,8 +49,8 @@ class TlsContext {
 
     // Reads the files again when one has changed since; the old ones stay when the new ones are
     // bad, an expired certificate among them (logged). A server also warns, once a day, of a
-    // certificate that ends within 30 days. Blocks for a few stat() calls.
-    void reload_if_changed();
+    // certificate that ends within 30 days. Blocks for a few stat() calls. True if it reloaded.
+    bool reload_if_changed();
 
     // Verifies a client's certificate against the current CAs, CRL and clock. `sent` holds the
     // intermediates that the client presented and may be null. Returns the earliest expiry in the

@@ -478,7 +478,7 @@ class Term {
 struct Scheduler::Impl {
     Impl(base::Loop& loop, std::shared_ptr<api::Client> client, SchedulerOptions o)
         : options(std::move(o)),
-          term(loop, client, "kube-scheduler", options, [this, &loop, client] {
+          term(loop, client, options.lease_name, options, [this, &loop, client] {
               return std::make_unique<Term>(loop, client, options, &metrics);
           }) {}
 

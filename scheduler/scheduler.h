@@ -23,6 +23,7 @@ struct SchedulerOptions {
     base::Millis flush{5 * 60 * 1000};
     // Writes under way at one time, about.
     int parallel_writes = 256;
+    std::string lease_name = "kube-scheduler";  // in kube-system
 };
 
 class Scheduler {

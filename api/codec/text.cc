@@ -97,7 +97,16 @@ base::Result<TypeMeta> peek_type(std::string_view text) {
 }
 
 std::string strict_decoding_error(const JsonProblems& problems) {
-    return fmt::format("strict decoding error: {}", fmt::join(problems, ", "));
+    // YAML's duplicate keys come first, and are one error together.
+    std::string out;
+    for (const std::string& problem : problems) {
+        if (problem.starts_with("line "))
+            out += out.empty() ? "yaml: unmarshal errors:\n  " : "\n  ";
+        else if (!out.empty())
+            out += ", ";
+        out += problem;
+    }
+    return "strict decoding error: " + out;
 }
 
 }  // namespace api

@@ -55,24 +55,25 @@ const std::string& name_in_errors(const api::Message& object) {
     return m.name().empty() ? m.generatename() : m.name();
 }
 
-bool is_control_plane_write(const AdmittedWrite& write, const User& user) {
+bool is_control_plane_write(const AdmittedWrite& write, const WriteContext& context) {
     static const std::set<std::string> kBootstrapped{"namespaces",
                                                      "services",
                                                      "endpoints",
                                                      "configmaps",
+                                                     "leases.coordination.k8s.io",
                                                      "endpointslices.discovery.k8s.io",
                                                      "servicecidrs.networking.k8s.io",
                                                      "priorityclasses.scheduling.k8s.io"};
-    static const std::string kApiServer = WriteContext::own().user.name;
+    const User& user = context.user;
     const api::ResourceInfo& resource = *write.asked;
-    if (resource.group == "coordination.k8s.io")
+    if (resource.group == "coordination.k8s.io" && !context.is_own)
         return write.namespace_name == "kube-system" &&
                (write.name == "kube-controller-manager" || write.name == "kube-scheduler") &&
                (user.name == "system:" + write.name || user.in_group(kMastersGroup));
     // The API server writes pods only to carry out an Eviction, which has been admitted.
     const bool is_eviction_step = resource.qualified() == "pods" &&
                                   (write.object == nullptr || write.subresource == "status");
-    return user.name == kApiServer && user.in_group(kMastersGroup) &&
+    return context.is_own &&
            (resource.group == "rbac.authorization.k8s.io" || is_eviction_step ||
             kBootstrapped.contains(resource.qualified()));
 }
@@ -251,7 +252,7 @@ base::Task<void> Admission::run_mutating(const api::ResourceInfo& resource,
     Rounds rounds;
     for (bool again = true; again;) {
         CO_TRY_VOID(co_await ask_plugins(resource, write, context, false));
-        if (!is_configured() || is_control_plane_write(write, context.user)) break;
+        if (!is_configured() || is_control_plane_write(write, context)) break;
         CO_TRY(again, co_await mutate(write, &rounds, context));
     }
     if (!write.object || resource.group != "rbac.authorization.k8s.io") co_return base::Status();
@@ -282,7 +283,7 @@ base::Task<void> Admission::confirm(const api::ResourceInfo& resource, AdmittedW
 base::Task<void> Admission::run_validating(const api::ResourceInfo& resource,
                                            const AdmittedWrite& write,
                                            const WriteContext& context) {
-    if (is_configured() && !is_control_plane_write(write, context.user)) {
+    if (is_configured() && !is_control_plane_write(write, context)) {
         CO_TRY_VOID(co_await ask_others(write, context));
         // Webhooks take time, in which the namespace may have been deleted and emptied.
         AccessChecks checks(registry_.authorizer());

@@ -158,6 +158,6 @@ base::Status admit_node_request(Registry& registry, AccessChecks& checks, const 
 // True for the writes that keep the control plane running: the API server's bootstrap objects and
 // the leader election Leases. Webhooks, policies and quotas do not apply to them, so that a broken
 // one can neither keep an API server unready nor stop the controllers.
-bool is_control_plane_write(const AdmittedWrite& write, const User& user);
+bool is_control_plane_write(const AdmittedWrite& write, const WriteContext& context);
 
 }  // namespace apiserver

@@ -2,6 +2,7 @@
 
 #include "api/codec/json.h"
 #include "kinds/kind_rules.h"
+#include "schema/apply/managers.h"
 #include "schema/conversion/conversion.h"
 
 namespace apiserver {
@@ -26,7 +27,7 @@ boost::json::value object_json(const AdmittedWrite& write, const api::ResourceIn
 }
 
 base::Status take_object(const boost::json::value& now, const api::ResourceInfo& shown,
-                         const AdmittedWrite& write) {
+                         const AdmittedWrite& write, std::vector<std::string>* warnings) {
     if (is_request(write)) {
         write.object->Clear();
         return api::from_value(now, write.object.get());
@@ -38,6 +39,15 @@ base::Status take_object(const boost::json::value& now, const api::ResourceInfo&
     const auto& rules = kinds::rules_of(stored);
     TRY_VOID(rules.read(stored, read.get(), nullptr, api::structural::Nulls::kKeep));
     rules.set_defaults(stored, read.get());
+    auto* managed = api::mutable_meta(read.get())->mutable_managedfields();
+    if (const auto valid = api::apply::Managers::parse(*managed); !valid) {
+        *managed = api::meta_of(*write.object).managedfields();
+        if (warnings != nullptr)
+            warnings->push_back(
+                ".metadata.managedFields was in an invalid state after admission; this could be "
+                "caused by an outdated mutating admission controller; please fix your requests: " +
+                valid.error().message);
+    }
     write.object->CopyFrom(*read);
     return {};
 }

@@ -16,6 +16,6 @@ bool is_request(const AdmittedWrite& write);
 // `write.object` as `shown` has it, and the other way round: `now` becomes `write.object`.
 boost::json::value object_json(const AdmittedWrite& write, const api::ResourceInfo& shown);
 base::Status take_object(const boost::json::value& now, const api::ResourceInfo& shown,
-                         const AdmittedWrite& write);
+                         const AdmittedWrite& write, std::vector<std::string>* warnings = nullptr);
 
 }  // namespace apiserver

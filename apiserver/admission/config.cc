@@ -2,6 +2,7 @@
 
 #include <filesystem>
 
+#include "api/codec/yaml.h"
 #include "api/names.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/event_rate_limit.h"
@@ -111,6 +112,14 @@ base::Status read_plugin_config(const files::Plugin& plugin, AdmissionConfig* ou
         return read_webhook_users(text, &out->mutating_webhook_users);
     if (name == "ValidatingAdmissionWebhook")
         return read_webhook_users(text, &out->validating_webhook_users);
+    // Ignoring it would admit what the policies in that directory deny.
+    if (name.ends_with("AdmissionPolicy")) {
+        TRY(const auto settings, api::parse_yaml(text));
+        boost::json::error_code missing;
+        if (const auto* path = settings.find_pointer("/staticManifestsDir", missing);
+            path != nullptr && !path->is_null() && *path != "")
+            return base::invalid_argument("staticManifestsDir is not supported");
+    }
     if (!known_plugins().contains(name)) return base::invalid_argument("no such plugin");
     LOG_WARN("config", "{}: the plugin {} takes no configuration, so its entry is ignored",
              out->options.config_file, name);

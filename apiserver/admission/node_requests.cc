@@ -28,6 +28,15 @@ api::Ptr<T> find_cached(CacheSet& caches, const std::string& namespace_name,
     return found ? api::as<T>(found->object()) : nullptr;
 }
 
+template <class T>
+base::Result<api::Ptr<T>> require_cached(CacheSet& caches, const std::string& namespace_name,
+                                         const std::string& name) {
+    if (auto found = find_cached<T>(caches, namespace_name, name)) return found;
+    const auto& resource = api::resource_of<T>();
+    return api::not_found(
+        resource.qualified().replace(0, resource.plural.size(), resource.singular), name);
+}
+
 // The CSI driver of an inline or persistent volume source, after CSI migration; "" if it has none.
 template <class Source>
 std::string csi_driver_of(const Source& source) {
@@ -35,32 +44,38 @@ std::string csi_driver_of(const Source& source) {
     return std::string(api::csi_driver_replacing(api::migrated_plugin_of(source)));
 }
 
-std::string csi_driver_of(CacheSet& caches, const core::Pod& pod, const core::Volume& volume) {
+base::Result<std::string> csi_driver_of(CacheSet& caches, const core::Pod& pod,
+                                        const core::Volume& volume) {
     const auto& source = volume.volumesource();
     if (!source.has_ephemeral() && !source.has_persistentvolumeclaim())
         return csi_driver_of(source);
-    const auto claim = find_cached<core::PersistentVolumeClaim>(
-        caches, pod.metadata().namespace_(),
-        source.has_ephemeral() ? pod.metadata().name() + "-" + volume.name()
-                               : source.persistentvolumeclaim().claimname());
-    const auto bound =
-        claim ? find_cached<core::PersistentVolume>(caches, "", claim->spec().volumename())
-              : nullptr;
-    return bound ? csi_driver_of(bound->spec().persistentvolumesource()) : "";
+    TRY(const auto claim, require_cached<core::PersistentVolumeClaim>(
+                              caches, pod.metadata().namespace_(),
+                              source.has_ephemeral() ? pod.metadata().name() + "-" + volume.name()
+                                                     : source.persistentvolumeclaim().claimname()));
+    TRY(const auto bound,
+        require_cached<core::PersistentVolume>(caches, "", claim->spec().volumename()));
+    return csi_driver_of(bound->spec().persistentvolumesource());
 }
 
-// `audience` is "" for the API server's own.
-bool uses_audience(CacheSet& caches, const core::Pod& pod, const std::string& audience) {
+// `audience` is "" for the API server's own. An error names a missing object that might use it.
+base::Result<bool> uses_audience(CacheSet& caches, const core::Pod& pod,
+                                 const std::string& audience) {
     const auto is_for_it = [&](const auto& token) { return token.audience() == audience; };
+    base::Result<bool> unused = false;
     for (const auto& volume : pod.spec().volumes()) {
         for (const auto& source : volume.volumesource().projected().sources())
             if (source.has_serviceaccounttoken() && is_for_it(source.serviceaccounttoken()))
                 return true;
+        const auto name = csi_driver_of(caches, pod, volume);
+        if (name && name->empty()) continue;
         const auto driver =
-            find_cached<api::storage::CSIDriver>(caches, "", csi_driver_of(caches, pod, volume));
-        if (driver && std::ranges::any_of(driver->spec().tokenrequests(), is_for_it)) return true;
+            name ? require_cached<api::storage::CSIDriver>(caches, "", *name) : name.error();
+        if (driver && std::ranges::any_of((*driver)->spec().tokenrequests(), is_for_it))
+            return true;
+        if (!driver && unused) unused = driver.error();
     }
-    return false;
+    return unused;
 }
 
 base::Status check_token(Registry& registry, AccessChecks& checks, const User& user,
@@ -84,13 +99,17 @@ base::Status check_token(Registry& registry, AccessChecks& checks, const User& u
         return reject("node requested token bound to a pod scheduled on a different node");
     if (spec.audiences_size() > 1) return reject("node may only request 0 or 1 audiences");
     const std::string audience = spec.audiences().empty() ? "" : spec.audiences(0);
-    if (uses_audience(registry.caches(), *pod, audience)) return {};
+    const auto used = uses_audience(registry.caches(), *pod, audience);
+    if (used && *used) return {};
     AccessRequest permission;
     permission.verb = "request-serviceaccounts-token-audience";
     permission.resource = audience;
     permission.namespace_name = write.namespace_name;
     permission.name = write.name;
     if (checks.authorize(user, permission).allowed) return {};
+    if (!used)
+        return reject(
+            fmt::format("error validating audience {:?}: {}", audience, used.error().message));
     return reject(fmt::format("{} is not authorized to request tokens for audience \"{}\"",
                               user.name, audience));
 }

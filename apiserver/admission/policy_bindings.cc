@@ -50,16 +50,19 @@ base::Task<std::vector<json::value>> parameters_of(Registry& registry, const Pol
     const auto* resource = find_param_resource(registry, *kind);
     if (resource == nullptr)
         co_return base::internal_error(
-            fmt::format("failed to find resource referenced by paramKind: '{}, Kind={}'",
+            fmt::format("failed to configure policy: failed to find resource referenced by "
+                        "paramKind: '{}, Kind={}'",
                         kind->apiversion(), kind->kind()));
     // The author of the binding was authorized for paramRef.namespace only.
     std::string ns = ref.namespace_();
     if (!resource->namespaced && !ns.empty())
         co_return base::internal_error(
+            "failed to configure binding: "
             "paramRef.namespace must not be provided for a cluster-scoped `paramKind`");
     if (resource->namespaced && ns.empty()) ns = write.request_namespace();
     if (resource->namespaced && ns.empty())
         co_return base::internal_error(
+            "failed to configure binding: "
             "cannot use namespaced paramRef in policy binding that matches cluster-scoped "
             "resources");
     CO_TRY(const auto selector, api::LabelSelector::from(ref.selector()));
@@ -76,6 +79,7 @@ base::Task<std::vector<json::value>> parameters_of(Registry& registry, const Pol
         stored.push_back(std::move(named));
     if (stored.empty() && ref.parameternotfoundaction() != "Allow")
         co_return base::internal_error(
+            "failed to configure binding: "
             "no params found for policy binding with `Deny` parameterNotFoundAction");
     CO_TRY(const auto shown, co_await registry.converter().show(std::move(stored), *resource));
     std::vector<json::value> out;

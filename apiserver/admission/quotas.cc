@@ -256,7 +256,7 @@ base::Task<void> check_name_is_free(Admitting write) {
 base::Task<void> charge_quotas(Admitting write) {
     const std::string& part = write.write.subresource;
     if (!write.resource.namespaced || (!part.empty() && part != "resize") ||
-        is_control_plane_write(write.write, write.context.user))
+        is_control_plane_write(write.write, write.context))
         co_return base::Status();
     if (const auto& config = write.config().quota)
         for (const auto& limited : config->limitedresources())

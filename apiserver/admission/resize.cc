@@ -50,15 +50,21 @@ base::Status check_resize_fits(const Admitting& write) {
     if (name.empty() || pod.metadata().generation() == api::meta_of(*write.write.old).generation())
         return {};
     TRY(const auto node, find_node(write, name));
+    // Autoscalers read the cause.
+    const auto reject = [&](const char* cause, const std::string& why) {
+        auto status = api::to_status(write.refuse(why));
+        status.mutable_details()->add_causes()->set_reason(cause);
+        return api::from_status(std::move(status));
+    };
     if (const auto os = api::label(*node, "kubernetes.io/os", "linux"); os != "linux")
-        return write.refuse(fmt::format(
+        return reject("UnsupportedPlatform", fmt::format(
             R"(pod resize is only supported on linux nodes, node "{}" is "{}")", name, os));
     auto requests = api::pod_requests(pod, api::ResizeStatus::kIgnore);
     for (const char* resource : {"cpu", "memory"}) {
         const api::Quantity asked = requests[resource];
         const auto room = kinds::amount_of(node->status().allocatable(), resource);
         if (room && asked > *room)
-            return write.refuse(fmt::format(
+            return reject("NodeCapacity", fmt::format(
                 "node didn't have enough allocatable resources: {}, requested: {}, allocatable: {}",
                 resource, asked.to_string(), room->to_string()));
     }

@@ -12,6 +12,8 @@ namespace {
 
 // A TLS context and an idle connection.
 constexpr std::size_t kClientBytes = 64 << 10;
+// As many calls as a Go server accepts on one HTTP/2 connection.
+constexpr std::size_t kMaxConnections = 250;
 
 // As upstream's client has it, which joins the parts of a path anew. Tests that give "//path"
 // (those of controller-runtime do) would be sent elsewhere by Go's servers.
@@ -75,6 +77,11 @@ std::shared_ptr<net::HttpClient> WebhookCalls::client_of(const WebhookServer& se
     if (!server.ca_bundle.empty()) options.tls->ca = net::PemSource::from_text(server.ca_bundle);
     options.tls->certificate = target.user.certificate;
     options.tls->key = target.user.key;
+    // With HTTP/2, a load balancer would send all calls to one replica.
+    const std::string& host = target.endpoint.host;
+    if (server.url.empty() || (host != "localhost" && host != "::1" && !host.starts_with("127.")))
+        options.protocol = net::Protocol::kHttp1;
+    options.max_connections = kMaxConnections;
     options.user_agent = user_agent_;
     options.max_response_bytes = std::size_t{16} << 20;
     auto client = std::make_shared<net::HttpClient>(caches_.loop(), std::move(options));

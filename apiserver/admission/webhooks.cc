@@ -99,11 +99,11 @@ void record_call(const Webhook& webhook, AdmissionPhase phase, const AdmittedWri
 
 // Whether the object is another one now.
 base::Result<bool> patch_object(const json::value& patch, const api::ResourceInfo& shown,
-                                const AdmittedWrite& write) {
+                                const AdmittedWrite& write, const WriteContext& context) {
     const auto before = object_json(write, shown);
     TRY(const auto after, api::json_patch(before, patch));
     if (after == before) return false;
-    TRY_VOID(take_object(after, shown, write));
+    TRY_VOID(take_object(after, shown, write, context.warnings));
     return true;
 }
 
@@ -209,8 +209,8 @@ base::Task<bool> Webhooks::mutate(AdmittedWrite write, Round* round, const Write
         pass_on(*webhook, *verdict, context);
         // Of an object that goes nothing is changed.
         const auto* patch = verdict->patch && write.object != nullptr ? &*verdict->patch : nullptr;
-        const auto patched =
-            patch != nullptr ? patch_object(*patch, *shown, seen) : base::Result<bool>(false);
+        base::Result<bool> patched = false;
+        if (patch != nullptr) patched = patch_object(*patch, *shown, seen, context);
         audit_call(*webhook, round, patch, patched && *patched, context.trail);
         if (verdict->refusal) co_return *verdict->refusal;
         if (!patched) co_return failed(*webhook, patched.error().message);
@@ -267,8 +267,9 @@ base::Task<Verdict> Webhooks::call(std::shared_ptr<const Webhook> webhook, json:
         api::json_text(json::object{{"kind", "AdmissionReview"},
                                     {"apiVersion", "admission.k8s.io/" + webhook->review_version},
                                     {"request", std::move(request)}});
-    const auto answer = co_await calls_.post(webhook->server, std::move(body), webhook->timeout,
-                                             std::move(headers));
+    const base::Millis timeout = flow::within_deadline(webhook->timeout);
+    const auto answer =
+        co_await calls_.post(webhook->server, std::move(body), timeout, std::move(headers));
     if (!answer)
         co_return base::internal_error("failed to call webhook: " + answer.error().message);
     co_return read_review(*answer, *webhook, uid);

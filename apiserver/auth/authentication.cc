@@ -11,6 +11,7 @@
 #include "apiserver/auth/external_tokens.h"
 #include "apiserver/auth/request_header.h"
 #include "apiserver/flow/phase.h"
+#include "apiserver/http/context.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/server.h"
 #include "base/log.h"
@@ -22,15 +23,6 @@ namespace {
 std::int64_t seconds_now() {
     return std::chrono::duration_cast<std::chrono::seconds>(api::wall_now().time_since_epoch())
         .count();
-}
-
-// "2026-12-17", of the day that begins `days` from now in UTC.
-std::string day(int days) {
-    const auto at =
-        std::chrono::system_clock::to_time_t(api::wall_now() + days * std::chrono::days(1));
-    std::tm parts{};
-    gmtime_r(&at, &parts);
-    return fmt::format("{:04}-{:02}-{:02}", parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday);
 }
 
 base::Awaitable<void> label_as_used(Registry* registry, std::string namespace_name,
@@ -86,11 +78,11 @@ void ApiServer::note_legacy_token(const api::TokenClaims& claims) {
     const std::string key = secrets.storage_key(claims.namespace_name, claims.secret->name);
     const auto found = caches_.of(secrets).find(key);
     if (!found) return;
-    const std::string today = day(0);
+    const std::string today = api::day_of(api::wall_now());
     const auto held = found->object();
     const auto last = api::label(*held, api::kLastUsedLabel);
     // Another server's clock may be ahead.
-    if (last == today || last == day(1)) return;
+    if (last == today || last == api::day_of(api::wall_now() + std::chrono::days(1))) return;
     if (noted_.find(today + key) != nullptr) return;
     noted_.put(today + key, true, 0);
     tasks_.spawn("use of a legacy token",
@@ -128,7 +120,17 @@ base::Task<Authenticated> ApiServer::authenticate_service_account(
         user = account_of(*claims, token, seconds_now(), find);
     }
     if (!user) co_return user.error();
-    if (claims->legacy()) note_legacy_token(*claims);
+    if (claims->legacy()) {
+        note_legacy_token(*claims);
+        const auto account = api::as<api::core::ServiceAccount>(
+            find(api::resource_of<api::core::ServiceAccount>(), claims->namespace_name,
+                 claims->account.name));
+        for (const auto& secret : account->secrets())
+            if (secret.name() == claims->secret->name)
+                out.warning =
+                    "Use tokens from the TokenRequest API or manually created secret-based tokens "
+                    "instead of auto-generated secret-based tokens.";
+    }
     out.user = std::move(*user);
     co_return out;
 }
@@ -174,8 +176,9 @@ base::Task<Authenticated> ApiServer::authenticate_own_token(std::string token,
     co_return out;
 }
 
-base::Task<User> ApiServer::authenticate(std::shared_ptr<net::Exchange> exchange,
-                                         std::string_view path) {
+base::Task<User> ApiServer::authenticate(RequestContext* context) {
+    const auto& exchange = context->exchange;
+    const std::string& path = context->info.path;
     if (options_.insecure) co_return User::internal("insecure");
     const flow::PhaseScope phase(flow::Phase::kAuthentication);
     if (const auto& peer = exchange->peer(); peer && peer->is_front_proxy)
@@ -195,6 +198,7 @@ base::Task<User> ApiServer::authenticate(std::shared_ptr<net::Exchange> exchange
     std::vector<std::string> own;
     Waiter waiter = Waiter::unauthenticated(exchange->request());
     auto found = co_await authenticate_token(token, std::move(own), std::move(waiter));
+    if (found && found->warning != nullptr) context->warnings.emplace_back(found->warning);
     if (found) co_return std::move(found->user);
     if (is_inconclusive(found.error())) co_return found.error();
     LOG_DEBUG("apiserver", "rejected a bearer token: {}", found.error().message);

@@ -1,5 +1,6 @@
 #include "apiserver/auth/authorization_config.h"
 
+#include <boost/algorithm/string/case_conv.hpp>
 #include <set>
 
 #include "api/names.h"
@@ -15,7 +16,8 @@ using StepType = AuthorizerStep::Type;
 constexpr int kMaxMatchConditions = 64;
 
 // Appends a step of this type. Returns whether it is a webhook, which the caller must then set.
-bool add_step(const std::string& type, const Place& at, AuthorizerChain* chain) {
+bool add_step(const std::string& type, const std::string& name, const Place& at,
+              AuthorizerChain* chain) {
     // In the order of StepType.
     const Place::Words names{"Node", "RBAC", "AlwaysAllow", "AlwaysDeny", "Webhook"};
     if (!at.needs_one_of(type, names)) return false;
@@ -23,7 +25,7 @@ bool add_step(const std::string& type, const Place& at, AuthorizerChain* chain) 
         static_cast<StepType>(std::find(names.begin(), names.end(), type) - names.begin());
     if (step != StepType::kWebhook && std::ranges::count(*chain, step, &AuthorizerStep::type) > 0)
         at.duplicate(type);
-    chain->push_back({step});
+    chain->push_back({step, name});
     return step == StepType::kWebhook;
 }
 
@@ -89,7 +91,7 @@ base::Result<AuthorizerChain> chain_from_file(base::Loop& loop, const EgressProx
         (list[i] / "name").needs(entry.name(), api::bad_dns1123_subdomain);
         if (!names.insert(entry.name()).second) (list[i] / "name").duplicate(entry.name());
         const Place at = list[i] / "webhook";
-        if (add_step(entry.type(), list[i] / "type", &chain))
+        if (add_step(entry.type(), entry.name(), list[i] / "type", &chain))
             chain.back().webhook =
                 open_authorizer(loop, proxy, read_webhook_options(entry, at),
                                 entry.webhook().connectioninfo().kubeconfigfile(),
@@ -107,7 +109,8 @@ base::Result<AuthorizerChain> chain_from_flags(base::Loop& loop, const EgressPro
     const Place kubeconfig("--authorization-webhook-config-file", &errors);
     AuthorizerChain chain;
     for (const auto& mode : flags.modes)
-        if (add_step(mode, Place("--authorization-mode", &errors), &chain))
+        if (add_step(mode, mode == "Webhook" ? "default" : boost::to_lower_copy(mode),
+                     Place("--authorization-mode", &errors), &chain))
             chain.back().webhook = open_authorizer(
                 loop, proxy,
                 {"default", flags.webhook_version, flags.authorized_ttl, flags.unauthorized_ttl},

@@ -9,12 +9,13 @@ namespace {
 using StepType = AuthorizerStep::Type;
 
 // Adds one authorizer's result to `total`. Returns whether it ends the chain.
-bool combine_decisions(AccessDecision next, AccessDecision* total) {
+bool combine_decisions(const std::string& name, AccessDecision next, AccessDecision* total) {
     if (next.allowed || next.denied) {
         *total = std::move(next);
         return true;
     }
-    if (!next.reason.empty()) total->reason += (total->reason.empty() ? "" : "\n") + next.reason;
+    if (!next.reason.empty())
+        total->reason += (total->reason.empty() ? "" : "\n") + name + ": " + next.reason;
     if (!next.error.empty()) total->error = std::move(next.error);
     return false;
 }
@@ -22,7 +23,7 @@ bool combine_decisions(AccessDecision next, AccessDecision* total) {
 }  // namespace
 
 Authorizer::Authorizer(CacheSet& caches) : nodes_(caches), rbac_(caches) {
-    set_chain({{StepType::kNode}, {StepType::kRbac}});
+    set_chain({{StepType::kNode, "node"}, {StepType::kRbac, "rbac"}});
 }
 
 void Authorizer::set_chain(AuthorizerChain chain) {
@@ -55,7 +56,7 @@ std::optional<AccessDecision> Authorizer::decide(const User& user,
     AccessDecision total;
     for (const auto& step : *chain_) {
         if (step.webhook) return std::nullopt;
-        if (combine_decisions(ask(step.type, user, request), &total)) break;
+        if (combine_decisions(step.name, ask(step.type, user, request), &total)) break;
     }
     return total;
 }
@@ -70,7 +71,7 @@ base::Awaitable<AccessDecision> Authorizer::authorize(User user, AccessRequest r
             next = co_await step.webhook->authorize(user, request);
         else
             next = ask(step.type, user, request);
-        if (combine_decisions(std::move(next), &total)) break;
+        if (combine_decisions(step.name, std::move(next), &total)) break;
     }
     co_return total;
 }

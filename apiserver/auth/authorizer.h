@@ -16,6 +16,7 @@ class WebhookAuthorizer;
 struct AuthorizerStep {
     enum class Type { kNode, kRbac, kAlwaysAllow, kAlwaysDeny, kWebhook };
     Type type;
+    std::string name;
     std::shared_ptr<WebhookAuthorizer> webhook = nullptr;
 };
 using AuthorizerChain = std::vector<AuthorizerStep>;

@@ -152,14 +152,19 @@ base::Result<Impersonated> impersonate(AccessChecks& checks, const User& user,
     if (wanted.name.empty())
         return api::bad_request(
             "requested groups, a uid or extra fields without impersonating a user");
+    base::Status first;  // the error of the narrowest mode
     for (const auto& name : modes_for(user, wanted)) {
         const ImpersonationMode mode(checks, user, name);
-        if (!mode.check_action(request) || !mode.check_identity(wanted)) continue;
+        base::Status allowed = mode.check_action(request);
+        if (allowed) allowed = mode.check_identity(wanted);
+        if (first) first = allowed;
+        if (!allowed) continue;
         if (name.ends_with("-node")) wanted.groups = {"system:nodes"};
         complete(&wanted);
         return Impersonated{std::move(wanted), mode.verb()};
     }
-    TRY_VOID(ImpersonationMode(checks, user, "").check_identity(wanted));
+    if (const auto allowed = ImpersonationMode(checks, user, "").check_identity(wanted); !allowed)
+        return (first ? allowed : first).error();
     complete(&wanted);
     return Impersonated{std::move(wanted)};
 }

@@ -34,6 +34,7 @@ boost::json::object user_info(const User& user);
 struct Authenticated {
     User user;
     std::vector<std::string> audiences;  // that were asked for, and that the token is for
+    const char* warning = nullptr;       // for the client
 };
 
 inline constexpr std::string_view kMastersGroup = "system:masters";

@@ -45,7 +45,43 @@ void add_remote(ApiServices& services, GroupVersions* all) {
     }
 }
 
-// In the table's order, then those of definitions; the legacy group is "".
+// Clients resolve an ambiguous resource name to the first group that has it.
+void sort_groups(ApiServices& services, GroupVersions* all) {
+    constexpr int kOfCrds = 1000;
+    std::map<std::string_view, int> priority{
+        {"", 18000},
+        {"apiregistration.k8s.io", 20001},
+        {"apps", 17800},
+        {"events.k8s.io", 17750},
+        {"authentication.k8s.io", 17700},
+        {"authorization.k8s.io", 17600},
+        {"autoscaling", 17500},
+        {"batch", 17400},
+        {"certificates.k8s.io", 17300},
+        {"networking.k8s.io", 17200},
+        {"policy", 17100},
+        {"rbac.authorization.k8s.io", 17000},
+        {"storage.k8s.io", 16800},
+        {"admissionregistration.k8s.io", 16700},
+        {"apiextensions.k8s.io", 16700},
+        {"scheduling.k8s.io", 16600},
+        {"coordination.k8s.io", 16500},
+        {"node.k8s.io", 16300},
+        {"discovery.k8s.io", 16200},
+        {"resource.k8s.io", 16200},
+        {"flowcontrol.apiserver.k8s.io", 16100},
+        {"storagemigration.k8s.io", 15800},
+    };
+    for (const auto& gv : *all)
+        if (gv.remote == nullptr) priority.emplace(gv.group, kOfCrds);
+    for (const auto& remote : services.versions())
+        priority[remote.group] = std::max(priority[remote.group], remote.group_priority);
+    std::ranges::stable_sort(*all, {}, [&](const GroupVersion& gv) {
+        return std::pair(-priority[gv.group], gv.group);
+    });
+}
+
+// The legacy group is "".
 GroupVersions group_versions(ApiServer& server) {
     auto& definitions = server.definitions();
     GroupVersions out;
@@ -55,7 +91,9 @@ GroupVersions group_versions(ApiServer& server) {
         });
         if (it == out.end())
             it = out.insert(out.end(), GroupVersion{r->group, r->version, {}, nullptr});
-        it->resources.push_back(r);
+        // A built-in version hides the CRDs in it.
+        if (r->custom == nullptr || it->resources.empty() || it->resources[0]->custom != nullptr)
+            it->resources.push_back(r);
     };
     for (const auto& r : api::all_resources())
         add(&r);
@@ -63,14 +101,12 @@ GroupVersions group_versions(ApiServer& server) {
         add(r);
     // One definition may have versions that another of its group has not: the group stays together,
     // its preferred version first.
-    std::map<std::string_view, std::size_t> order;
-    for (const auto& gv : out)
-        order.emplace(gv.group, order.size());
-    std::stable_sort(out.begin(), out.end(), [&](const auto& a, const auto& b) {
-        if (a.group != b.group) return order[a.group] < order[b.group];
+    std::stable_sort(out.begin(), out.end(), [](const auto& a, const auto& b) {
+        if (a.group != b.group) return a.group < b.group;
         return api::is_preferred_version(a.version, b.version);
     });
     add_remote(server.api_services(), &out);
+    sort_groups(server.api_services(), &out);
     return out;
 }
 
@@ -318,6 +354,7 @@ base::Task<bool> serve_discovery(ApiServer& server, std::shared_ptr<RequestConte
     }
     json::object found = legacy_document(path, all, server);
     if (found.empty()) co_return false;
+    CO_TRY_VOID(negotiate(context->exchange->header("accept")));
     if (context->accepted.format == Format::kYaml)
         respond_json(*context, 200, api::to_yaml(found), context->accepted.content_type());
     else

@@ -43,6 +43,8 @@ class PhaseScope {
 
 // Fails if a request is running and has timed out. A write that is not yet committed then stops.
 base::Status check_deadline();
+// `timeout`, or the time that the current request has left if that is less. Rounded up.
+std::chrono::seconds within_deadline(std::chrono::milliseconds timeout);
 // Fails if a request is running, and the memory budget has no room for a stored object to grow so.
 // `bytes_before` is 0 for a new object.
 base::Status admit_growth(std::size_t bytes_before, std::size_t bytes_after);

@@ -375,8 +375,16 @@ std::chrono::nanoseconds Ticket::time_in_phases() const {
 
 base::Status check_deadline() {
     const auto* ticket = dynamic_cast<const Ticket*>(base::current_account().get());
-    if (ticket == nullptr || !ticket->has_timed_out()) return {};
+    if (ticket == nullptr) return {};
+    if (!ticket->has_timed_out() && base::steady_now() < ticket->deadline()) return {};
     return api::timeout(kTimedOut);
+}
+
+std::chrono::seconds within_deadline(std::chrono::milliseconds timeout) {
+    std::chrono::nanoseconds left = timeout;
+    if (const auto* ticket = dynamic_cast<const Ticket*>(base::current_account().get()))
+        left = std::min(left, ticket->deadline() - base::steady_now());
+    return std::max(1s, std::chrono::ceil<std::chrono::seconds>(left));
 }
 
 base::Status admit_growth(std::size_t bytes_before, std::size_t bytes_after) {

@@ -64,6 +64,7 @@ class Ticket final : public Consumer {
     const Schema* schema() const { return schema_.get(); }
     const std::string& flow() const { return flow_; }
     std::int64_t width() const { return claim_.width(); }
+    base::SteadyTime deadline() const { return deadline_; }
     base::SteadyTime arrived() const { return arrived_; }
     std::chrono::nanoseconds cpu_time() const { return cpu_time_; }
     std::chrono::nanoseconds time_in(Phase phase) const {

@@ -1,7 +1,6 @@
 // PATCH with a configuration to apply.
 
 #include "api/codec/bounded.h"
-#include "api/codec/duplicates.h"
 #include "api/status.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/operations/apply.h"
@@ -32,10 +31,11 @@ base::Result<ApplyRequest> read_configuration(const RequestContext& context,
 base::Task<void> handle_apply(ApiServer& server, std::shared_ptr<RequestContext> context) {
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto request, read_configuration(*context, body));
-    // Those of a YAML body were found when it was read. Here are those of a JSON body.
-    api::JsonProblems duplicates = context->body_problems;
-    api::find_duplicates(body, &duplicates);
-    CO_TRY_VOID(judge_unknown(*context, duplicates));
+    if (const auto strict = judge_unknown(*context, context->body_problems); !strict) {
+        const std::string& why = strict.error().message;
+        co_return api::bad_request("error strict decoding patch: error converting YAML to JSON" +
+                                   why.substr(why.find(':')));
+    }
     std::function<base::Task<void>()> may_create = [&server, context] {
         return authorize_creation(server, *context);
     };

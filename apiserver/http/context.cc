@@ -105,10 +105,11 @@ void respond_object(RequestContext& context, int status, const api::Message& obj
             kinds::table_json(*context.resource, one, meta, table_options(context)));
     }
     if (!context.accepted.as.empty() && of_resource) {
+        const std::string& version = context.accepted.as_version;
         if (context.accepted.format != Format::kProtobuf)
-            return respond_text(context, status, kinds::partial_metadata_json(object));
+            return respond_text(context, status, kinds::partial_metadata_json(object, version));
         return respond(context, status, context.accepted.content_type(),
-                       net::share(partial_metadata_envelope(object)));
+                       net::share(partial_metadata_envelope(object, version)));
     }
     if (context.accepted.format == Format::kProtobuf)
         return respond(context, status, context.accepted.content_type(),
@@ -146,7 +147,8 @@ void respond_error(RequestContext& context, const base::Error& error) {
     api::meta::Status status = api::to_status(error);
     if (may_have_happened(context, error)) status.mutable_details()->clear_retryafterseconds();
     Accepted plain;
-    plain.format = context.accepted.format;
+    // The client may be unable to read a format that was just rejected.
+    if (status.code() != 406) plain.format = context.accepted.format;
     context.accepted = plain;
     net::Response response;
     response.status = status.code();
@@ -257,7 +259,13 @@ base::Result<DecodedBody> decode_body(RequestContext& context, std::string_view 
     if (!decoded) return not_handled(expected, decoded.error().message);
     TRY_VOID(custom ? check_custom_kind(type, expected, *out.object, body)
                     : check_kind(type, expected));
-    if (custom) api::find_duplicates(body, &problems);
+    // In upstream's order. It sorts the keys of YAML, and finds a custom resource's duplicates first.
+    if (format == Format::kYaml)
+        std::sort(problems.begin() + std::ssize(context.body_problems), problems.end());
+    if (custom) {
+        api::find_duplicates(body, &problems);
+        std::ranges::stable_partition(problems, [](auto& p) { return !p.starts_with("unknown"); });
+    }
     if (custom)
         if (auto read = api::read_custom(*context.resource, out.object.get(), &problems); !read)
             return not_handled(expected, read.error().message);

@@ -49,12 +49,12 @@ ListFormat json_format(const RequestContext& context, const ListPage& page,
                        const api::TypeMeta& type) {
     const bool is_custom = lists_custom_objects(context);
     // Upstream omits these from the items of built-in lists, and typed clients compare objects.
-    auto append = [is_custom, is_partial = !context.accepted.as.empty(),
+    auto append = [is_custom, version = context.accepted.as_version,
                    type_fields = fmt::format(R"({{"kind":"{}","apiVersion":"{}",)",
                                              context.resource->kind, type.api_version)](
                       const Cached& item, std::string* out) {
-        if (is_partial) {
-            *out += kinds::partial_metadata_json(*item.object());
+        if (!version.empty()) {
+            *out += kinds::partial_metadata_json(*item.object(), version);
         } else if (const auto json = item.json(); !is_custom && json->starts_with(type_fields)) {
             *out += '{';
             out->append(*json, type_fields.size());
@@ -73,12 +73,11 @@ ListFormat json_format(const RequestContext& context, const ListPage& page,
             pretty};
 }
 
-// Its keys are sorted, so the items come second.
-ListFormat yaml_format(const RequestContext& context, const ListPage& page,
-                       const api::TypeMeta& type) {
+// The YAML form of a JSON format whose list is the field `key`.
+ListFormat yaml_format(const ListFormat& json_form, const std::string& key, bool is_empty) {
     static constexpr std::string_view kItems = "items:\n";
-    auto append = [append_json = json_format(context, page, type).append](
-                      const Cached& item, std::string* out) -> base::Status {
+    auto append = [append_json = json_form.append](const Cached& item,
+                                                   std::string* out) -> base::Status {
         std::string json = R"({"items":[)";
         TRY_VOID(append_json(item, &json));
         TRY(const auto value, api::parse_json(json + "]}", 2 * api::kMaxJsonDepth));
@@ -88,14 +87,15 @@ ListFormat yaml_format(const RequestContext& context, const ListPage& page,
         out->append(yaml, kItems.size());
         return {};
     };
+    const auto frame = api::parse_json(json_form.begin + json_form.end);
+    CHECK(frame.has_value());
+    // The keys are sorted.
     boost::json::object before;
-    before["apiVersion"] = type.api_version;
     boost::json::object after;
-    after["kind"] = type.kind;
-    after["metadata"] = list_meta(page, lists_custom_objects(context));
-    return {std::string(context.accepted.content_type()),
-            api::to_yaml(before).append(page.items.empty() ? "items: []\n" : kItems), "",
-            api::to_yaml(after), std::move(append)};
+    for (const auto& [name, value] : frame->get_object())
+        if (name != key) (name < key ? before : after)[name] = value;
+    return {"application/yaml", api::to_yaml(before) + key + (is_empty ? ": []\n" : ":\n"), "",
+            after.empty() ? "" : api::to_yaml(after), std::move(append)};
 }
 
 // Lists are the same two fields everywhere: ListMeta and items.
@@ -130,16 +130,17 @@ base::Task<void> respond_list(ApiServer& server, std::shared_ptr<RequestContext>
         context->trail->answered_list(page.items, *context->resource,
                                       boost::json::serialize(list_meta(page)));
     const Accepted& accepted = context->accepted;
-    if (!accepted.as.empty()) type = {"meta.k8s.io/v1", "PartialObjectMetadataList"};
+    if (!accepted.as.empty())
+        type = {"meta.k8s.io/" + accepted.as_version, "PartialObjectMetadataList"};
     ListFormat format;
     if (accepted.as == "Table")
         format = table_format(*context, page);
     else if (accepted.format == Format::kProtobuf)
         format = protobuf_format(*context, page, type);
-    else if (accepted.format == Format::kYaml)
-        format = yaml_format(*context, page, type);
     else
         format = json_format(*context, page, type);
+    if (accepted.format == Format::kYaml)
+        format = yaml_format(format, accepted.as == "Table" ? "rows" : "items", page.items.empty());
     co_return co_await send_list(context, std::move(page.items), std::move(format),
                                  &server.shared_pieces());
 }

@@ -40,11 +40,10 @@ Alternative parse(std::string_view text) {
 }
 
 bool known_form(const Alternative& a) {
-    if (a.as.empty()) return true;
+    if (a.as.empty()) return a.group.empty() && a.version.empty();
     if (a.as == "APIGroupDiscoveryList")
         return a.group == "apidiscovery.k8s.io" && a.version == "v2";
-    const bool meta = a.group == "meta.k8s.io" &&
-                      (a.version == "v1" || (a.as == "Table" && a.version == "v1beta1"));
+    const bool meta = a.group == "meta.k8s.io" && (a.version == "v1" || a.version == "v1beta1");
     return meta && (a.as == "Table" || a.as == "PartialObjectMetadata" ||
                     a.as == "PartialObjectMetadataList");
 }
@@ -82,11 +81,11 @@ base::Result<Accepted> negotiate(std::string_view accept, const Forms& forms) {
         if (!known_form(a) || (a.as == "Table" && !forms.tables)) continue;
         Accepted out{Format::kJson, a.as, a.version};
         if (a.type == kJsonType || a.type == "*/*" || a.type == "application/*") return out;
-        // Tables and discovery are JSON here: there is a next alternative for who asks for more.
         const bool is_partial = a.as.starts_with("PartialObjectMetadata");
         if (a.type == kProtobufType && (is_partial || (a.as.empty() && forms.protobuf)))
             return out.format = Format::kProtobuf, out;
-        if (a.type == kYamlType && a.as.empty()) return out.format = Format::kYaml, out;
+        if (a.type == kYamlType && a.as != "APIGroupDiscoveryList")
+            return out.format = Format::kYaml, out;
     }
     std::vector<std::string> known{std::string(kJsonType), std::string(kYamlType)};
     if (forms.protobuf) known.emplace_back(kProtobufType);

@@ -17,8 +17,9 @@ inline std::string partial_metadata_message(const api::Message& object) {
 }
 
 // The message in its envelope, as a response body or a watch event's object.
-inline std::string partial_metadata_envelope(const api::Message& object) {
-    return api::encode_envelope_raw({"meta.k8s.io/v1", "PartialObjectMetadata"},
+inline std::string partial_metadata_envelope(const api::Message& object,
+                                             const std::string& version) {
+    return api::encode_envelope_raw({"meta.k8s.io/" + version, "PartialObjectMetadata"},
                                     partial_metadata_message(object));
 }
 

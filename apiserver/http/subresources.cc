@@ -50,6 +50,8 @@ base::Task<void> handle_token_request(ApiServer& server, std::shared_ptr<Request
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto decoded, decode_body(*context, body, "k8s.io.api.authentication.v1.TokenRequest",
                                      kTokenRequestType));
+    CO_TRY_VOID(match_namespace(*context->resource, info.namespace_,
+                                api::mutable_meta(decoded.object.get())));
     CO_TRY(const auto made,
            co_await request_token(server.registry(), server.tokens(), info.namespace_, info.name,
                                   std::move(decoded.object), context->write_context()));

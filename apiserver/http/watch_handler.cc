@@ -6,6 +6,7 @@
 #include "api/status.h"
 #include "apiserver/custom/converter.h"
 #include "apiserver/flow/ticket.h"
+#include "apiserver/http/answer.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/http/watch_stream.h"
 #include "apiserver/operations/read.h"
@@ -68,8 +69,7 @@ base::Task<WatchSink> open_sink(std::shared_ptr<RequestContext> context) {
         sink.socket = std::move(*socket);
         co_return sink;
     }
-    net::Headers headers{{"content-type", context->accepted.content_type(true)},
-                         {"cache-control", "no-cache, private"}};
+    net::Headers headers = headers_of(*context, context->accepted.content_type(true));
     if (context->accepted.format != Format::kProtobuf)
         headers.set("content-type", "application/json");
     sink.exchange->start(200, std::move(headers));

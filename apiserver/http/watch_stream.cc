@@ -47,8 +47,8 @@ class WatchResponse final : public flow::Consumer {
           is_own_(context.ticket->is_own()) {
         if (context.accepted.as == "Table")
             table_ = std::make_unique<kinds::TableOptions>(table_options(context));
-        else
-            is_partial_ = !context.accepted.as.empty();
+        else if (!context.accepted.as.empty())
+            partial_ = context.accepted.as_version == "v1" ? "v1" : "v1beta1";
     }
     ~WatchResponse() override {
         if (trail_) trail_->end();
@@ -170,20 +170,20 @@ class WatchResponse final : public flow::Consumer {
     // An object's own frame is shared with every other stream that sends it.
     net::SharedBytes frame_of(const WatchItem& item) {
         const char* const type = type_name(item.type);
-        if (item.object && !is_partial_ && !table_)
+        if (item.object && partial_ == nullptr && !table_)
             return is_protobuf_ ? item.object->protobuf_event(type) : item.object->json_event(type);
         const api::ResourceInfo& resource = *watch_->options().resource;
         const api::ObjectPtr object =
             item.object ? item.object->object() : bookmark_object(resource, item);
         const api::TypeMeta meta{resource.api_version(), std::string(resource.kind)};
         if (is_protobuf_)
-            return net::share(
-                api::protobuf_watch_frame(type, is_partial_ ? partial_metadata_envelope(*object)
-                                                            : api::encode_envelope(meta, *object)));
+            return net::share(api::protobuf_watch_frame(
+                type, partial_ != nullptr ? partial_metadata_envelope(*object, partial_)
+                                          : api::encode_envelope(meta, *object)));
         if (!table_)
-            return net::share(
-                api::json_watch_frame(type, is_partial_ ? kinds::partial_metadata_json(*object)
-                                                        : api::to_json(*object, meta)));
+            return net::share(api::json_watch_frame(
+                type, partial_ != nullptr ? kinds::partial_metadata_json(*object, partial_)
+                                          : api::to_json(*object, meta)));
         const std::string list_meta = fmt::format(
             R"({{"resourceVersion":"{}"}})", item.object ? item.object->revision() : item.revision);
         table_->now = base::system_now();
@@ -216,7 +216,7 @@ class WatchResponse final : public flow::Consumer {
     std::shared_ptr<CacheWatch> watch_;
     std::unique_ptr<kinds::TableOptions> table_;  // null unless the client wants a table
     bool is_protobuf_;
-    bool is_partial_ = false;
+    const char* partial_ = nullptr;  // the version of PartialObjectMetadata, if that is sent
     bool is_own_;
     bool failed_ = false;
     bool finished_ = false;

@@ -6,8 +6,10 @@
 #include <set>
 
 #include "api/codec/bounded.h"
+#include "api/codec/duplicates.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/codec/reader.h"
 #include "api/field_errors.h"
 #include "api/status.h"
 #include "apiserver/flow/ticket.h"
@@ -131,7 +133,16 @@ struct Converted {
 base::Task<Converted> yaml_to_json(base::WorkerPool* workers, std::string body,
                                    api::Budget budget) {
     // Most of what comes as YAML is JSON: kubectl's configurations are.
-    if (auto json = api::compact_json(body)) co_return Converted{std::move(*json), {}};
+    if (api::Budget counted = budget;
+        api::codec::Reader(body, api::kMaxJsonDepth, &counted).skip()) {
+        // Duplicate keys are reported with their lines, which only the YAML parser counts.
+        api::JsonProblems duplicates;
+        api::find_duplicates(body, &duplicates);
+        if (auto json = api::compact_json(body); json && duplicates.empty())
+            co_return Converted{std::move(*json), {}};
+    } else if (counted.exceeded()) {
+        co_return counted.error();
+    }
     auto start = [workers, budget, body = std::move(body)](
                      base::UniqueFunction<void(base::Result<Converted>)> resolve) mutable {
         workers->submit([budget, body = std::move(body), resolve = std::move(resolve)]() mutable {

@@ -197,6 +197,7 @@ base::Task<void> evict_pod(Registry& registry, std::string namespace_name, std::
     CO_TRY_VOID(co_await registry.admission().confirm_request(request, context));
     // Only the Eviction is admitted as the user's request; what follows is the server's own work.
     context.user = WriteContext::own().user;
+    context.is_own = true;
     RemoveOptions options;
     const auto& wanted = eviction->deleteoptions();
     if (wanted.has_graceperiodseconds())

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/codec/bounded.h"
+#include "api/codec/duplicates.h"
 #include "api/patch/patch.h"
 #include "api/patch/scope.h"
 #include "api/status.h"
@@ -43,6 +44,22 @@ bool patch_within(api::Message* object, const api::Message& current, const api::
     return right;
 }
 
+// `problems` has the duplicate fields of a JSON patch. This adds the unknown ones.
+void check_operations(const boost::json::value& patch, api::JsonProblems* problems) {
+    api::JsonProblems unknown;
+    for (std::size_t i = 0; patch.is_array() && i < patch.get_array().size(); ++i)
+        if (const auto* operation = patch.get_array()[i].if_object())
+            for (const auto& member : *operation)
+                if (const std::string_view key = member.key();
+                    key != "op" && key != "path" && key != "from" && key != "value" &&
+                    unknown.size() < api::kMaxProblems)
+                    unknown.push_back(fmt::format("unknown field \"[{}].{}\"", i,
+                                                  key.substr(0, api::kMaxProblemPath)));
+    problems->insert(problems->begin(), unknown.begin(), unknown.end());
+    for (auto& problem : *problems)
+        problem.insert(0, "json patch ");
+}
+
 base::Error no_object(const boost::json::value& patched, std::string_view why) {
     return api::invalid(
         api::TypeMeta{}, "",
@@ -80,8 +97,7 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(
     if (!parsed) return api::bad_request("error decoding patch: " + parsed.error().message);
     auto& patch = *parsed;
     if (problems != nullptr && patch_type == api::PatchType::kJson)
-        for (auto& problem : *problems)
-            problem.insert(0, "json patch ");
+        check_operations(patch, problems);
     // RFC 7386 would have it replace the whole object.
     if (patch_type == api::PatchType::kMerge && !patch.is_object())
         return api::bad_request("error decoding patch: expected an object");
@@ -132,6 +148,12 @@ Registry::Transform patch_with(const api::ResourceInfo& resource, api::PatchType
         // A patch that does not speak of the version is applied to whatever is there.
         if (m->resourceversion() == api::meta_of(current).resourceversion())
             m->clear_resourceversion();
+        // Only in an update is the UID a precondition.
+        if (m->resourceversion().empty() && !m->uid().empty() &&
+            m->uid() != api::meta_of(current).uid())
+            return api::invalid(
+                resource, m->name(),
+                {api::FieldError::invalid("metadata.uid", m->uid(), "field is immutable")});
         return out;
     };
 }

@@ -192,18 +192,18 @@ base::Task<ListPage> list_past(Registry& registry, const api::ResourceInfo* reso
 
 base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selection selection) {
     const auto& options = query.options;
-    CO_TRY(const std::int64_t version, parse_number(options.resource_version, "resourceVersion"));
     const std::string& match = options.resource_version_match;
-    if (!options.continue_token.empty() && version > 0)
-        co_return api::bad_request(
-            "specifying resource version is not allowed when using continue");
     if (!options.continue_token.empty()) {
         CO_TRY(auto token, decode_token(options.continue_token));
+        if (!options.resource_version.empty() && options.resource_version != "0")
+            co_return api::bad_request(
+                "specifying resource version is not allowed when using continue");
         if (registry.caches().ready() && token.revision > registry.caches().revision())
             CO_TRY_VOID(co_await wait_for_version(registry.caches(), token.revision));
         co_return co_await list_past(registry, query.resource, std::move(selection), options.limit,
                                      std::move(token));
     }
+    CO_TRY(const std::int64_t version, parse_number(options.resource_version, "resourceVersion"));
     if (version > 0) {
         CO_TRY_VOID(co_await wait_for_version(registry.caches(), version));
     } else if (options.resource_version.empty() || !registry.caches().ready()) {
@@ -214,9 +214,10 @@ base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selectio
         ContinueToken token{version, ""};
         auto page = co_await list_past(registry, query.resource, std::move(selection),
                                        options.limit, std::move(token));
-        if (!page && api::is_expired(page.error()))
-            co_return api::expired(version, registry.caches().revision());
-        co_return page;
+        if (page || !api::is_expired(page.error())) co_return page;
+        auto status = api::to_status(api::expired_continue());
+        status.set_message("The resourceVersion for the provided list is too old.");
+        co_return api::from_status(std::move(status));
     }
 
     auto& cache = registry.caches().of(*query.resource);

@@ -84,9 +84,12 @@ base::Status bind_token(Registry& registry, const TokenRequest* request, api::To
         const auto slash = ref.apiversion().find('/');
         const bool grouped = slash != std::string::npos;
         return api::bad_request(fmt::format(
-            "cannot bind token to object of type {}/{}, Kind={}",
+            "cannot bind token to object of type {}/{}, Kind={}{}",
             grouped ? ref.apiversion().substr(0, slash) : "",
-            grouped ? ref.apiversion().substr(slash + 1) : ref.apiversion(), ref.kind()));
+            grouped ? ref.apiversion().substr(slash + 1) : ref.apiversion(), ref.kind(),
+            ref.kind().ends_with("WebhookConfiguration")
+                ? " (feature gate APIServerWebhookAuthenticationToken is disabled)"
+                : ""));
     }
     const std::string ns = resource->namespaced ? claims->namespace_name : "";
     TRY(const CachedPtr found, registry.get_cached(*resource, ns, ref.name()));
@@ -143,9 +146,9 @@ void set_times(const ServiceAccountTokens& tokens, TokenRequest* request,
 base::Task<api::ObjectPtr> request_token(Registry& registry, ServiceAccountTokens& tokens,
                                          std::string namespace_name, std::string name,
                                          api::ObjectPtr object, WriteContext context) {
-    CO_TRY(const CachedPtr found,
-           co_await registry.get(api::resource_of<core::ServiceAccount>(), namespace_name, name));
-    const auto account = api::as<core::ServiceAccount>(found->object());
+    const auto found =
+        co_await registry.get(api::resource_of<core::ServiceAccount>(), namespace_name, name);
+    if (!found && !api::is_not_found(found.error())) co_return found.error();
     auto request = api::copy(*api::as<TokenRequest>(object));
     if (!request->spec().has_expirationseconds())
         request->mutable_spec()->set_expirationseconds(kDefaultSeconds);
@@ -161,6 +164,9 @@ base::Task<api::ObjectPtr> request_token(Registry& registry, ServiceAccountToken
                                          request->spec().boundobjectref().name());
     const api::ObjectPtr decoded = pod ? (*pod)->object() : nullptr;
     CO_TRY_VOID(co_await registry.admission().admit_request(write, context));
+    // Only now, so that a node cannot probe for ServiceAccounts.
+    if (!found) co_return found.error();
+    const auto account = api::as<core::ServiceAccount>((*found)->object());
     CO_TRY_VOID(complete(*account, tokens, request.get()));
     CO_TRY_VOID(co_await registry.admission().confirm_request(write, context));
     api::TokenClaims claims;

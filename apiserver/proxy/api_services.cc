@@ -17,6 +17,7 @@
 #include "base/metrics.h"
 #include "base/virtual_time.h"
 #include "net/websocket.h"
+#include "schema/custom_resource.h"
 
 namespace apiserver {
 
@@ -162,19 +163,17 @@ api::Ptr<APIService> ApiServices::find(std::string_view path) const {
 const std::vector<RemoteVersion>& ApiServices::versions() {
     if (std::exchange(versions_generation_, generation_) == generation_) return versions_;
     versions_.clear();
-    // A group has the priority of its highest version.
-    std::map<std::string, int> of_group;
     for (const auto& [key, cached] : cache_.objects()) {
         const auto service = api::as<APIService>(cached->object());
         const auto& spec = service->spec();
         if (!spec.has_service()) continue;
-        versions_.push_back({spec.group(), spec.version(), spec.versionpriority(),
-                             discovery_of(service->metadata().name())});
-        of_group[spec.group()] = std::max(of_group[spec.group()], spec.grouppriorityminimum());
+        versions_.push_back({spec.group(), spec.version(), spec.grouppriorityminimum(),
+                             spec.versionpriority(), discovery_of(service->metadata().name())});
     }
-    std::ranges::sort(versions_, [&](const auto& a, const auto& b) {
-        return std::tuple(-of_group[a.group], a.group, -a.version_priority, b.version) <
-               std::tuple(-of_group[b.group], b.group, -b.version_priority, a.version);
+    std::ranges::sort(versions_, [](const auto& a, const auto& b) {
+        if (a.group != b.group) return a.group < b.group;
+        if (a.version_priority != b.version_priority) return a.version_priority > b.version_priority;
+        return api::is_preferred_version(a.version, b.version);
     });
     return versions_;
 }

@@ -35,6 +35,7 @@ struct RemoteDiscovery {
 struct RemoteVersion {
     std::string group;
     std::string version;
+    int group_priority = 0;
     int version_priority = 0;
     std::shared_ptr<const RemoteDiscovery> discovery;  // never null
 };

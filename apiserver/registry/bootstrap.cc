@@ -8,6 +8,7 @@
 #include "api/proto/networking_v1.pb.h"
 #include "api/proto/rbac_v1.pb.h"
 #include "api/proto/scheduling_v1.pb.h"
+#include "api/service_account.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
@@ -50,6 +51,22 @@ CachedPtr find(Registry& registry, const api::Message& like) {
     return registry.caches().of(resource).find(resource.storage_key(m.namespace_(), m.name()));
 }
 
+// This binding was split from system:discovery. If an administrator has pinned that one, for
+// example to lock out anonymous users, the choice holds for both.
+void inherit_from_discovery(Registry& registry, api::Message* wanted) {
+    using Binding = api::rbac::ClusterRoleBinding;
+    Binding source;
+    source.mutable_metadata()->set_name("system:discovery");
+    const auto stored = find(registry, source);
+    if (!stored || wanted->GetDescriptor() != Binding::descriptor()) return;
+    source.CopyFrom(*stored->object());
+    if (api::annotation(source, "rbac.authorization.kubernetes.io/autoupdate") != "false") return;
+    auto* binding = static_cast<Binding*>(wanted);
+    *binding->mutable_subjects() = source.subjects();
+    *binding->mutable_metadata()->mutable_labels() = source.metadata().labels();
+    *binding->mutable_metadata()->mutable_annotations() = source.metadata().annotations();
+}
+
 // Roles and bindings as this version has them, also in a cluster that an earlier one began.
 base::Task<void> ensure_policy(Registry& registry) {
     const auto policy = bootstrap_policy();
@@ -67,6 +84,7 @@ base::Task<void> ensure_policy(Registry& registry) {
         const auto& m = api::meta_of(*wanted);
         const auto stored = find(registry, *wanted);
         if (!stored) {
+            if (m.name() == "system:public-info-viewer") inherit_from_discovery(registry, wanted.get());
             CO_TRY_VOID(co_await ensure(registry, &resource, m.namespace_(), wanted));
             continue;
         }
@@ -191,6 +209,14 @@ base::Task<void> ensure_authentication_config(ApiServer& server) {
                               "kube-system", config);
 }
 
+// The day since which the use of token Secrets has been recorded. Their cleaner waits for it.
+base::Task<void> ensure_token_tracking(Registry& registry) {
+    auto config = std::make_shared<core::ConfigMap>();
+    config->mutable_metadata()->set_name(api::kTokenTrackingConfigMap);
+    (*config->mutable_data())["since"] = api::day_of(api::wall_now());
+    return ensure(registry, &api::resource_of<core::ConfigMap>(), "kube-system", config);
+}
+
 // When the cluster's contents reject a write, the repair needs the API, so the server must become
 // ready regardless. The next round tries again.
 base::Task<void> unless_rejected(const char* object, base::Task<void> step) {
@@ -225,6 +251,9 @@ base::Task<void> bootstrap_cluster(ApiServer& server) {
     if (ensured) ensured = co_await flow::update_conditions(server.registry());
     if (!ensured)
         LOG_WARN("apiserver", "cannot update the objects of API Priority and Fairness: {}",
+                 ensured.error().message);
+    if (ensured = co_await ensure_token_tracking(server.registry()); !ensured)
+        LOG_WARN("apiserver", "cannot create the ConfigMap {}: {}", api::kTokenTrackingConfigMap,
                  ensured.error().message);
     co_return co_await unless_rejected("the endpoints of the Service kubernetes",
                                        server.endpoints().publish());

@@ -325,6 +325,12 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
     if (!decoded)
         return budget.exceeded() ? budget.error() : api::bad_request(decoded.error().message);
     if (live != nullptr) resolve_empty_lists(applied.object, *live, out.get());
+    // A Node is created with its status, but that gives no ownership.
+    if (live == nullptr) {
+        for (auto& entry : applied.managers.entries())
+            cut_unwritten(asked, subresource, &entry.fields);
+        applied.managers.drop_empty();
+    }
     applied.managers.write(api::mutable_meta(out.get())->mutable_managedfields());
     return out;
 }

@@ -27,7 +27,9 @@
 #include "kinds/defaults.h"
 #include "kinds/gated.h"
 #include "kinds/kind.h"
+#include "kinds/status_metadata.h"
 #include "kvstore/errors.h"
+#include "net/server.h"
 #include "schema/custom_resource.h"
 
 namespace apiserver {
@@ -155,7 +157,20 @@ class PendingResult {
             value_ = value;
         } else {
             object_ = std::move(object);
+            if (asked.converted_by_webhook) value_ = value;
         }
+    }
+
+    // at(), where a webhook converts: the way back from the storage version may change the object.
+    base::Task<api::ObjectPtr> converted_at(std::int64_t revision, Registry* registry,
+                                            const api::ResourceInfo* asked) {
+        const auto& m = api::meta_of(*object_);
+        const std::string key = asked->storage_key(m.namespace_(), m.name());
+        const CachedPtr stored = Cached::make(registry->caches().of(*asked).resource(), key,
+                                              revision, std::move(value_));
+        if (stored == nullptr) co_return undecodable_value(key);
+        CO_TRY(const CachedPtr shown, co_await registry->converter().show(stored, *asked));
+        co_return shown->object();
     }
 
     api::ObjectPtr at(std::int64_t revision) {
@@ -182,6 +197,7 @@ WriteContext WriteContext::own() {
     WriteContext out;
     out.user = User::internal("apiserver");
     out.manager = "kube-apiserver";
+    out.is_own = true;
     return out;
 }
 
@@ -291,6 +307,12 @@ base::Task<std::optional<std::int64_t>> Registry::write(const api::ResourceInfo&
         if (is_event(resource) && answer.error().code == base::Code::kNotFound) lease_id_ = 0;
         if (kvstore::errors::is(answer.error(), kvstore::errors::request_too_large()))
             co_return api::request_entity_too_large(answer.error().message);
+        // From a remote datastore. Clients look for the text of kube-apiserver's etcd client.
+        if (constexpr std::string_view kReceived = "grpc: received message larger";
+            answer.error().message.starts_with(kReceived))
+            co_return api::request_entity_too_large(
+                "rpc error: code = ResourceExhausted desc = trying to send message larger" +
+                answer.error().message.substr(kReceived.size()));
         // Not busy: it takes nothing until somebody makes room, and clients are to say so at once.
         if (kvstore::errors::is(answer.error(), kvstore::errors::no_space()))
             co_return base::internal_error(answer.error().message);
@@ -382,6 +404,8 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
         PendingResult result(asked, context, shared, *value);
         auto written =
             co_await write(resource, std::move(key), std::move(*value), 0, context.term, &found);
+        if (written && *written && asked.converted_by_webhook)
+            co_return co_await result.converted_at(**written, this, &asked);
         if (written && *written) co_return result.at(**written);
         if (written && generated && attempt < kNameAttempts) {
             m->set_name(base_name + api::random_suffix(kSuffixLetters));
@@ -415,9 +439,13 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
     CO_TRY(out.object, transform(*old));
     if (is_large && base::turn_is_over()) CO_TRY_VOID(co_await base::sleep_for(kPauseForOthers));
     auto* m = api::mutable_meta(out.object.get());
+    if (subresource == "status" && !api::is_deleting(*old) &&
+        std::ranges::count(kinds::kept_by_status(resource), "deletionTimestamp") > 0)
+        m->clear_deletiontimestamp();
     CO_TRY_VOID(check_successor(asked, *m, api::meta_of(*old)));
     m->set_resourceversion(api::meta_of(*old).resourceversion());
-    name_owners_once(m, context);
+    if (context.exchange == nullptr || context.exchange->method() != "PATCH")
+        name_owners_once(m, context);
     ManagedFields sent = std::move(*m->mutable_managedfields());
     // First the defaults: what a client leaves out is no change.
     kinds::set_defaults(resource, out.object.get());
@@ -528,6 +556,8 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
                 context.drops_managed_fields = true;
             } else if (*written) {
                 if (!freed.empty()) co_await admission_->release(std::move(freed), nullptr);
+                if (asked.converted_by_webhook)
+                    co_return co_await result.converted_at(**written, this, &asked);
                 co_return result.at(**written);
             }
         }

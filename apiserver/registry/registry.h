@@ -56,6 +56,8 @@ struct WriteContext {
     std::string* envelope = nullptr;
     // The registry sets this to retry a write that was too large.
     bool drops_managed_fields = false;
+    // The API server itself writes. No credential gives this, whatever its user name.
+    bool is_own = false;
 
     // Of what the API server writes by itself.
     static WriteContext own();

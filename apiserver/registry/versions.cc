@@ -21,7 +21,7 @@ std::unique_ptr<api::Message> to_version(std::unique_ptr<api::Message> object,
 // What was written, as whoever reads it gets it: other versions of a custom resource may not know
 // all of it.
 api::ObjectPtr as_read(const api::ResourceInfo& resource, api::ObjectPtr object) {
-    if (object == nullptr) return nullptr;
+    if (object == nullptr || resource.converted_by_webhook) return object;
     const std::int64_t revision = api::version_of(*object);
     return kinds::rules_of(resource).shown(resource, std::move(object), revision);
 }

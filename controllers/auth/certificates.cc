@@ -201,6 +201,8 @@ class Certificates final : public api::Controller {
         if (const std::chrono::seconds wanted(spec.expirationseconds());
             spec.has_expirationseconds() && wanted <= order.validity)
             order.validity = std::max(wanted, kShortest);
+        // A certificate is backdated. Only a short one gets that time on top of its duration.
+        if (order.validity >= std::chrono::hours(8)) order.validity -= std::chrono::minutes(5);
         CO_TRY(std::string certificate, sign_(order));
         if (certificate.empty()) co_return base::Status();
         next->mutable_status()->set_certificate(std::move(certificate));

@@ -10,20 +10,13 @@
 namespace controllers {
 namespace {
 
+using api::day_of;
 using api::core::Secret;
 using api::core::ServiceAccount;
 using SecretNames = decltype(api::References::secrets);
 
-constexpr const char* kTracking = "kube-apiserver-legacy-service-account-token-tracking";
 constexpr std::chrono::days kPeriod{365};
 constexpr std::int64_t kPageSize = 500;
-
-// "2001-02-03": such texts are in the order of their days.
-std::string day_of(WallTime time) {
-    std::string out;
-    api::codec::append_rfc3339(&out, {api::to_time(time).seconds()}, false);
-    return out.substr(0, out.find('T'));
-}
 
 bool is_day(std::string_view text) {
     return api::codec::parse_rfc3339(std::string(text) + "T00:00:00Z", false).has_value();
@@ -44,7 +37,8 @@ class LegacyTokens final : public api::Controller {
 
   private:
     base::Task<void> reconcile(std::string key) override {
-        const auto tracking = co_await client_->get<api::core::ConfigMap>("kube-system", kTracking);
+        const auto tracking = co_await client_->get<api::core::ConfigMap>(
+            "kube-system", api::kTokenTrackingConfigMap);
         if (!tracking && !api::is_not_found(tracking.error())) co_return tracking.error();
         base::Status out;
         if (tracking && (*tracking)->data().contains("since") &&

@@ -101,7 +101,10 @@ class NodeTtl final : public api::Controller {
           client_(std::move(client)),
           nodes_(informers.of<Node>()) {
         nodes_.on_change([this](const auto&, const auto& now) {
-            seconds_ = cache_seconds(nodes_.size(), seconds_);
+            const int before = std::exchange(seconds_, cache_seconds(nodes_.size(), seconds_));
+            if (before != seconds_)
+                for (const auto& node : nodes_.list())
+                    queue().add(api::key_of(*node));
             if (now != nullptr && !is_told(*now)) queue().add(api::key_of(*now));
         });
     }
@@ -111,7 +114,6 @@ class NodeTtl final : public api::Controller {
         return api::annotation(node, kTtl) == std::to_string(seconds_);
     }
 
-    // Others than the one that changed are told when they report next.
     base::Task<void> reconcile(std::string key) override {
         const auto node = nodes_.get(key);
         if (node == nullptr || is_told(*node)) co_return base::Status();
@@ -137,7 +139,7 @@ int cache_seconds(std::size_t nodes, int now) {
         int seconds;
     };
     constexpr Step kSteps[] = {
-        {0, 0, 0}, {100, 90, 15}, {500, 450, 30}, {1000, 900, 60}, {2000, 1800, 300}};
+        {0, 0, 0}, {101, 90, 15}, {501, 450, 30}, {1001, 900, 60}, {2001, 1800, 300}};
     int out = 0;
     for (const auto& step : kSteps)
         if (nodes >= step.up || (now >= step.seconds && nodes >= step.down)) out = step.seconds;

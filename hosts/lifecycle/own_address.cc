@@ -136,7 +136,7 @@ bool is_everywhere(const std::string& host) {
 }
 
 bool may_be_own(const std::string& host) {
-    if (!is_ip(host) || host.starts_with("127.")) return true;
+    if (!is_ip(host) || host.starts_with("127.") || is_everywhere(host)) return true;
     const auto all = addresses();
     return std::ranges::any_of(all, [&](const Address& a) { return a.text == host; });
 }

@@ -63,6 +63,12 @@ std::vector<api::Ptr<Claim>> claims_of(const PodInfo& pod, const Objects& object
     std::vector<api::Ptr<Claim>> out;
     for (const auto& name : pod.shape->claims)
         if (auto claim = claim_named(pod, name, objects)) out.push_back(std::move(claim));
+    if (out.size() < 2) return out;
+    // The order of a pending pod's volumes decides between PVCs of equal size.
+    std::map<std::string, std::size_t> position;
+    for (const auto& volume : pod.pod->spec().volumes())
+        position.emplace(api::claim_name_of(*pod.pod, volume), position.size());
+    std::ranges::stable_sort(out, {}, [&](auto& one) { return position[one->metadata().name()]; });
     return out;
 }
 

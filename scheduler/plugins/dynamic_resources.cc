@@ -232,7 +232,6 @@ class DynamicResources final : public FilterPlugin, public PostFilterPlugin, pub
             return out;
         }
         if (pod.spec().resourceclaims().empty()) return out;
-        out.message = "still not schedulable";
         for (const auto& claim : device_claims_of(pod, filtering->cluster().objects()).claims)
             for (const auto& [node, refusal] : refused)
                 if (refusal.plugin == this && can_be_freed(*claim, pod) &&

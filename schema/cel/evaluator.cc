@@ -159,15 +159,16 @@ Value Evaluator::select(const Expr& e) {
     if (value == nullptr) return e.kind == Kind::kHas ? Value(false) : Value::none();
     if (e.kind == Kind::kHas) return field(*value, e);
     const Map* object = value->map();
-    if (object == nullptr) return no_overload();
+    if (object == nullptr) return value->list() != nullptr ? no_overload() : Value::none();
     auto found = object->find(Value::borrowed(e.name));
     return found ? Value::some(std::move(*found)) : Value::none();
 }
 
 Value Evaluator::field(const Value& target, const Expr& e) {
     const Map* object = target.map();
-    if (object == nullptr) return no_overload();
-    auto found = object->find(Value::borrowed(e.name));
+    if (target.list() != nullptr) return no_overload();
+    // Null and scalars have no fields, so has(oldObject.spec) is false in a CREATE.
+    auto found = object != nullptr ? object->find(Value::borrowed(e.name)) : std::nullopt;
     if (e.kind == Kind::kHas) return found && found->is_error() ? *found : Value(found.has_value());
     if (e.optional) return found ? Value::some(std::move(*found)) : Value::none();
     return found ? std::move(*found) : Value::error("no such key: " + e.name);

@@ -207,6 +207,7 @@ def errors_name_the_plugin():
         "plugin PodSecurity: defaults.enforce", config_flag(PodSecurity={**SECURITY, "defaults": {"enforce": "x"}})
     )
     api.rejects('unknown field "default"', config_flag(PodSecurity={**SECURITY, "default": {}}))
+    api.rejects("staticManifestsDir", config_flag(ValidatingAdmissionPolicy={"staticManifestsDir": "/policies"}))
     api.rejects("plugin PodSecurty", config_flag(PodSecurty=SECURITY))
     api.rejects("missing.yaml", config_flag({"name": "PodSecurity", "path": "missing.yaml"}))
 

@@ -82,6 +82,8 @@ def what_is_written_in_one_version_is_read_in_the_other():
 
 
 def changes_are_made_in_the_version_of_who_makes_them():
+    written = c.kubectl_json("patch", "links.v2.net.example.com", "one", "--type=merge", "-p", '{"spec":{"port":5,"weight":1}}')
+    equal(written["spec"], {"host": "a", "port": 5}, "the response lacks what the storage version cannot hold")
     c.kubectl("patch", "links.v2.net.example.com", "one", "--type=merge", "-p", '{"spec":{"port":11}}')
     equal(stored("one")["spec"], {"address": "a:11"})
     before = get("v2", "one")["metadata"]

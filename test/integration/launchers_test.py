@@ -126,6 +126,9 @@ def replicas_of_the_controllers_and_the_scheduler_have_their_own_identities():
         eventually("the other leads", lambda q=query, h=holder: first(q) not in ("", h))
     first("create deployment web --image=a")
     eventually("the scheduler has tried the pod", lambda: "Unschedulable" in first("get pods -o yaml"))
+    write("second.yaml", settings | {"leaderElection": {"leaderElect": False}, "profiles": [{"schedulerName": "two"}]})
+    start(f"./kube-scheduler --config=second.yaml --kubeconfig={first.kubeconfig} --secure-port=0")
+    eventually("a second scheduler has its own Lease", lambda: first("get lease two -n kube-system"))
 
 
 def upstream_decrypts_what_is_stored_under_a_prefix():

@@ -175,6 +175,8 @@ def a_secret_holds_a_token_for_good():
     equal("exp" in claims(token), False)
     contains(with_token(token, "auth", "whoami"), "system:serviceaccount:default:robot")
     eventually("its use is noted", lambda: c.kubectl_json("get", "secret", "old")["metadata"]["labels"]["kubernetes.io/legacy-token-last-used"])
+    c.kubectl("patch", "serviceaccount", "robot", "-p", '{"secrets": [{"name": "old"}]}')
+    eventually("a generated one warns", lambda: "instead of auto-generated" in with_token(token, "auth", "whoami", check=False)[1])
     c.kubectl("delete", "serviceaccount", "robot")
     eventually("the secret goes with its account", lambda: "NotFound" in c.kubectl("get", "secret", "old", check=False)[1])
     eventually("it is refused", lambda: refused(token))

@@ -19,7 +19,8 @@ CONTAINER = {"name": "c", "image": "web:1"}
 
 
 class Hook(Json):
-    def answer(self, _path, review):
+    def answer(self, path, review):
+        Hook.called = path
         if review["kind"] == "TokenReview":
             user = {"username": self.headers.get("Authorization", "none")}
             return review | {"status": {"authenticated": True, "user": user}}
@@ -50,8 +51,8 @@ def webhook(kind, respond, version="v1", **fields):
     hook = {"name": "a.b.test", "clientConfig": client, "rules": [rule], "sideEffects": "None", **fields}
     path = f"{ADMISSION}/{kind}webhookconfigurations"
 
-    def create(status):
-        return api.expect(status, "POST", PODS + "?dryRun=All", named("p", spec={"containers": [CONTAINER]}))
+    def create(status, query=""):
+        return api.expect(status, "POST", PODS + "?dryRun=All" + query, named("p", spec={"containers": [CONTAINER]}))
 
     def until(status):
         Hook.respond = lambda review: v1_response(review, allowed=False)
@@ -88,6 +89,51 @@ def a_webhook_is_reinvoked_after_a_built_in_plugin():
     with webhook("mutating", inject, reinvocationPolicy="IfNeeded") as create:
         create(201)
     equal(seen, [["Always"], ["Always", "Always"]])
+
+
+def a_webhook_gets_no_more_time_than_the_request_has():
+    with webhook("validating", v1_response, timeoutSeconds=30) as create:
+        create(201, "&timeout=19s")
+        contains(Hook.called, "?timeout=1")
+
+
+def a_webhook_cannot_corrupt_managed_fields():
+    patch = patch_of({"op": "replace", "path": "/metadata/managedFields/0/fieldsType", "value": "x"})
+    with webhook("mutating", lambda review: v1_response(review, patch=patch, patchType="JSONPatch")) as create:
+        equal(create(201)["metadata"]["managedFields"][0]["fieldsType"], "FieldsV1")
+
+
+def no_user_name_evades_a_policy_and_null_has_no_fields():
+    rule = {"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"]}
+    policy = {
+        "matchConstraints": {"resourceRules": [rule | {"resourceNames": ["guarded"]}]},
+        "validations": [{"expression": "has(oldObject.data) || oldObject.?data.hasValue()", "message": "it is false"}],
+    }
+    api.expect(201, "POST", ADMISSION + "/validatingadmissionpolicies", named("guard", spec=policy))
+    binding = named("guard", spec={"policyName": "guard", "validationActions": ["Deny"]})
+    api.expect(201, "POST", ADMISSION + "/validatingadmissionpolicybindings", binding)
+    user = {"Impersonate_User": "system:apiserver", "Impersonate_Group": "system:masters"}
+    denied = eventually("it denies", lambda: api.expect(422, "POST", MAPS + "?dryRun=All", named("guarded"), **user))
+    contains(denied["message"], "it is false")
+
+
+def ignored_fields_are_neither_owned_nor_checked():
+    node = named("n", apiVersion="v1", kind="Node", spec={"unschedulable": True}, status={"phase": "Running"})
+    apply = {"Content_Type": "application/apply-patch+yaml"}
+    created = api.expect(201, "PATCH", "/api/v1/nodes/n?fieldManager=a", node, **apply)
+    equal(list(created["metadata"]["managedFields"][0]["fieldsV1"]), ["f:spec"])
+    api.expect(201, "POST", PODS, named("stays", spec={"containers": [CONTAINER]}))
+    deleted = {"metadata": {"deletionTimestamp": "2020-01-01T00:00:00Z"}}
+    equal(api.expect(200, "PATCH", PODS + "/stays/status", deleted)["metadata"].get("deletionTimestamp"), None)
+
+
+def a_patch_cannot_change_the_uid():
+    api.expect(422, "PATCH", NS, {"metadata": {"uid": "other"}})
+
+
+def managed_fields_may_exceed_a_remote_datastores_message():
+    labels = {f"{i:060}": "" for i in range(17_000)}
+    api.expect(201, "POST", MAPS, {"metadata": {"name": "labeled", "labels": labels}})
 
 
 def only_equal_owner_references_are_merged():
@@ -216,6 +262,12 @@ main(
     [
         only_v1_webhook_responses_are_checked,
         a_webhook_is_reinvoked_after_a_built_in_plugin,
+        a_webhook_gets_no_more_time_than_the_request_has,
+        a_webhook_cannot_corrupt_managed_fields,
+        no_user_name_evades_a_policy_and_null_has_no_fields,
+        ignored_fields_are_neither_owned_nor_checked,
+        a_patch_cannot_change_the_uid,
+        managed_fields_may_exceed_a_remote_datastores_message,
         only_equal_owner_references_are_merged,
         a_large_object_is_stored_without_its_managed_fields,
         clients_can_merge_and_reset_managed_fields,

@@ -49,6 +49,7 @@ struct ElectionConfig {
     std::int64_t retry_seconds = 2;
     std::int64_t node_grace_seconds = 50;
     std::string scheduler_config;  // a KubeSchedulerConfiguration; "": the default one
+    std::string scheduler_lease = "kube-scheduler";
 };
 
 void add_flags(CLI::App& app, ControllersConfig& config);

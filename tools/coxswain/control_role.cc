@@ -296,6 +296,7 @@ struct ControlRole::Impl {
         if (parts.scheduler) {
             scheduler::SchedulerOptions options;
             TRY(options.configuration, scheduler_configuration());
+            options.lease_name = config.election.scheduler_lease;
             set_election(kSchedulerRole, &options);
             scheduler = std::make_unique<scheduler::Scheduler>(loop, client(kSchedulerRole),
                                                                std::move(options));

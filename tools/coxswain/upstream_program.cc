@@ -91,9 +91,23 @@ base::Status complete_kube_scheduler(Config* c) {
     TRY(const std::string text, base::read_file(file));
     const auto settings = api::parse_yaml(text);
     if (!settings) return settings.error().with_context(file);
+    const auto read = [&](std::string_view pointer, std::string* out) {
+        boost::system::error_code ec;
+        const auto* value = settings->find_pointer(pointer, ec);
+        if (value != nullptr && value->is_string() && *value != "") *out = value->get_string();
+    };
+    read("/clientConnection/kubeconfig", &c->kubeconfig);
+    // Leader election is always on. A second scheduler that turns it off must not take the Lease of
+    // the default one.
+    std::string& lease = c->election.scheduler_lease;
+    std::string profile = "default-scheduler";
+    read("/profiles/0/schedulerName", &profile);
+    read("/leaderElection/resourceName", &lease);
     boost::system::error_code ec;
-    const auto* path = settings->find_pointer("/clientConnection/kubeconfig", ec);
-    if (path != nullptr && path->is_string() && *path != "") c->kubeconfig = path->get_string();
+    const auto* elects = settings->find_pointer("/leaderElection/leaderElect", ec);
+    if (elects != nullptr && *elects == false && profile != "default-scheduler" &&
+        lease == "kube-scheduler")
+        lease = profile;
     return {};
 }
 

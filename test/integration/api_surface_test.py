@@ -1,0 +1,144 @@
+#!/usr/bin/env python3
+"""Content negotiation, discovery, OpenAPI, warnings and bootstrap objects, as upstream's integration tests expect them.
+
+With KUBE_APISERVER, it runs against upstream's server. The tests whose names end in its version need 1.37.
+"""
+
+import base64
+import hashlib
+import json
+import socket
+
+from configured_api import NS, RBAC, ConfiguredApi
+from harness import SOURCE, contains, equal, eventually, main
+
+api = ConfiguredApi("surface")
+MAPS = NS + "/configmaps"
+CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+META = ";g=meta.k8s.io;v="
+
+
+def get(path, **headers):
+    return api.expect(200, "GET", path, **headers)
+
+
+def warnings(method, path, body, content_type="json"):
+    headers = api.send(method, path, {"Content-Type": "application/" + content_type}, json.dumps(body))[1]
+    return " ".join(value for name, value in headers.items() if name.lower() == "warning")
+
+
+def define(group):
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    spec = {"group": group, "scope": "Cluster", "names": {"plural": "things", "kind": "Thing"}, "versions": [version]}
+    metadata = {"name": "things." + group, "annotations": {"api-approved.kubernetes.io": "unapproved"}}
+    api.expect(201, "POST", CRDS, {"metadata": metadata, "spec": spec})
+    eventually("it is established", lambda: "InitialNamesAccepted" in str(get(f"{CRDS}/things.{group}")["status"]))
+
+
+def metadata_and_tables_have_every_version_and_format():
+    page = get("/api/v1/namespaces", Accept=f"application/json;as=PartialObjectMetadataList{META}v1beta1")
+    equal({page["apiVersion"], page["items"][0]["apiVersion"]}, {"meta.k8s.io/v1beta1"})
+    table = api.send("GET", "/api/v1/namespaces", {"Accept": f"application/yaml;as=Table{META}v1"}, None)[2]
+    contains(table.decode(), "\nrows:\n- cells:\n  - default\n")
+
+
+def malformed_options_are_rejected():
+    api.expect(406, "GET", NS, Accept=f"application/json{META}v1")
+    api.expect(406, "GET", "/api", Accept="application")
+    api.expect(400, "GET", NS + "?includeObject=x", Accept=f"application/json;as=Table{META}v1")
+    contains(api.expect(400, "GET", MAPS + "?continue=x&resourceVersion=1")["message"], "continue key is not valid")
+    api.expect(400, "POST", NS + "/serviceaccounts/a/token", {"metadata": {"namespace": "other"}})
+
+
+def strict_errors_name_the_line_of_a_duplicate():
+    body = '{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a",\n"name": "a"}}'
+    path = MAPS + "/a?fieldManager=a&fieldValidation=Strict"
+    status = json.loads(api.send("PATCH", path, {"Content-Type": "application/apply-patch+yaml"}, body)[2])
+    contains(status["message"], 'yaml: unmarshal errors:\n  line 2: key "name" already set in map')
+    patch = [{"op": "test", "path": "/kind", "value": "Namespace", "extra": 1}]
+    contains(warnings("PATCH", NS, patch, "json-patch+json"), "json patch unknown field")
+
+
+def settings_without_effect_get_warnings_1_37():
+    rule = {
+        "operations": ["*"],
+        "apiGroups": ["authentication.k8s.io"],
+        "apiVersions": ["*"],
+        "resources": ["tokenreviews"],
+    }
+    hook = {"name": "a.b.test", "clientConfig": {"url": "https://a.test"}, "rules": [rule], "sideEffects": "None"}
+    body = {"metadata": {"name": "a"}, "webhooks": [hook | {"admissionReviewVersions": ["v1"]}]}
+    path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations?dryRun=All"
+    contains(warnings("POST", path, body), "this rule will have no effect")
+
+
+def an_unqualified_finalizer_gets_a_warning():
+    define("a.test")
+    thing = {"apiVersion": "a.test/v1", "kind": "Thing", "metadata": {"name": "a", "finalizers": ["mine"]}}
+    contains(warnings("POST", "/apis/a.test/v1/things", thing), "prefer a domain-qualified finalizer name")
+
+
+def discovery_is_ordered_by_priority_and_hides_shadowed_crds():
+    define("node.k8s.io")
+    equal([one["name"] for one in get("/apis/node.k8s.io/v1")["resources"]], ["runtimeclasses"])
+    spec = {"group": "b.test", "version": "v1", "groupPriorityMinimum": 20000, "versionPriority": 1}
+    service = {"metadata": {"name": "v1.b.test"}, "spec": spec | {"service": {"namespace": "a", "name": "a"}}}
+    api.expect(201, "POST", "/apis/apiregistration.k8s.io/v1/apiservices", service)
+    first = ["apiregistration.k8s.io", "b.test", "apps"]
+    eventually("it is second", lambda: [one["name"] for one in get("/apis")["groups"][:3]] == first)
+
+
+def openapi_has_defaults_enums_and_upstreams_operation_ids():
+    document = get("/openapi/v3/api/v1")
+    protocol = document["components"]["schemas"]["io.k8s.api.core.v1.ServicePort"]["properties"]["protocol"]
+    equal((protocol["default"], protocol["enum"]), ("TCP", ["SCTP", "TCP", "UDP"]))
+    equal(document["paths"]["/api/v1/pods"]["get"]["operationId"], "listCoreV1PodForAllNamespaces")
+
+
+def every_description_belongs_to_a_field_1_37():
+    served = {
+        (name.rpartition(".")[2], field)
+        for name, schema in get("/openapi/v2")["definitions"].items()
+        for field, facts in schema.get("properties", {}).items()
+        if not facts.get("description", "See ").startswith(("See ", "Default: "))
+    }
+    types = []
+    for line in (SOURCE / "schema/openapi/descriptions.txt").read_text().splitlines():
+        if line.startswith(" "):
+            equal({(name, line.split(":")[0].strip()) for name in types if name != "*"} - served, set())
+        else:
+            types = line.split()
+
+
+def the_server_has_an_identity_lease_and_tracks_legacy_tokens():
+    parts = socket.gethostname().encode(), b"kube-apiserver"
+    digest = hashlib.sha256(b"".join(len(part).to_bytes(2, "big") + part for part in parts)).digest()
+    name = "apiserver-" + base64.b32encode(digest[:16]).decode().rstrip("=").lower()
+    eventually("the Lease exists", lambda: get("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" + name))
+    tracking = get("/api/v1/namespaces/kube-system/configmaps/kube-apiserver-legacy-service-account-token-tracking")
+    equal(list(tracking["data"]), ["since"])
+
+
+def a_restored_binding_keeps_anonymous_users_out():
+    bindings = RBAC + "/clusterrolebindings/system:"
+    pinned = {"metadata": {"annotations": {"rbac.authorization.kubernetes.io/autoupdate": "false"}}}
+    api.expect(200, "PATCH", bindings + "discovery", pinned)
+    api.expect(200, "DELETE", bindings + "public-info-viewer")
+    api.configure()
+    equal([one["name"] for one in get(bindings + "public-info-viewer")["subjects"]], ["system:authenticated"])
+
+
+main(
+    [
+        metadata_and_tables_have_every_version_and_format,
+        malformed_options_are_rejected,
+        strict_errors_name_the_line_of_a_duplicate,
+        settings_without_effect_get_warnings_1_37,
+        an_unqualified_finalizer_gets_a_warning,
+        discovery_is_ordered_by_priority_and_hides_shadowed_crds,
+        openapi_has_defaults_enums_and_upstreams_operation_ids,
+        every_description_belongs_to_a_field_1_37,
+        the_server_has_an_identity_lease_and_tracks_legacy_tokens,
+        a_restored_binding_keeps_anonymous_users_out,
+    ]
+)
