@@ -93,6 +93,8 @@ base::Status Cluster::relocate(std::uint16_t base_port) {
         options_.base_port = base_port;
         TRY_VOID(choose_ports());
         TRY_VOID(make_configurations());
+        // No watch resumes in a clone, so it starts faster without the history.
+        const bool is_clone = fs::is_directory(snapshot, ec);
         for (const ClusterMember& member : members_) {
             fs::remove_all(path(member.name, "data"), ec);
             TRY_VOID(restore_member({.file = snapshot,
@@ -100,7 +102,9 @@ base::Status Cluster::relocate(std::uint16_t base_port) {
                                      .name = member.name,
                                      .token = token(),
                                      .initial_cluster = initial_cluster(),
-                                     .is_checkpoint = fs::is_directory(snapshot, ec)}));
+                                     .bump_revision = is_clone ? 1 : 0,
+                                     .mark_compacted = is_clone,
+                                     .is_checkpoint = is_clone}));
         }
         origin_ = options_.directory;
         TRY_VOID(save());
