@@ -20,7 +20,8 @@ constexpr const char* kTemplateGeneration = "deprecated.daemonset.template.gener
 
 // As a default, it belongs to the manager that creates the DaemonSet.
 void default_template_generation(DaemonSet* set) {
-    set->mutable_metadata()->mutable_annotations()->insert({kTemplateGeneration, "0"});
+    if (set->metadata().resourceversion().empty())
+        set->mutable_metadata()->mutable_annotations()->insert({kTemplateGeneration, "0"});
 }
 
 void prepare_daemon_set(DaemonSet* set) {

@@ -235,7 +235,15 @@ void HttpClient::Impl::start_connect() {
 
 void HttpClient::Impl::connected(base::Result<std::shared_ptr<Transport>> result) {
     --connecting;
-    if (!result) return fail_waiting(result.error());
+    if (!result && connecting == 0 && h1.empty()) return fail_waiting(result.error());
+    if (!result) {
+        // With HTTP/1.1, each call has its own dial, so only one of them has failed.
+        if (waiting.size() <= connecting) return;
+        const auto call = waiting.back();
+        waiting.pop_back();
+        schedule_pump();
+        return call->fail(result.error());
+    }
     auto transport = std::move(result).value();
     if (closed) return transport->abort();
     if (tls) {
@@ -344,8 +352,12 @@ void HttpClient::Impl::tick() {
     for (const auto& c : old)
         c->tick(now);
     const auto all = h1;
+    // A burst does not leave all its connections open.
+    constexpr int kMaxIdle = 25;
+    int idle = 0;
     for (const auto& c : all)
-        if (c->idle() && now - c->idle_since() > options.idle_timeout)
+        if (c->idle() &&
+            now - c->idle_since() > (++idle > kMaxIdle ? base::Millis(1000) : options.idle_timeout))
             c->close(base::cancelled("idle"));
 }
 

@@ -182,27 +182,16 @@ bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) 
         }))
         return true;
     // A secret may also be needed to mount a volume.
-    const auto needs_it = [&](const core::PersistentVolume& volume) {
-        const auto secrets = api::references_of(volume.spec()).secrets;
-        return secrets.contains({object.namespace_name, name}) ||
-               (volume.spec().claimref().namespace_() == object.namespace_name &&
-                secrets.contains({"", name}));
-    };
-    std::set<std::pair<std::string, std::string>> unbound;
-    const bool is_needed = by_pod(std::nullopt, [&](const core::Pod& pod) {
-        return std::ranges::any_of(pod.spec().volumes(), [&](const auto& mounted) {
-            if (const auto volume = volume_of(pod, mounted)) return needs_it(*volume);
-            if (std::string pvc = claim_of(pod, mounted); !pvc.empty())
-                unbound.emplace(pod.metadata().namespace_(), std::move(pvc));
-            return false;
-        });
-    });
-    if (is_needed || unbound.empty()) return is_needed;
-    // A PV names its PVC before the PVC names it.
-    return std::ranges::any_of(caches_.of(volumes).objects(), [&](const auto& entry) {
-        const auto volume = api::as<core::PersistentVolume>(entry.second->object());
-        const auto& ref = volume->spec().claimref();
-        return unbound.contains({ref.namespace_(), ref.name()}) && needs_it(*volume);
+    return by_pod(std::nullopt, [&](const core::Pod& pod) {
+        return std::any_of(pod.spec().volumes().begin(), pod.spec().volumes().end(),
+                           [&](const auto& mounted) {
+                               const auto volume = volume_of(pod, mounted);
+                               if (!volume) return false;
+                               const auto secrets = api::references_of(volume->spec()).secrets;
+                               return secrets.contains({object.namespace_name, name}) ||
+                                      (pod.metadata().namespace_() == object.namespace_name &&
+                                       secrets.contains({"", name}));
+                           });
     });
 }
 

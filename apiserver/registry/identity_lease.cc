@@ -49,7 +49,12 @@ Lease make_lease(const std::string& host) {
 
 base::Task<api::ObjectPtr> renew_lease(Registry* registry, const Lease* lease) {
     const auto& leases = api::resource_of<Lease>();
-    Registry::Transform replace = [lease](const api::Message&) { return api::clone(*lease); };
+    Registry::Transform replace = [lease](const api::Message& current) {
+        auto out = api::clone(current);
+        out->MergeFrom(*lease);
+        api::mutable_meta(out.get())->clear_resourceversion();
+        return out;
+    };
     auto updated = co_await registry->update(leases, "kube-system", lease->metadata().name(), "",
                                              std::move(replace), WriteContext::own());
     if (updated || !api::is_not_found(updated.error())) co_return updated;

@@ -11,6 +11,7 @@
 #include "api/proto/meta_v1.pb.h"
 #include "api/proto/options.pb.h"
 #include "schema/custom_resource.h"
+#include "schema/openapi/annotate.h"
 
 namespace api::openapi {
 
@@ -33,7 +34,6 @@ struct Required {
     int field;
 };
 constexpr Required kRequired[] = {
-#include "schema/openapi/annotate.h"
 #include "schema/openapi/required.inc"
 };
 

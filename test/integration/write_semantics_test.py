@@ -5,8 +5,15 @@ With KUBE_APISERVER, it runs against upstream's server. The tests whose names en
 """
 
 import base64
+import concurrent.futures
 import contextlib
+import itertools
 import json
+import select
+import socket
+import socketserver
+import threading
+import time
 
 from configured_api import NS, ConfiguredApi, bearer, kubeconfig
 from harness import contains, equal, eventually, main
@@ -97,6 +104,40 @@ def a_webhook_gets_no_more_time_than_the_request_has():
         contains(Hook.called, "?timeout=1")
 
 
+def one_failed_dial_skips_a_webhook_for_at_most_one_request():
+    numbers = itertools.count()
+
+    class Relay(socketserver.BaseRequestHandler):
+        """Drops the second connection while the later ones are still waiting."""
+
+        def handle(self):
+            number = next(numbers)
+            time.sleep(min(number, 2))
+            if number == 1:
+                return
+            with socket.create_connection(("127.0.0.1", port)) as hook:
+                other = {self.request: hook, hook: self.request}
+                while data := (ready := select.select(other, [], [])[0][0]).recv(65536):
+                    other[ready].sendall(data)
+
+    def deny_slowly(review):
+        time.sleep(1.5)
+        return v1_response(review, allowed=False)
+
+    def post(_):
+        body = json.dumps(named("p", spec={"containers": [CONTAINER]}))
+        return api.new_connection().send("POST", PODS + "?dryRun=All", {"Content-Type": "application/json"}, body)[0]
+
+    relay = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay)
+    relay.daemon_threads = True
+    threading.Thread(target=relay.serve_forever, daemon=True).start()
+    api.expect(201, "POST", SERVICES, named("hook", spec={"type": "ExternalName", "externalName": "localhost"}))
+    client = {"service": {"namespace": "default", "name": "hook", "port": relay.server_address[1]}, "caBundle": ca}
+    with webhook("validating", deny_slowly, clientConfig=client, failurePolicy="Ignore", timeoutSeconds=30):
+        statuses = list(concurrent.futures.ThreadPoolExecutor(5).map(post, range(5)))
+    equal(statuses.count(400) >= 4, True, statuses)
+
+
 def a_webhook_cannot_corrupt_managed_fields():
     patch = patch_of({"op": "replace", "path": "/metadata/managedFields/0/fieldsType", "value": "x"})
     with webhook("mutating", lambda review: v1_response(review, patch=patch, patchType="JSONPatch")) as create:
@@ -125,6 +166,16 @@ def ignored_fields_are_neither_owned_nor_checked():
     api.expect(201, "POST", PODS, named("stays", spec={"containers": [CONTAINER]}))
     deleted = {"metadata": {"deletionTimestamp": "2020-01-01T00:00:00Z"}}
     equal(api.expect(200, "PATCH", PODS + "/stays/status", deleted)["metadata"].get("deletionTimestamp"), None)
+
+
+def replacing_a_daemon_set_with_itself_changes_nothing():
+    template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [CONTAINER]}}
+    body = named("d", spec={"selector": {"matchLabels": {"a": "b"}}, "template": template})
+    path = "/apis/apps/v1/namespaces/default/daemonsets"
+    contains(str(api.expect(201, "POST", path, body)["metadata"]["managedFields"]), "template.generation")
+    first = api.expect(200, "PUT", path + "/d", body)
+    time.sleep(1.1)  # the resolution of managedFields
+    equal(api.expect(200, "PUT", path + "/d", body), first)
 
 
 def a_patch_cannot_change_the_uid():
@@ -263,9 +314,11 @@ main(
         only_v1_webhook_responses_are_checked,
         a_webhook_is_reinvoked_after_a_built_in_plugin,
         a_webhook_gets_no_more_time_than_the_request_has,
+        one_failed_dial_skips_a_webhook_for_at_most_one_request,
         a_webhook_cannot_corrupt_managed_fields,
         no_user_name_evades_a_policy_and_null_has_no_fields,
         ignored_fields_are_neither_owned_nor_checked,
+        replacing_a_daemon_set_with_itself_changes_nothing,
         a_patch_cannot_change_the_uid,
         managed_fields_may_exceed_a_remote_datastores_message,
         only_equal_owner_references_are_merged,

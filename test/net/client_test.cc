@@ -313,6 +313,28 @@ TEST(HttpClient, ChecksTheServersCertificate) {
     EXPECT_THAT(c.text("/hello"), HasSubstr("certificate required"));
 }
 
+TEST(HttpClient, ReconnectsWhenItsTlsFilesChange) {
+    ServerOptions o;
+    o.tls = server_tls(ClientAuth::kRequest);
+    TestServer s(o);
+    ClientOptions co;
+    co.endpoint = s.endpoint();
+    co.tls = client_tls();
+    const std::string file = pki().dir + "/ca-" + base::random_uuid();
+    co.tls->ca = PemSource::from_file(file);
+    ASSERT_TRUE(base::write_file_atomic(file, pki().ca.certificate));
+    LoopClient h2(s.loop, co);
+    co.protocol = Protocol::kHttp1;
+    LoopClient h1(s.loop, co);
+    const auto connections = [&] {
+        EXPECT_EQ(h1.text("/hello") + h2.text("/hello"), "hello\nhello\n");
+        return s.stats().accepted;
+    };
+    ASSERT_EQ(connections(), 2U);
+    ASSERT_TRUE(base::write_file_atomic(file, pki().ca.certificate + "\n"));
+    EXPECT_TRUE(eventually([&] { return connections() == 4; }));
+}
+
 TEST(HttpClient, ClosingFailsWhatIsUnderWay) {
     TestServer s;
     ClientOptions o;

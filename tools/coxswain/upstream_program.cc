@@ -16,6 +16,7 @@
 #include "hosts/upstream_flags/program.h"
 #include "kvstore/node.h"
 #include "net/pki.h"
+#include "scheduler/configuration.h"
 #include "tools/coxswain/etcd_program.h"
 #include "tools/coxswain/flag.h"
 
@@ -100,14 +101,14 @@ base::Status complete_kube_scheduler(Config* c) {
     // Leader election is always on. A second scheduler that turns it off must not take the Lease of
     // the default one.
     std::string& lease = c->election.scheduler_lease;
-    std::string profile = "default-scheduler";
-    read("/profiles/0/schedulerName", &profile);
     read("/leaderElection/resourceName", &lease);
     boost::system::error_code ec;
     const auto* elects = settings->find_pointer("/leaderElection/leaderElect", ec);
-    if (elects != nullptr && *elects == false && profile != "default-scheduler" &&
-        lease == "kube-scheduler")
-        lease = profile;
+    if (elects == nullptr || *elects != false || lease != "kube-scheduler") return {};
+    const auto parsed = scheduler::read_configuration(text);
+    if (!parsed) return parsed.error().with_context(file);
+    const auto is_default = [](const auto& one) { return one.name == "default-scheduler"; };
+    if (std::ranges::none_of(parsed->profiles, is_default)) lease = parsed->profiles.front().name;
     return {};
 }
 

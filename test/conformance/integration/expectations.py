@@ -25,9 +25,10 @@ def covers(pattern, name):
 class Expectations:
     def __init__(self, text):
         self.patterns = {kind: [] for kind in KINDS}
+        kind = None
         for line in text.splitlines():
             if line.startswith(" "):
-                self.patterns[kind] += line.split()  # noqa: F821
+                self.patterns[kind] += line.split()
             elif line and not line.startswith("#"):
                 kind, _, reason = line.partition(": ")
                 if kind not in KINDS or not reason:
@@ -62,9 +63,17 @@ class Expectations:
         details = re.findall(r"shim: crashed.*", output)
         details += [f"{results[test]} {test}" for test in bad if not any(covers(p, test) for p in listed)]
         details += [f"listed, but did not fail: {p}" for p in listed if not any(covers(p, test) for test in bad)]
+        # A pattern for subtests must not cover one that passes.
+        passed = [test for test, result in results.items() if result == "PASS"]
+        parts = [p for p in listed if not covers(p, name) and listed[p] != "differs"]
+        details += [f"listed, but passed: {test}" for test in passed if any(covers(p, test) for p in parts)]
+        if not bad:
+            details += re.findall(r"shim: exited (?!kube-apiserver).*", output)
         if details:
             return "UNEXPECTED", details
         # A function applies if one of its subtests does.
-        applies = "PASS" in results.values() and not any(covers(p, name) for p in listed)
+        applies = passed and not any(covers(p, name) for p in listed)
         kinds = [kind for kind in listed.values() if kind != "n/a" or not applies]
-        return VERDICTS[kinds[0]] if kinds else "passed", []
+        if kinds:
+            return VERDICTS[kinds[0]], []
+        return "passed" if len(passed) == len(results) else "passed the subtests that apply", []

@@ -182,8 +182,8 @@ def patch_tests(p):
     p.before(path, "cpgEnabled := genericOpts", "if genericWorkloadEnabled { continue }")
     # Few cases of these two tests use their plugin.
     plugins = [f"cfg.Profiles[0].Plugins.{point}.Enabled = nil" for point in ("Filter", "PreFilter")]
-    for anchor in "testsByWASFeatureGates := ", "cpgEnabled := genericOpts":
-        p.before(path, anchor, "registry = nil", *plugins)
+    shared = r'testCtx := testutils.InitTestSchedulerWithOptions\(t,\s+withNewNamespace\(t, sharedAPICtx, "preemption"\),\s+0,\s+.*cfg.Profiles'
+    p.replace(path, shared, rf"if shim.Enabled {{ registry = nil; {'; '.join(plugins)} }}; \g<0>")
     path = "test/integration/scheduler/preemption/misc/miscpreemption_test.go"
     p.replace(path, r"(clearingNominated\w+ := range \[\]bool)\{true, false", r"\1{true")
     # Pods are queued in order only once the scheduler has started.
