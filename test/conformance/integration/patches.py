@@ -179,11 +179,9 @@ def patch_tests(p):
     for gate, default in ("asyncPreemption", "true"), ("asyncAPICalls", "false"), ("clearingNominated", "true"):
         p.replace(path, rf"({gate}\w+ := range \[\]bool)\{{true, false", rf"\1{{{default}")
     p.before(path, "// One API server per full", "if fgKey.genericWorkloadEnabled { continue }")
-    p.before(path, "cpgEnabled := genericOpts", "if genericWorkloadEnabled { continue }")
-    # Few cases of these two tests use their plugin.
+    # Few cases of TestPreemption use its plugin.
     plugins = [f"cfg.Profiles[0].Plugins.{point}.Enabled = nil" for point in ("Filter", "PreFilter")]
-    shared = r'testCtx := testutils.InitTestSchedulerWithOptions\(t,\s+withNewNamespace\(t, sharedAPICtx, "preemption"\),\s+0,\s+.*cfg.Profiles'
-    p.replace(path, shared, rf"if shim.Enabled {{ registry = nil; {'; '.join(plugins)} }}; \g<0>")
+    p.before(path, "testsByWASFeatureGates := ", "registry = nil", *plugins)
     path = "test/integration/scheduler/preemption/misc/miscpreemption_test.go"
     p.replace(path, r"(clearingNominated\w+ := range \[\]bool)\{true, false", r"\1{true")
     # Pods are queued in order only once the scheduler has started.
