@@ -62,7 +62,7 @@ class NodeTest : public ObjectTest {
         if (words.size() > 3) request.field_selector = words[3];
         const User user{"system:node:" + node, "", {"system:nodes", "system:authenticated"}};
         const auto decision = *authorizer_.decide(user, request);
-        return decision.allowed ? "yes" : "no: " + decision.reason;
+        return decision.allowed ? "yes" : decision.reason;
     }
 
     // What admission has against the node's write; "" for nothing.
@@ -102,7 +102,7 @@ TEST_F(NodeTest, ReadsNothingElse) {
     have(
         "{apiVersion: v1, kind: PersistentVolume, metadata: {name: nowhere}, spec: {claimRef: "
         "{name: data}}}");
-    const std::string none = "no: no relationship found between node 'a' and this object";
+    const std::string none = "node: no relationship found between node 'a' and this object";
     for (const char* what :
          {"get secrets n/other", "get secrets m/key", "get secrets n/stolen", "get pods n/q",
           "get secrets storage/publish", "get secrets storage/expand",
@@ -110,14 +110,14 @@ TEST_F(NodeTest, ReadsNothingElse) {
           "get persistentvolumes /other", "create serviceaccounts/token n/default"})
         EXPECT_EQ(may(what), none) << what;
     EXPECT_EQ(may("get secrets n/key", "b"),
-              "no: no relationship found between node 'b' and this object");
-    EXPECT_EQ(may("list secrets"), "no: can only read namespaced object of this type");
-    EXPECT_EQ(may("list secrets n/"), "no: No Object name found");
-    EXPECT_EQ(may("delete secrets n/key"), "no: can only read resources of this type");
-    EXPECT_EQ(may("list nodes"), "no: node 'a' cannot read all nodes, only its own Node object");
-    EXPECT_EQ(may("list pods"), "no: can only list/watch pods with spec.nodeName field selector");
+              "node: no relationship found between node 'b' and this object");
+    EXPECT_EQ(may("list secrets"), "node: can only read namespaced object of this type");
+    EXPECT_EQ(may("list secrets n/"), "node: No Object name found");
+    EXPECT_EQ(may("delete secrets n/key"), "node: can only read resources of this type");
+    EXPECT_EQ(may("list nodes"), "node: node 'a' cannot read all nodes, only its own Node object");
+    EXPECT_EQ(may("list pods"), "node: can only list/watch pods with spec.nodeName field selector");
     EXPECT_EQ(may("list pods / spec.nodeName=b"),
-              "no: can only list/watch pods with spec.nodeName field selector");
+              "node: can only list/watch pods with spec.nodeName field selector");
     EXPECT_EQ(may("list pods / spec.nodeName=a"), "yes");
 }
 
@@ -141,7 +141,7 @@ TEST_F(NodeTest, AccessFollowsThePodsAndNotTheLastAnswer) {
 
 TEST_F(NodeTest, WritesWhatIsItsOwn) {
     EXPECT_EQ(may("patch nodes/status /a"), "yes");
-    EXPECT_EQ(may("patch nodes /b"), "no: node 'a' cannot modify other nodes");
+    EXPECT_EQ(may("patch nodes /b"), "node: node 'a' cannot modify other nodes");
     EXPECT_EQ(may("update leases.coordination.k8s.io kube-node-lease/a"), "yes");
     EXPECT_NE(may("update leases.coordination.k8s.io kube-node-lease/b"), "yes");
     EXPECT_NE(may("update leases.coordination.k8s.io kube-system/a"), "yes");

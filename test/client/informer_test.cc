@@ -32,6 +32,7 @@ class InformerTest : public ::testing::Test {
         loop.start();
         api::InformerOptions options;
         options.first_backoff = base::Millis(10);
+        options.field_selector = "metadata.namespace!=kube-system";
         informer =
             std::make_unique<api::Informer>(loop, client, api::resource_of<ConfigMap>(), options);
         informer->on_change([this](const auto& before, const auto& now) { seen(before, now); });

@@ -41,9 +41,6 @@ TEST_F(LegacyTokensTest, WhatNobodyUsesBecomesInvalidAndThenGoes) {
         auto& queue = made[0]->queue();
         co_await start(std::move(made));
         co_await create(
-            "{apiVersion: v1, kind: ConfigMap, data: {since: '2001-01-01'}, metadata: {namespace: "
-            "kube-system, name: kube-apiserver-legacy-service-account-token-tracking}}");
-        co_await create(
             "{apiVersion: v1, kind: ServiceAccount, metadata: {name: a}, secrets: [{name: "
             "mounted}, {name: recent}, {name: unused}]}");
         co_await create(

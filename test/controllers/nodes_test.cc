@@ -117,7 +117,7 @@ TEST(NodeTtl, GrowsWithTheClusterAndShrinksLater) {
             out += std::to_string(now = controllers::cache_seconds(size, now)) + " ";
         return out;
     };
-    EXPECT_EQ(told({1, 99, 100, 95, 89, 95}), "0 0 15 15 0 0 ");
+    EXPECT_EQ(told({1, 100, 101, 95, 89, 95}), "0 0 15 15 0 0 ");
     EXPECT_EQ(told({5000, 1850, 1799, 899, 449, 3}), "300 300 60 30 15 0 ");
 }
 

@@ -251,7 +251,7 @@ token_secrets:
   - delete: serviceaccounts/a
   - until: secrets == []
 legacy_tokens:
-  - {create: configmaps/kube-apiserver-legacy-service-account-token-tracking, in: kube-system, data: {since: "2020-01-01"}}
+  - {patch: configmaps/kube-apiserver-legacy-service-account-token-tracking, in: kube-system, data: {since: "2020-01-01"}}
   - {create: serviceaccounts/a, secrets: [{name: a}, {name: b}]}
   - {create: secrets/a, <<: *token}
   - {create: secrets/b, <<: *token}

@@ -208,7 +208,7 @@ def one_may_act_as_others():
         contains(who, part)
     contains(c.kubectl("auth", "whoami", "--as", "system:serviceaccount:default:default"), "system:serviceaccounts:default")
     token = c.kubectl("create", "token", "default").strip()
-    contains(with_token(token, "get", "pods", "--as", "ann", check=False)[1], 'cannot impersonate resource "users"')
+    contains(with_token(token, "get", "pods", "--as", "ann", check=False)[1], 'cannot impersonate-on:user-info:list')
 
 
 def pods_have_the_priority_of_their_class():

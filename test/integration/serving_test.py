@@ -67,7 +67,7 @@ def a_list_is_of_the_version_that_is_asked_for():
         contains(ask(path.format(999999999) + more), "Too large resource version")
     contains(ask(path.format(version)), '"items": []')
     c.coxctl("compact", str(int(version) + 1))
-    contains(ask(path.format(version) + "&limit=5"), "too old resource version")
+    contains(ask(path.format(version) + "&limit=5"), "the provided list is too old")
 
 
 def a_long_list_is_whole_in_every_form():

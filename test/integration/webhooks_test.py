@@ -252,7 +252,7 @@ def policies_change_objects():
     equal(made["metadata"]["labels"], {"run": "meshed", "example.com/mesh": "on"})
     c.kubectl("delete", "configmap", "mesh")
     code, out = c.kubectl("run", "refused", "--image=a", check=False)
-    contains(out, "policy 'mesh' with binding 'mesh' denied request: no params found for policy binding")
+    contains(out, "policy 'mesh' with binding 'mesh' denied request: failed to configure binding: no params found for policy binding")
     c.kubectl("delete", "mutatingadmissionpolicybinding", "mesh")
     c.kubectl("run", "free", "--image=a")
 

@@ -144,6 +144,8 @@ PathItem get 2 Operation
 PathItem put 3 Operation
 PathItem post 4 Operation
 PathItem delete 5 Operation
+PathItem options 6 Operation
+PathItem head 7 Operation
 PathItem patch 8 Operation
 PathItem parameters 9 ParametersItem *
 Operation tags 1 string *
@@ -267,13 +269,15 @@ TEST(OpenApi, VersionTwoIsTheSameInProtobuf) {
     };
     std::size_t operations = 0;
     std::size_t references = 0;
+    std::size_t actions = 0;
     walk(json::value(document), [&](const json::object& o) {
+        actions += o.count("x-kubernetes-action");
         operations += o.contains("operationId") ? 1 : 0;
         references += o.contains("$ref") && o.at("$ref").is_string() ? 1 : 0;
     });
     EXPECT_EQ(count("operation_id: "), operations);
     EXPECT_EQ(count("_ref: "), references);
-    EXPECT_EQ(count("name: \"x-kubernetes-action\""), operations);
+    EXPECT_EQ(count("name: \"x-kubernetes-action\""), actions);
     EXPECT_NE(text.find("_ref: \"#/definitions/io.k8s.api.core.v1.PodSpec\""), std::string::npos);
     EXPECT_NE(text.find(R"(yaml: "group: apps\nkind: Deployment\nversion: v1\n")"),
               std::string::npos);

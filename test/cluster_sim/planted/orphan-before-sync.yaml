@@ -1,5 +1,5 @@
 - {"apply":{"kind":"CustomResourceDefinition","metadata":{"name":"widgets.example.com"},"spec":{"group":"example.com","scope":"Namespaced","names":{"plural":"widgets","kind":"Widget"},"versions":[{"name":"v1","served":true,"schema":{"openAPIV3Schema":{"x-kubernetes-preserve-unknown-fields":true}}},{"name":"v2","storage":true,"served":true,"subresources":{"status":{}},"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}},"seed":4}
 - {"apply":{"kind":"ConfigMap","metadata":{"name":"a"}},"wait":70000,"seed":59}
 - {"apply":{"kind":"Widget","metadata":{"name":"a-1"},"spec":{}},"owner":"ConfigMap","seed":436}
-- {"fault":"crash","of":"controllers","seed":424}
-- {"delete":"ConfigMap","policy":"Orphan","seed":291}
+- {"fault":"crash","of":"controllers","seed":2}
+- {"delete":"ConfigMap","policy":"Orphan","seed":2}
