@@ -147,8 +147,8 @@ void respond_error(RequestContext& context, const base::Error& error) {
     api::meta::Status status = api::to_status(error);
     if (may_have_happened(context, error)) status.mutable_details()->clear_retryafterseconds();
     Accepted plain;
-    // The client may be unable to read a format that was just rejected.
-    if (status.code() != 406) plain.format = context.accepted.format;
+    // As upstream, a rejected conversion, such as to a Table, is reported in JSON.
+    if (status.code() != 406 || context.accepted.as.empty()) plain.format = context.accepted.format;
     context.accepted = plain;
     net::Response response;
     response.status = status.code();
@@ -259,7 +259,7 @@ base::Result<DecodedBody> decode_body(RequestContext& context, std::string_view 
     if (!decoded) return not_handled(expected, decoded.error().message);
     TRY_VOID(custom ? check_custom_kind(type, expected, *out.object, body)
                     : check_kind(type, expected));
-    // In upstream's order. It sorts the keys of YAML, and finds a custom resource's duplicates first.
+    // Upstream sorts the keys of YAML, and reports a custom resource's duplicates first.
     if (format == Format::kYaml)
         std::sort(problems.begin() + std::ssize(context.body_problems), problems.end());
     if (custom) {

@@ -172,7 +172,8 @@ const std::vector<RemoteVersion>& ApiServices::versions() {
     }
     std::ranges::sort(versions_, [](const auto& a, const auto& b) {
         if (a.group != b.group) return a.group < b.group;
-        if (a.version_priority != b.version_priority) return a.version_priority > b.version_priority;
+        if (a.version_priority != b.version_priority)
+            return a.version_priority > b.version_priority;
         return api::is_preferred_version(a.version, b.version);
     });
     return versions_;

@@ -84,7 +84,8 @@ base::Task<void> ensure_policy(Registry& registry) {
         const auto& m = api::meta_of(*wanted);
         const auto stored = find(registry, *wanted);
         if (!stored) {
-            if (m.name() == "system:public-info-viewer") inherit_from_discovery(registry, wanted.get());
+            if (m.name() == "system:public-info-viewer")
+                inherit_from_discovery(registry, wanted.get());
             CO_TRY_VOID(co_await ensure(registry, &resource, m.namespace_(), wanted));
             continue;
         }
