@@ -196,6 +196,7 @@ TEST_F(InformerTest, ListsInPagesAndStartsOverWhenATokenExpires) {
         const auto paging = std::make_shared<PagingClient>(client);
         paging->on_expiry = [this] { client->erase(api::resource_of<ConfigMap>(), "a/2"); };
         api::InformerOptions options;
+        options.field_selector = "metadata.namespace!=kube-system";
         options.page_size = 2;
         informer =
             std::make_unique<api::Informer>(loop, paging, api::resource_of<ConfigMap>(), options);

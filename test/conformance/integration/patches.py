@@ -186,6 +186,10 @@ def patch_tests(p):
     p.replace(path, r"(clearingNominated\w+ := range \[\]bool)\{true, false", r"\1{true")
     # Pods are queued in order only once the scheduler has started.
     p.before("test/integration/scheduler/filters/filters_test.go", "if tt.init != nil {", "time.Sleep(2 * time.Second)")
+    # These checks assume that the test's own graph, and a Deployment's status, have seen the preceding deletions.
+    path = "test/integration/garbagecollector/garbage_collector_test.go"
+    p.before(path, "// verify there is no node representing", "time.Sleep(time.Second)")
+    p.begin("test/integration/deployment/util.go", "removeRSPods", "defer time.Sleep(time.Second)")
     # Servers with different ports are in different subsets.
     path = "test/integration/controlplane/kube_apiserver_test.go"
     p.replace(path, r"^package \w+", r'\g<0>; import order "sort"')
