@@ -175,6 +175,7 @@ class PagingClient final : public test::ForwardingClient {
             co_return base::Error(base::Code::kOutOfRange, "the continue token has expired");
         }
         api::ListOptions all;
+        all.field_selector = options.field_selector;
         CO_TRY(auto page, co_await ForwardingClient::list(resource, ns, all));
         const auto from = options.continue_token.empty() ? 0 : std::stol(options.continue_token);
         page.items.erase(page.items.begin(), page.items.begin() + from);
