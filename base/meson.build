@@ -1,7 +1,7 @@
 # base: what every room may use. Knows nothing of the others.
 sources = files(
   'account.cc', 'activity.cc', 'asio_impl.cc', 'bytes.cc', 'cgroup.cc', 'clock.cc', 'coro.cc', 'duration.cc', 'error.cc', 'file.cc', 'index_set.cc', 'jws.cc', 'log.cc', 'loop.cc', 'metrics.cc', 'planted.cc',
-  'memory.cc', 'ports.cc', 'random.cc', 'seal.cc', 'sha256.cc', 'sync.cc', 'thread.cc', 'virtual_time.cc')
+  'memory.cc', 'ports.cc', 'program.cc', 'random.cc', 'seal.cc', 'sha256.cc', 'sync.cc', 'thread.cc', 'virtual_time.cc')
 base_lib = static_library('base', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   # Apart, so that users of the libraries need no Abseil.
   'schedule.cc', 'time_zone.cc',

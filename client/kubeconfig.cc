@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <unistd.h>
 
 #include <boost/algorithm/string.hpp>
 #include <boost/json.hpp>
@@ -13,6 +14,7 @@
 #include "api/codec/yaml.h"
 #include "base/bytes.h"
 #include "base/file.h"
+#include "client/exec_credential.h"
 
 namespace api {
 namespace {
@@ -40,6 +42,17 @@ class KubeconfigEntry {
         auto value = json::try_value_to<T>(fields_.at(field));
         if (!value) return error(field, "has a value of the wrong type");
         return std::move(*value);
+    }
+    base::Result<KubeconfigEntry> child(const std::string& field) const {
+        TRY(auto fields, get<json::object>(field));
+        return KubeconfigEntry(std::move(fields), file_, label_ + field + ".");
+    }
+    base::Result<std::vector<KubeconfigEntry>> children(const std::string& field) const {
+        TRY(const auto list, get<std::vector<json::object>>(field));
+        std::vector<KubeconfigEntry> out;
+        for (const auto& fields : list)
+            out.emplace_back(fields, file_, label_ + field + ": ");
+        return out;
     }
     // Relative to the kubeconfig's own directory.
     base::Result<std::string> path(std::string_view field) const {
@@ -83,10 +96,9 @@ struct MergedKubeconfig {
         TRY(const auto current, root.get<std::string>("current-context"));
         if (current_context.empty()) current_context = current;
         for (const std::string kind : {"cluster", "user", "context"}) {
-            TRY(const auto list, root.get<std::vector<json::object>>(kind + "s"));
+            TRY(const auto list, root.children(kind + "s"));
             std::set<std::string> names;
-            for (const auto& fields : list) {
-                const KubeconfigEntry item(fields, file, kind + "s: ");
+            for (const auto& item : list) {
                 TRY(const auto name, item.get<std::string>("name"));
                 TRY(auto body, item.get<json::object>(kind));
                 if (!names.insert(name).second) return item.error(name, "is defined twice");
@@ -163,10 +175,72 @@ std::string take_userinfo(std::string* url) {
     return "Basic " + base::base64_encode(net::percent_decode(text).value_or(text));
 }
 
+// What a credential plugin is told of the cluster.
+base::Result<json::object> cluster_info(const KubeconfigEntry& cluster, const net::ClientTls& tls) {
+    json::object out;
+    TRY(out["server"], cluster.get<std::string>("server"));
+    if (!tls.server_name.empty()) out["tls-server-name"] = tls.server_name;
+    if (tls.skip_verify) out["insecure-skip-tls-verify"] = true;
+    if (!tls.ca.empty()) {
+        TRY(const std::string ca, tls.ca.file.empty() ? tls.ca.pem : base::read_file(tls.ca.file));
+        out["certificate-authority-data"] = base::base64_encode(ca);
+    }
+    TRY(const auto extensions, cluster.children("extensions"));
+    for (const auto& extension : extensions) {
+        TRY(const auto name, extension.get<std::string>("name"));
+        if (name != "client.authentication.k8s.io/exec") continue;
+        TRY(out["config"], extension.get<json::value>("extension"));
+    }
+    return out;
+}
+
+base::Status run_plugin(const KubeconfigEntry& cluster, const KubeconfigEntry& user,
+                        net::ClientOptions* out) {
+    TRY(const auto exec, user.child("exec"));
+    ExecPlugin plugin;
+    TRY(plugin.api_version, exec.get<std::string>("apiVersion"));
+    if (plugin.api_version != "client.authentication.k8s.io/v1" &&
+        plugin.api_version != "client.authentication.k8s.io/v1beta1")
+        return exec.error("apiVersion", "must be client.authentication.k8s.io/v1 or v1beta1");
+    TRY(auto program, exec.get<std::string>("command"));
+    if (program.empty()) return exec.error("command", "is required");
+    if (program.find('/') != program.npos) program = *exec.path("command");
+    TRY(plugin.command, exec.get<std::vector<std::string>>("args"));
+    plugin.command.insert(plugin.command.begin(), program);
+    TRY(const auto variables, exec.children("env"));
+    for (const auto& variable : variables) {
+        TRY(const auto name, variable.get<std::string>("name"));
+        TRY(plugin.environment[name], variable.get<std::string>("value"));
+    }
+    TRY(const auto mode, exec.get<std::string>("interactiveMode"));
+    plugin.is_interactive = mode != "Never" && ::isatty(STDIN_FILENO) == 1;
+    if (mode == "Always" && !plugin.is_interactive)
+        return exec.error("interactiveMode", "is Always, but standard input is not a terminal");
+    TRY(const bool wants_cluster, exec.get<bool>("provideClusterInfo"));
+    if (wants_cluster) {
+        TRY(plugin.cluster, cluster_info(cluster, *out->tls));
+    }
+    const auto ran = run_exec_plugin(std::move(plugin), out);
+    if (ran) return {};
+    TRY(const auto hint, exec.get<std::string>("installHint"));
+    const bool has_hint = ran.error().code == base::Code::kNotFound && !hint.empty();
+    return user.error("exec", "failed: " + ran.error().message + (has_hint ? ". " + hint : ""));
+}
+
+// What the kubeconfig is read for.
+struct Purpose {
+    net::Request* webhook = nullptr;
+    bool is_user_command = false;
+    std::string context;
+};
+
 base::Status read_connection(const KubeconfigEntry& cluster, const KubeconfigEntry& user,
-                             net::ClientOptions* out, net::Request* webhook) {
+                             const Purpose& purpose, Kubeconfig* config) {
+    net::ClientOptions* out = &config->client;
+    net::Request* webhook = purpose.webhook;
     TRY_VOID(cluster.reject({"proxy-url"}));
-    TRY_VOID(user.reject({"exec", "auth-provider"}));
+    TRY_VOID(user.reject({"auth-provider"}));
+    if (!purpose.is_user_command) TRY_VOID(user.reject({"exec"}));
     if (webhook == nullptr) TRY_VOID(user.reject({"username", "password"}));
     net::ClientTls tls;
     TRY(tls.ca, cluster.pem("certificate-authority"));
@@ -182,9 +256,11 @@ base::Status read_connection(const KubeconfigEntry& cluster, const KubeconfigEnt
     const std::string in_url = take_userinfo(&server);
     if (webhook == nullptr && !in_url.empty())
         return cluster.error("server", "must not contain credentials");
-    if (webhook != nullptr) {
+    if (webhook != nullptr || purpose.is_user_command) {
         const auto slash = server.find('/', server.find("://") + 3);
-        webhook->target = slash == server.npos ? "/" : server.substr(slash);
+        const std::string path = slash == server.npos ? "/" : server.substr(slash);
+        if (webhook != nullptr) webhook->target = path;
+        config->path_prefix = boost::trim_right_copy_if(path, boost::is_any_of("/"));
         server = server.substr(0, slash);
     }
     const auto endpoint = net::Endpoint::parse(server, &secure);
@@ -197,6 +273,8 @@ base::Status read_connection(const KubeconfigEntry& cluster, const KubeconfigEnt
     if (!secure) return {};
     out->tls = std::move(tls);
     TRY(out->bearer_token, read_token(user));
+    if (user.has("exec") && out->bearer_token.empty() && out->tls->certificate.empty())
+        return run_plugin(cluster, user, out);
     TRY(const auto basic, read_basic(user));
     if (basic.empty()) return {};
     if (!out->bearer_token.empty()) return user.error("username", "and a token are both set");
@@ -204,10 +282,51 @@ base::Status read_connection(const KubeconfigEntry& cluster, const KubeconfigEnt
     return {};
 }
 
+base::Result<Kubeconfig> read_for(const Purpose& purpose, const std::string& path) {
+    const auto files = path.empty() ? default_kubeconfigs() : std::vector{path};
+    MergedKubeconfig merged;
+    for (const auto& file : files) {
+        const auto added = merged.add(file);
+        if (!added && (files.size() == 1 || added.error().code != base::Code::kNotFound))
+            return added.error();
+    }
+    const bool is_current = purpose.context.empty();
+    const std::string& name = is_current ? merged.current_context : purpose.context;
+    const auto* context = merged.find("context", name);
+    if (context == nullptr)
+        return base::invalid_argument(fmt::format("{}: {}context \"{}\" is not defined",
+                                                  fmt::join(files, ":"),
+                                                  is_current ? "current-" : "", name));
+    TRY(const auto cluster_name, context->get<std::string>("cluster"));
+    TRY(const auto user_name, context->get<std::string>("user"));
+    const KubeconfigEntry anonymous;
+    const auto* cluster = merged.find("cluster", cluster_name);
+    const auto* user = user_name.empty() ? &anonymous : merged.find("user", user_name);
+    if (cluster == nullptr)
+        return context->error("cluster", "\"" + cluster_name + "\" is not defined");
+    if (user == nullptr && purpose.webhook != nullptr) user = &anonymous;
+    if (user == nullptr) return context->error("user", "\"" + user_name + "\" is not defined");
+    Kubeconfig out;
+    TRY_VOID(read_connection(*cluster, *user, purpose, &out));
+    TRY(out.impersonation, read_impersonation(*user));
+    if (context->has("namespace")) {
+        TRY(out.namespace_name, context->get<std::string>("namespace"));
+    }
+    return out;
+}
+
 }  // namespace
 
 base::Result<Kubeconfig> read_kubeconfig(const std::string& path) {
-    return read_webhook_kubeconfig(path, nullptr);
+    return read_for({}, path);
+}
+
+base::Result<Kubeconfig> read_user_kubeconfig(const std::string& path, const std::string& context) {
+    return read_for({.is_user_command = true, .context = context}, path);
+}
+
+base::Result<Kubeconfig> read_webhook_kubeconfig(const std::string& path, net::Request* request) {
+    return read_for({.webhook = request}, path);
 }
 
 base::Result<KubeconfigUsers> read_kubeconfig_users(const std::string& path) {
@@ -227,36 +346,6 @@ base::Result<KubeconfigUsers> read_kubeconfig_users(const std::string& path) {
     if (const auto* context = merged.find("context", merged.current_context)) {
         TRY(const auto name, context->get<std::string>("user"));
         if (out.contains(name)) out.emplace("", out.at(name));
-    }
-    return out;
-}
-
-base::Result<Kubeconfig> read_webhook_kubeconfig(const std::string& path, net::Request* request) {
-    const auto files = path.empty() ? default_kubeconfigs() : std::vector{path};
-    MergedKubeconfig merged;
-    for (const auto& file : files) {
-        const auto added = merged.add(file);
-        if (!added && (files.size() == 1 || added.error().code != base::Code::kNotFound))
-            return added.error();
-    }
-    const auto* context = merged.find("context", merged.current_context);
-    if (context == nullptr)
-        return base::invalid_argument(fmt::format("{}: current-context \"{}\" is not defined",
-                                                  fmt::join(files, ":"), merged.current_context));
-    TRY(const auto cluster_name, context->get<std::string>("cluster"));
-    TRY(const auto user_name, context->get<std::string>("user"));
-    const KubeconfigEntry anonymous;
-    const auto* cluster = merged.find("cluster", cluster_name);
-    const auto* user = user_name.empty() ? &anonymous : merged.find("user", user_name);
-    if (cluster == nullptr)
-        return context->error("cluster", "\"" + cluster_name + "\" is not defined");
-    if (user == nullptr && request != nullptr) user = &anonymous;
-    if (user == nullptr) return context->error("user", "\"" + user_name + "\" is not defined");
-    Kubeconfig out;
-    TRY_VOID(read_connection(*cluster, *user, &out.client, request));
-    TRY(out.impersonation, read_impersonation(*user));
-    if (context->has("namespace")) {
-        TRY(out.namespace_name, context->get<std::string>("namespace"));
     }
     return out;
 }

@@ -259,6 +259,11 @@ struct HollowNodes::Impl {
         return false;
     }
 
+    PodBehavior behavior_of(const Pod& pod) const {
+        if (options.behavior_of) return options.behavior_of(pod);
+        return {.start_delay = options.start_delay, .max_grace = options.max_grace};
+    }
+
     void on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) {
         if (now == nullptr) {
             used_ips.erase(api::as<Pod>(*before).status().podip());
@@ -270,7 +275,7 @@ struct HollowNodes::Impl {
         if (api::is_deleting(pod))
             queue.add(api::key_of(pod));
         else if (!runs(pod) && !api::is_terminal(pod))
-            queue.add_after(api::key_of(pod), options.start_delay);
+            queue.add_after(api::key_of(pod), behavior_of(pod).start_delay);
         else if (runs(pod) &&
                  (course_of(pod, options.only_jobs_end).ends || deadline_of(pod).has_value() ||
                   !is_reported(pod)))
@@ -310,13 +315,17 @@ struct HollowNodes::Impl {
         if (api::is_deleting(*pod)) co_return co_await let_go(key, pod);
         if (api::is_terminal(*pod)) co_return base::Status();
         if (runs(*pod)) co_return co_await go_on(key, pod);
+        const auto start = behavior_of(*pod).start;
+        if (start == PodBehavior::Start::kNever ||
+            (start == PodBehavior::Start::kUnready && pod->status().phase() == "Running"))
+            co_return base::Status();
         if (are_ports_taken(*pod)) {
             auto refused = api::copy(*pod);
             set_ports_taken(refused.get(), api::wall_now());
             co_return co_await write(std::move(refused));
         }
         if (init_exit_code(*pod) != 0) co_return co_await fail_init(key, pod);
-        co_return co_await run(pod);
+        co_return co_await run(pod, start == PodBehavior::Start::kReady);
     }
 
     base::Task<void> fail_init(std::string key, api::Ptr<Pod> pod) {
@@ -336,7 +345,7 @@ struct HollowNodes::Impl {
     }
 
     // Whether it begins to, or its spec has changed since.
-    base::Task<void> run(api::Ptr<Pod> pod) {
+    base::Task<void> run(api::Ptr<Pod> pod, bool is_ready = true) {
         if (!knows_families) CO_TRY_VOID(co_await read_families());
         knows_families = true;
         const std::string host_ip = host_ip_of(*pod);
@@ -344,6 +353,7 @@ struct HollowNodes::Impl {
         if (ip.empty()) ip = pod->spec().hostnetwork() ? host_ip : free_ip();
         auto next = api::copy(*pod);
         set_running(next.get(), ip, host_ip, api::wall_now());
+        if (!is_ready) set_unready(next.get(), api::wall_now());
         families.add_secondary(next->mutable_status());
         auto written = co_await client->update_status<Pod>(std::move(next));
         if (!written && !pod->spec().hostnetwork() && pod->status().podip().empty())
@@ -390,7 +400,7 @@ struct HollowNodes::Impl {
         const auto& m = pod->metadata();
         const auto grace = std::chrono::seconds(m.deletiongraceperiodseconds());
         const auto asked = api::from_time(m.deletiontimestamp()) - grace;
-        const auto due = asked + std::min<base::Millis>(grace, options.max_grace);
+        const auto due = asked + std::min<base::Millis>(grace, behavior_of(*pod).max_grace);
         const auto wait = std::chrono::ceil<base::Millis>(due - api::wall_now());
         if (wait > base::Millis(0)) {
             queue.add_after(key, wait);

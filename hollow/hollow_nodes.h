@@ -16,6 +16,13 @@ namespace tools {
 // While an adopted Node has this annotation with the value "true", its kubelet does nothing.
 inline constexpr const char* kNodeFailed = "hollow/failed";
 
+struct PodBehavior {
+    enum class Start { kReady, kUnready, kNever };
+    Start start = Start::kReady;
+    base::Millis start_delay{0};
+    base::Millis max_grace{0};
+};
+
 struct HollowNodesOptions {
     int count = 1;
     std::string prefix = "hollow-node-";
@@ -24,6 +31,8 @@ struct HollowNodesOptions {
     base::Millis lease_period{10 * 1000};
     // A deleted pod goes after its grace period or this, whichever is less.
     base::Millis max_grace{1000};
+    // If set, it replaces start_delay and max_grace.
+    std::function<PodBehavior(const api::core::Pod&)> behavior_of;
     // Other pods whose restartPolicy is not Always keep running, unless an annotation ends them.
     bool only_jobs_end = true;
     // Writes under way at one time, at most: one a node, as kubelets have.

@@ -114,6 +114,11 @@ void set_adopted_status(Node* node, int index, WallTime now) {
         (*status->mutable_capacity())[name] = (*status->mutable_allocatable())[name] = amount;
     for (const auto& [name, amount] : given.allocatable())
         (*status->mutable_allocatable())[name] = amount;
+    for (auto& condition : *status->mutable_conditions())
+        for (const auto& before : given.conditions())
+            if (before.type() == condition.type() && before.type().ends_with("Pressure") &&
+                before.status() == "True")
+                condition = before;
     if (!given.addresses().empty()) *status->mutable_addresses() = given.addresses();
     if (!given.nodeinfo().kubeletversion().empty()) *status->mutable_nodeinfo() = given.nodeinfo();
 }

@@ -164,6 +164,15 @@ void set_running(Pod* pod, const std::string& pod_ip, const std::string& host_ip
     report_ephemeral(pod, now);
 }
 
+void set_unready(Pod* pod, WallTime now) {
+    for (auto& status : *pod->mutable_status()->mutable_containerstatuses())
+        status.set_ready(false);
+    const std::string unready =
+        "containers with unready status: [" + names(pod->spec().containers()) + "]";
+    for (const char* type : {"Ready", "ContainersReady"})
+        set_condition(pod, type, "False", "ContainersNotReady", unready, now);
+}
+
 bool is_reported(const Pod& pod) {
     return pod.status().observedgeneration() >= pod.metadata().generation();
 }
@@ -264,11 +273,8 @@ void set_init_failed(Pod* pod, const std::string& host_ip, WallTime now) {
     }
     const std::string incomplete =
         "containers with incomplete status: [" + names(pod->spec().initcontainers()) + "]";
-    const std::string unready =
-        "containers with unready status: [" + names(pod->spec().containers()) + "]";
     set_condition(pod, "Initialized", "False", "ContainersNotInitialized", incomplete, now);
-    for (const char* type : {"Ready", "ContainersReady"})
-        set_condition(pod, type, "False", "ContainersNotReady", unready, now);
+    set_unready(pod, now);
 }
 
 void set_ports_taken(Pod* pod, WallTime now) {

@@ -18,6 +18,8 @@ inline constexpr int kKilled = 137;
 // became of its spec, whose containers begin anew where their image is another one.
 void set_running(api::core::Pod* pod, const std::string& pod_ip, const std::string& host_ip,
                  WallTime now);
+// Its containers run, but fail their readiness probes.
+void set_unready(api::core::Pod* pod, WallTime now);
 // Whether its status is about its present spec.
 bool is_reported(const api::core::Pod& pod);
 

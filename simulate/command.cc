@@ -9,15 +9,18 @@
 #include "api/codec/json.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "simulate/report.h"
+#include "simulate/check.h"
+#include "simulate/input/sources.h"
+#include "simulate/report/report.h"
+#include "simulate/report/verdict.h"
 #include "simulate/simulation.h"
+#include "simulate/size.h"
 
 namespace simulate {
 namespace {
 
-base::Result<Scenario> scenario_with_flags(const std::string& file, const Command& command) {
-    TRY(Scenario out, read_scenario(file));
-    if (!command.cluster.empty()) out.cluster = command.cluster;
+base::Result<Scenario> with_flags(Scenario out, const Command& command) {
+    if (!command.cluster.empty() || !command.kubeconfig.empty()) out.cluster = command.cluster;
     if (!command.stages.empty()) out.stages = command.stages;
     if (!command.scheduler_config.empty()) out.scheduler_config = command.scheduler_config;
     out.seed = command.seed.value_or(out.seed);
@@ -26,20 +29,31 @@ base::Result<Scenario> scenario_with_flags(const std::string& file, const Comman
         if (!expectation) return expectation.error().with_context("--expect");
         out.expectations.push_back(*expectation);
     }
+    for (const auto& name : command.assume) {
+        const auto doubt = parse_doubt(name);
+        if (!doubt) return doubt.error().with_context("--assume");
+        out.assumed.insert(*doubt);
+    }
     return out;
 }
 
-base::Result<json::object> run_with_progress_bar(const Scenario& scenario) {
-    if (::isatty(STDERR_FILENO) == 0) return run_scenario(scenario, [](base::Millis) {});
-    constexpr std::int64_t kWidth = 30;
-    const auto total = scenario.warm_up + scenario.duration;
-    auto out = run_scenario(scenario, [&](base::Millis now) {
-        const auto done = scenario.warm_up + now;
-        fmt::print(stderr, "\r[{:<{}}] {:3}% {}\x1b[K", std::string(done * kWidth / total, '#'),
-                   kWidth, done * 100 / total,
-                   now.count() < 0 ? "warming up" : duration_text(to_seconds(now)));
-    });
-    fmt::print(stderr, "\r\x1b[K");
+void show_progress(double done, const std::string& activity) {
+    constexpr std::size_t kWidth = 20;
+    constexpr std::size_t kLongestActivity = 50;
+    if (::isatty(STDERR_FILENO) == 0) return;
+    fmt::print(stderr, "\r[{:<{}}] {:3.0f}% {}\x1b[K",
+               std::string(static_cast<std::size_t>(done * kWidth), '#'), kWidth, done * 100,
+               printable(activity).substr(0, kLongestActivity));
+}
+
+base::Result<Input> read_cluster(const Scenario& scenario, const Command& command) {
+    Input out;
+    if (!command.kubeconfig.empty())
+        TRY_VOID(read_live({command.kubeconfig, command.context}, show_progress, &out));
+    for (const auto& path : scenario.cluster) {
+        show_progress(0, "reading " + path);
+        TRY_VOID(read_path(path, &out));
+    }
     return out;
 }
 
@@ -61,39 +75,71 @@ base::Status check_report_path(const std::filesystem::path& path) {
     return {};
 }
 
-// Whether all expectations hold.
-base::Result<bool> run_and_report(const Command& command) {
-    if (!command.html.empty()) TRY_VOID(check_report_path(command.html));
-    json::array runs;
-    if (!command.baseline.empty()) {
-        TRY(runs, read_runs(command.baseline));
-    }
-    if (runs.size() + command.scenarios.size() > 2)
-        return base::invalid_argument("at most two runs can be compared, including --baseline");
+base::Result<json::object> run_scenarios(const Command& command) {
     std::vector<Scenario> scenarios;
     for (const auto& file : command.scenarios) {
-        TRY(scenarios.emplace_back(), scenario_with_flags(file, command));
+        TRY(scenarios.emplace_back(), read_scenario(file));
     }
-    bool passed = true;
-    for (const auto& scenario : scenarios) {
-        TRY(auto run, run_with_progress_bar(scenario));
-        passed = passed && run.at("passed").as_bool();
-        runs.push_back(std::move(run));
+    if (scenarios.empty()) scenarios.push_back({.name = "check"});
+    for (Scenario& scenario : scenarios) {
+        TRY(scenario, with_flags(std::move(scenario), command));
     }
-    const std::string text = command.output == "json" ? json_report(runs) : text_report(runs);
+    json::array runs;
+    // Standard input and a live cluster can be read only once.
+    std::optional<Input> kept;
+    for (const Scenario& scenario : scenarios) {
+        TRY(Input input, kept ? std::move(*kept) : read_cluster(scenario, command));
+        if (&scenario != &scenarios.back() && scenario.cluster == scenarios.back().cluster)
+            kept = input;
+        TRY(const Dump dump, prepare_dump(std::move(input), scenario));
+        if (command.mode == Command::Mode::kCheck)
+            return run_check(scenario, dump, command.check, show_progress);
+        if (command.mode == Command::Mode::kSize)
+            return run_size(scenario, dump, command.seeds, show_progress);
+        TRY(runs.emplace_back(nullptr), run_scenario(scenario, dump, show_progress));
+    }
+    return json::object{{"runs", std::move(runs)}};
+}
+
+// Returns the verdict.
+base::Result<std::string> run_and_report(const Command& command) {
+    const bool is_check = command.mode == Command::Mode::kCheck;
+    if (command.scenarios.empty() && !is_check)
+        return base::invalid_argument(
+            "give a scenario file, or run: coxswain simulate check CLUSTER");
+    if (command.scenarios.empty() && command.cluster.empty() && command.kubeconfig.empty())
+        return base::invalid_argument("check needs a dump, - for standard input, or --kubeconfig");
+    if (!command.html.empty()) TRY_VOID(check_report_path(command.html));
+    json::array baseline;
+    if (!command.baseline.empty()) {
+        TRY(baseline, read_runs(command.baseline));
+    }
+    if (baseline.size() + command.scenarios.size() > (command.mode == Command::Mode::kRun ? 2 : 1))
+        return base::invalid_argument(
+            "at most two runs can be compared, including --baseline, and none with check or size");
+    auto report = run_scenarios(command);
+    if (::isatty(STDERR_FILENO) == 1) fmt::print(stderr, "\r\x1b[K");
+    TRY_VOID(report);
+    json::array& runs = report->at("runs").as_array();
+    std::string verdict = worst_verdict(runs);
+    runs.insert(runs.begin(), baseline.begin(), baseline.end());
+    const std::string text = command.output == "json"       ? json_report(*report)
+                             : command.output == "markdown" ? markdown_report(*report)
+                                                            : text_report(*report);
     TRY_VOID(base::write_all(STDOUT_FILENO, text, "stdout"));
-    if (!command.html.empty()) TRY_VOID(base::write_file_atomic(command.html, html_report(runs)));
-    return passed;
+    if (!command.html.empty())
+        TRY_VOID(base::write_file_atomic(command.html, html_report(*report)));
+    return verdict;
 }
 
 }  // namespace
 
 int run_command(const Command& command) {
     base::set_log_level(command.verbose ? base::LogLevel::kInfo : base::LogLevel::kOff);
-    const auto passed = run_and_report(command);
-    if (passed) return *passed ? 0 : kExpectationFailed;
+    const auto verdict = run_and_report(command);
+    if (verdict) return *verdict == kPass ? 0 : *verdict == kFail ? kExpectationFailed : kNoVerdict;
     // An unquoted password that begins with "*" is a YAML alias, which the error would name.
-    std::string why = passed.error().message;
+    std::string why = verdict.error().message;
     RE2::Replace(&why, "anchor '.*'", "anchor");
     fmt::print(stderr, "coxswain: {}\n", printable(why));
     return kBadInput;

@@ -10,8 +10,20 @@ namespace simulate {
 
 inline constexpr int kExpectationFailed = 1;
 inline constexpr int kBadInput = 2;
+inline constexpr int kNoVerdict = 3;
+
+struct CheckOptions {
+    std::size_t nodes = 5;         // how many single nodes fail
+    std::string upgrade = "auto";  // "replace", "in-place", or "auto": by the pool's provider
+    bool skips_cures = false;
+};
 
 struct Command {
+    enum class Mode { kRun, kCheck, kSize };
+    Mode mode = Mode::kRun;
+    CheckOptions check;
+    std::size_t seeds = 3;  // of kSize
+
     std::vector<std::string> scenarios;
     // Where set, these four replace the scenario's.
     std::vector<std::string> cluster;
@@ -19,7 +31,10 @@ struct Command {
     std::string scheduler_config;
     std::optional<std::int64_t> seed;
 
+    std::string kubeconfig;
+    std::string context;
     std::vector<std::string> expect;
+    std::vector<std::string> assume;
     std::string baseline;
     std::string html;
     std::string output = "text";

@@ -4,25 +4,28 @@
 
 #include <filesystem>
 
+#include "base/clock.h"
 #include "base/file.h"
+#include "controllers/pod_util.h"
 #include "simulate/loader.h"
-#include "simulate/recorder.h"
-#include "simulate/steps.h"
+#include "simulate/report/report.h"
+#include "simulate/report/verdict.h"
 
 namespace simulate {
 namespace {
 
 // Timelines have this many intervals whatever the duration, which bounds their memory.
 constexpr int kIntervals = 240;
+constexpr std::chrono::minutes kQuietTime{1};
+constexpr std::chrono::hours kLongestSettling{2};
 
-base::Result<scheduler::Configuration> read_scheduling(const std::string& file,
-                                                       Omissions* omissions) {
+base::Result<scheduler::Configuration> read_scheduling(const std::string& file, Caveats* caveats) {
     if (file.empty()) return scheduler::default_configuration();
     TRY(const std::string text, base::read_file(file));
     auto out = scheduler::read_configuration(text);
     if (!out) return out.error().with_context(file);
     for (std::size_t i = 0; i < out->extenders.size(); ++i)
-        (*omissions)["Scheduler extenders are not called"].insert(fmt::format("extenders[{}]", i));
+        caveats->doubt(Doubt::kSchedulers, fmt::format("extenders[{}]", i));
     out->extenders.clear();
     return out;
 }
@@ -34,95 +37,196 @@ bool has_step(const Scenario& scenario) {
     });
 }
 
-base::Result<Input> read_cluster(const Scenario& scenario) {
-    Input out;
-    for (const auto& path : scenario.cluster)
-        TRY_VOID(out.read(path));
-    // Nothing would run, which meets most expectations.
-    if (scenario.nodes.empty() &&
-        std::ranges::count(out.objects, "Node", &InputObject::kind) == 0 &&
-        !has_step<NodePool>(scenario) && !has_step<ApplyAction>(scenario))
-        return base::invalid_argument(
-            scenario.name + ": the cluster has no nodes; add them to --cluster, or set nodes");
-    return out;
-}
-
 void note_stages_of_jobs(const Scenario& scenario, const std::vector<tools::stages::Stage>& stages,
-                         Omissions* omissions) {
+                         Caveats* caveats) {
     if (std::ranges::none_of(stages, [](const auto& s) { return s.resource->kind == "Pod"; }))
         return;
     for (const Step& step : scenario.steps)
         if (const auto* trace = std::get_if<TraceAction>(&step.action))
-            (*omissions)["The durations of these traces apply only if a stage reads hollow/run-for"]
-                .insert(std::filesystem::path(trace->file).filename());
+            caveats->note(
+                "The durations of these traces apply only if a stage reads hollow/run-for",
+                std::filesystem::path(trace->file).filename());
 }
 
-void report_expectations(const Scenario& scenario, json::object* run) {
-    json::array rows;
-    bool passed = true;
-    for (const Expectation& expectation : scenario.expectations) {
-        const auto value = run->at("summary").at(expectation.metric).to_number<double>();
-        passed = passed && expectation.holds_for(value);
-        rows.push_back({{"expect", expectation.text},
-                        {"metric", expectation.metric},
-                        {"value", value},
-                        {"holds", expectation.holds_for(value)}});
-    }
-    (*run)["expectations"] = std::move(rows);
-    (*run)["passed"] = passed;
+// The UID, node and readiness of each workload's pods. Those of Jobs come and go by themselves.
+using Placement = std::set<std::tuple<std::string, std::string, bool>>;
+std::map<std::string, Placement> placements(const Objects& objects) {
+    std::map<std::string, Placement> out;
+    for (const PodPtr& pod : objects.all<Pod>())
+        if (const auto id = workload_of(*pod);
+            controllers::is_active(*pod) && !id.starts_with("Job "))
+            out[id].emplace(pod->metadata().uid(), pod->spec().nodename(),
+                            controllers::is_ready(*pod));
+    return out;
+}
+
+std::string ready_text(const Placement& pods) {
+    const auto is_ready = [](const auto& pod) { return std::get<bool>(pod); };
+    return fmt::format("{}/{}", std::ranges::count_if(pods, is_ready), pods.size());
 }
 
 }  // namespace
 
-base::Result<json::object> run_scenario(const Scenario& scenario,
-                                        const std::function<void(base::Millis)>& progress) {
-    progress(-scenario.warm_up);
-    Omissions omissions;
-    TRY(auto scheduling, read_scheduling(scenario.scheduler_config, &omissions));
-    TRY(auto stages, tools::read_stage_files(scenario.stages));
-    note_stages_of_jobs(scenario, stages, &omissions);
-    TRY(Input input, read_cluster(scenario));
-    std::set<std::string> schedulers;
+base::Result<Dump> prepare_dump(Input input, const Scenario& scenario) {
+    const bool has_nodes = !scenario.nodes.empty() ||
+                           std::ranges::count(input.objects, "Node", &InputObject::kind) > 0;
+    TRY(Dump out, Dump::decode(std::move(input)));
+    complete(&out);
+    if (has_nodes) return out;
+    invent_nodes(&out);
+    // Nothing would run, which meets most expectations.
+    if (out.objects.all<Node>().empty() && !has_step<NodePool>(scenario) &&
+        !has_step<ApplyAction>(scenario))
+        return base::invalid_argument(
+            scenario.name +
+            ": the cluster has no nodes; add them to the input, or set nodes in the scenario");
+    return out;
+}
+
+Simulation::Simulation(const Scenario& setup, const Dump& dump)
+    : setup_(setup),
+      dump_(dump),
+      zero_(setup.start.value_or(dump.rest.taken_at ? *dump.rest.taken_at + setup.warm_up
+                                                    : base::VirtualTime::kDefaultStart)),
+      world_(setup.seed, zero_ - setup.warm_up, dump, setup.pods),
+      recorder_(world_.mirror(), world_.caveats()),
+      health_(world_.mirror(), dump),
+      stand_ins_(world_),
+      pools_(world_, setup.nodes) {}
+
+Simulation::~Simulation() {
+    world_.stop();
+}
+
+base::Status Simulation::warm_up() {
+    TRY(auto scheduling, read_scheduling(setup_.scheduler_config, &caveats()));
+    TRY(auto stages, tools::read_stage_files(setup_.stages));
+    note_stages_of_jobs(setup_, stages, &caveats());
     for (const auto& profile : scheduling.profiles)
-        schedulers.insert(profile.name);
-
-    const auto zero = scenario.start.value_or(input.taken_at ? *input.taken_at + scenario.warm_up
-                                                             : base::VirtualTime::kDefaultStart);
-    World world(scenario.seed, zero - scenario.warm_up);
-    base::VirtualTime& time = world.time();
-    Recorder recorder(world.store(), std::move(schedulers), omissions);
-    TRY_VOID(world.run(load_input(&world, std::move(input), &omissions)));
-    for (const NodePool& pool : scenario.nodes)
-        if (const auto added = world.run(add_nodes(&world, &pool)); !added)
-            return added.error().with_context(pool.origin);
-    world.start({.start_delay = scenario.pod_start_time, .max_grace = scenario.pod_stop_time},
-                std::move(stages), std::move(scheduling));
-    if (time.system_now() > zero)
+        recorder_.add_scheduler(profile.name);
+    TRY_VOID(world_.run(load_dump(&world_, &dump_)));
+    TRY_VOID(pools_.create());
+    world_.start(std::move(stages), std::move(scheduling));
+    autoscaler_.emplace(world_, pools_);
+    base::VirtualTime& time = world_.time();
+    if (time.system_now() > zero_)
         return base::invalid_argument("warmUp is too short to load this cluster");
-    time.run_for(zero - time.system_now());
+    time.run_for(zero_ - time.system_now());
+    note_drift();
+    return {};
+}
 
-    recorder.sample();
-    const StepRunner steps(world, scenario.steps, omissions);
-    for (int i = 1; i <= kIntervals; ++i) {
-        const base::Millis until = scenario.duration * i / kIntervals;
-        time.run_for(zero + until - time.system_now());
+void Simulation::note_drift() {
+    const bool is_edited =
+        std::ranges::count(dump_.rest.objects, "", &InputObject::uid) > 0 ||
+        std::ranges::any_of(setup_.nodes, [](const NodePool& p) { return !p.adopts || p.count; });
+    auto dumped = placements(dump_.objects);
+    auto now = placements(mirror().objects());
+    for (const auto& [id, pods] : now)
+        if (dump_.by_id.contains(id)) dumped.try_emplace(id);
+    for (const auto& [id, pods] : dumped) {
+        if (pods == now[id]) continue;
+        const auto change = fmt::format("{} ({} ready in the dump, then {})", id, ready_text(pods),
+                                        ready_text(now[id]));
+        if (is_edited)
+            caveats().note("With the scenario's manifests and nodes, these differ from the dump",
+                           change);
+        else
+            caveats().doubt(Doubt::kDrift, change, id);
+    }
+    for (const auto& deployment : mirror().objects().all<api::apps::Deployment>())
+        if (deployment->status().updatedreplicas() < deployment->status().replicas())
+            caveats().doubt(Doubt::kDrift, id_of(*deployment) + " (in a rollout)",
+                            id_of(*deployment));
+    for (const PodPtr& pod : changing_pods())
+        if (!api::is_deleting(*pod))
+            caveats().note("The warm-up ends before these pods start; raise warmUp",
+                           api::key_of(*pod));
+}
+
+std::vector<PodPtr> Simulation::changing_pods() {
+    auto pods = mirror().objects().all<Pod>();
+    std::erase_if(pods, [&](const PodPtr& pod) {
+        if (api::is_terminal(*pod) || (controllers::is_ready(*pod) && !api::is_deleting(*pod)))
+            return true;
+        return !is_replica(*pod) || !is_up(mirror().node(pod->spec().nodename())) ||
+               world_.pod_model().behavior_of(*pod).start != tools::PodBehavior::Start::kReady;
+    });
+    return pods;
+}
+
+bool Simulation::is_steady() {
+    return base::steady_now() >= health_.last_change() + kQuietTime && changing_pods().empty();
+}
+
+void Simulation::change(const std::vector<Step>& steps) {
+    for (const Step& step : steps) {
+        const StepRunner runner(world_, {&step, 1}, [](const Pod&) {});
+        world_.time().run_until([&] { return runner.is_done() || !runner.status(); }, kQuietTime);
+        if (!runner.status()) caveats().note("These changes could not be made", step.title);
+    }
+    const auto deadline = base::steady_now() + kLongestSettling;
+    do {
+        world_.time().run_for(kQuietTime);
+    } while (!is_steady() && base::steady_now() < deadline);
+}
+
+base::Result<json::object> Simulation::run(const Scenario& scenario, const Progress& progress) {
+    if (!dump_.rest.lists_pdbs && !dump_.objects.all<Pod>().empty() &&
+        has_step<DrainAction>(scenario) &&
+        std::ranges::count(scenario.expectations, "unfinishedSteps", &Expectation::metric) > 0)
+        caveats().doubt(Doubt::kPdbs, "any drain");
+    const auto zero = base::steady_now();
+    recorder_.sample();
+    pools_.start_counting();
+    diagnosis_.emplace(world_, health_);
+    const StepRunner steps(world_, scenario.steps,
+                           std::bind_front(&Diagnosis::note_blocked, &*diagnosis_));
+    base::Millis elapsed{0};
+    base::Millis busy_until{0};
+    const auto goes_on = [&](int samples) {
+        if (!steps.is_done() && world_.has_control_plane()) busy_until = elapsed;
+        if (samples < kIntervals || samples % Usage::kSamplesPerNodePoint != 0) return true;
+        return scenario.runs_until_steady && elapsed < busy_until + kLongestSettling &&
+               (busy_until == elapsed || !is_steady());
+    };
+    for (int i = 0; goes_on(i); ++i) {
+        elapsed = scenario.duration * (i + 1) / kIntervals;
+        world_.time().run_for(zero + elapsed - base::steady_now());
         TRY_VOID(steps.status());
-        recorder.sample();
-        progress(until);
+        recorder_.sample();
+        diagnosis_->look();
+        progress((i + 1.0) / kIntervals, duration_text(to_seconds(elapsed)));
     }
 
     json::object run{{"name", scenario.name},
-                     {"seed", scenario.seed},
-                     {"seconds", to_seconds(scenario.duration)},
-                     {"revisions", world.store().revision()},
-                     {"traceHash", fmt::format("{:016x}", world.store().trace_hash())}};
-    recorder.report(&run);
+                     {"seed", setup_.seed},
+                     {"seconds", to_seconds(elapsed)},
+                     {"revisions", world_.store().revision()},
+                     {"traceHash", fmt::format("{:016x}", world_.store().trace_hash())}};
+    recorder_.report(&run);
     steps.report(&run);
-    report_expectations(scenario, &run);
-    auto& left_out = run["leftOut"].emplace_array();
-    for (const auto& [why, names] : omissions)
-        left_out.push_back({{"why", why}, {"names", json::array(names.begin(), names.end())}});
+    pools_.report(&run);
+    health_.report(&run);
+    diagnosis_->report(&run);
+    run["leftOut"] = caveats().report(health_.disturbed(), setup_.assumed);
+    auto subjects = recorder_.subjects();
+    for (const auto& [id, workload] : health_.workloads())
+        if (workload.went_down || workload.ready_at_start + workload.ready() > 0)
+            subjects.insert("running workload");
+    for (const NodePool& pool : setup_.nodes)
+        if (pool.price) subjects.insert("pool with a price");
+    judge(scenario.expectations, subjects, &run);
+    world_.mirror().drop_handlers();
     return run;
+}
+
+base::Result<json::object> run_scenario(const Scenario& scenario, const Dump& dump,
+                                        const Progress& progress) {
+    progress(0, "warming up");
+    Simulation simulation(scenario, dump);
+    TRY_VOID(simulation.warm_up());
+    return simulation.run(scenario, progress);
 }
 
 }  // namespace simulate

@@ -5,23 +5,18 @@
 
 #include "api/patch/patch.h"
 #include "api/proto/batch_v1.pb.h"
-#include "api/proto/policy_v1.pb.h"
 #include "api/status.h"
 #include "apiserver/operations/patch.h"
 #include "base/clock.h"
-#include "hollow/hollow_objects.h"
 #include "simulate/loader.h"
-#include "simulate/usage.h"
+#include "simulate/model/nodes.h"
+#include "simulate/pools.h"
 
 namespace simulate {
 namespace {
 
-using api::core::Node;
-using api::core::Pod;
-
-// As in kubectl drain: it looks for deletions every second, and retries evictions every five.
-constexpr base::Millis kDrainPoll{1000};
-constexpr int kPollsPerEviction = 5;
+// For a new node to become ready and start its agents.
+constexpr std::chrono::seconds kJoinTime{10};
 
 struct Found {
     const api::ResourceInfo* resource = nullptr;
@@ -32,11 +27,10 @@ base::Task<Found> find_target(World* world, const Target* target) {
     Found out{find_stored_kind(world, "", target->kind)};
     if (out.resource == nullptr) co_return base::invalid_argument("unknown kind " + target->kind);
     const std::string ns = out.resource->namespaced ? target->namespace_name : "";
-    if (!target->name.empty()) {
-        CO_TRY(out.objects.emplace_back(),
-               co_await world->admin().get(*out.resource, ns, target->name));
-        co_return out;
+    for (const std::string& name : target->names) {
+        CO_TRY(out.objects.emplace_back(), co_await world->admin().get(*out.resource, ns, name));
     }
+    if (!out.objects.empty()) co_return out;
     const api::ListOptions options{.label_selector = target->selector};
     CO_TRY(auto list, co_await world->admin().list(*out.resource, ns, options));
     if (list.items.empty())
@@ -51,17 +45,6 @@ base::Task<Found> find_target(World* world, const Target* target) {
     co_return out;
 }
 
-base::Status reject_unknown_fields(const api::JsonProblems& problems) {
-    if (problems.empty()) return {};
-    return base::invalid_argument(api::strict_decoding_error(problems));
-}
-
-base::Status read_strictly(const json::value& value, api::Message* out) {
-    api::JsonProblems problems;
-    TRY_VOID(api::from_value(value, out, nullptr, &problems));
-    return reject_unknown_fields(problems);
-}
-
 // Controllers and other steps may delete an object at any time.
 template <class T>
 base::Status unless_gone(const base::Result<T>& result) {
@@ -69,69 +52,12 @@ base::Status unless_gone(const base::Result<T>& result) {
     return result.error();
 }
 
-base::Task<api::ObjectPtr> set_cordon(World* world, const std::string& node, bool cordoned) {
-    return world->admin().patch(api::resource_of<Node>(), "", node, api::PatchType::kMerge,
-                                fmt::format(R"({{"spec":{{"unschedulable":{}}}}})", cordoned));
-}
-
-// Returns why the eviction was rejected, or "".
-base::Task<std::string> try_to_evict(World* world, api::ObjectPtr pod) {
-    const auto& m = api::meta_of(*pod);
-    auto eviction = std::make_shared<api::policy::Eviction>();
-    eviction->mutable_metadata()->set_name(m.name());
-    eviction->mutable_metadata()->set_namespace_(m.namespace_());
-    const auto evicted = co_await world->admin().create_sub(
-        api::resource_of<Pod>(), m.namespace_(), m.name(), "eviction", std::move(eviction));
-    if (unless_gone(evicted)) co_return std::string();
-    std::string why = evicted.error().message;
-    const auto status = api::to_status(evicted.error());
-    for (const auto& cause : status.details().causes())
-        why += " " + cause.message();
-    co_return why;
-}
-
-// Whether it belongs to the pool, rather than to the state of some of its nodes.
-bool is_pool_taint(const api::core::Taint& taint, const std::vector<api::ObjectPtr>& nodes) {
-    static const RE2 kTransient(
-        R"(node\.(cloudprovider\.)?kubernetes\.io/.*|.*ClusterAutoscaler|karpenter\.sh/.*)");
-    const auto has_it = [&](const api::ObjectPtr& node) {
-        const auto& taints = api::as<Node>(*node).spec().taints();
-        return std::ranges::count(taints, taint.key(), &api::core::Taint::key) > 0;
-    };
-    return !RE2::FullMatch(taint.key(), kTransient) && std::ranges::all_of(nodes, has_it);
-}
-
-std::vector<std::string> zones_of(const std::vector<api::ObjectPtr>& nodes) {
-    std::set<std::string> zones;
-    for (const auto& node : nodes)
-        if (const auto& labels = api::meta_of(*node).labels(); labels.contains(kZoneLabel))
-            zones.insert(labels.at(kZoneLabel));
-    return {zones.begin(), zones.end()};
-}
-
-// The labels, taints and amounts that the pool's nodes share. Fills in `zones` from `like`.
-base::Task<Node> pool_template(World* world, const NodePool* pool,
-                               std::vector<std::string>* zones) {
-    Node out = tools::hollow_node("");
-    out.mutable_metadata()->mutable_labels()->erase("type");
-    if (pool->like) {
-        CO_TRY(const Found found, co_await find_target(world, &*pool->like));
-        const auto& model = api::as<Node>(*found.objects.front());
-        *out.mutable_metadata()->mutable_labels() = model.metadata().labels();
-        *out.mutable_status()->mutable_capacity() = model.status().allocatable();
-        for (const auto& taint : model.spec().taints())
-            if (pool->taints.is_null() && is_pool_taint(taint, found.objects))
-                *out.mutable_spec()->add_taints() = taint;
-        if (zones->empty() && !pool->labels.contains(kZoneLabel)) *zones = zones_of(found.objects);
-    }
-    json::object fields;
-    fields["metadata"].emplace_object()["labels"] = pool->labels;
-    fields["spec"].emplace_object()["taints"] = pool->taints;
-    fields["status"].emplace_object()["capacity"] = pool->capacity;
-    Node given;
-    CO_TRY_VOID(read_strictly(fields, &given));
-    out.MergeFrom(given);
-    co_return out;
+base::Task<void> add_replacement(World* world, NodePtr node) {
+    const Objects& objects = world->mirror().objects();
+    const std::string pool = pool_of(*node);
+    const std::vector<Node> model{node_like(*node, nodes_by(pool_of, objects)[pool], objects)};
+    CO_TRY_VOID(co_await create_nodes(world, pool, model, 1));
+    co_return co_await world->wait(kJoinTime);
 }
 
 base::Task<void> submit(World* world, const TraceAction* trace, const Arrival* arrival) {
@@ -147,33 +73,10 @@ base::Task<void> submit(World* world, const TraceAction* trace, const Arrival* a
 
 }  // namespace
 
-base::Task<void> add_nodes(World* world, const NodePool* pool) {
-    std::vector<std::string> zones = pool->zones;
-    CO_TRY(const Node model, co_await pool_template(world, pool, &zones));
-    for (std::size_t number = 0, added = 0; added < pool->count; ++number) {
-        const std::string name = fmt::format("{}-{}", pool->name, number);
-        auto node = api::copy(model);
-        node->mutable_metadata()->set_name(name);
-        *node->mutable_spec()->mutable_providerid() += name;
-        auto& labels = *node->mutable_metadata()->mutable_labels();
-        labels["kubernetes.io/hostname"] = name;
-        if (!zones.empty()) {
-            // Older labels, and those of CSI drivers, repeat the zone.
-            labels.insert({kZoneLabel, ""});
-            for (auto& [key, value] : labels)
-                if (key.ends_with("/zone")) value = zones[added % zones.size()];
-        }
-        const auto created = co_await world->admin().create<Node>(std::move(node));
-        if (!created && !api::is_already_exists(created.error())) co_return created.error();
-        if (created) ++added;
-    }
-    co_return base::Status();
-}
-
-StepRunner::StepRunner(World& world, const std::vector<Step>& steps, Omissions& omissions)
+StepRunner::StepRunner(World& world, std::span<const Step> steps, OnBlocked on_blocked)
     : world_(world),
       steps_(steps),
-      omissions_(omissions),
+      on_blocked_(std::move(on_blocked)),
       zero_(base::steady_now()),
       progress_(steps.size()),
       tasks_(world.time().loop()) {
@@ -209,6 +112,10 @@ void StepRunner::order_simultaneous_steps() {
     }
 }
 
+bool StepRunner::is_done() const {
+    return std::ranges::all_of(progress_, [](const Progress& p) { return p.finished.has_value(); });
+}
+
 double StepRunner::now() const {
     return to_seconds(base::steady_now() - zero_);
 }
@@ -223,6 +130,8 @@ base::Awaitable<void> StepRunner::run_from(std::size_t index) {
         for (const auto first = progress_[index].waits_for; first && !progress_[*first].finished;)
             if (const auto slept = co_await base::sleep_for(base::Millis(1)); !slept || !status_)
                 co_return;
+        if (!steps_[index].is_physical && !world_.has_control_plane())
+            if (const auto waited = co_await world_.wait(base::Millis(0)); !waited) co_return;
         progress_[index].started = now();
         auto task = std::visit([&](const auto& action) { return this->perform(&action, index); },
                                steps_[index].action);
@@ -232,11 +141,19 @@ base::Awaitable<void> StepRunner::run_from(std::size_t index) {
 }
 
 base::Task<void> StepRunner::perform(const ApplyAction* action, std::size_t) {
-    return load_input(&world_, action->input, &omissions_);
+    return load_input(&world_, action->input);
 }
 
 base::Task<void> StepRunner::perform(const NodePool* action, std::size_t) {
-    return add_nodes(&world_, action);
+    CO_TRY(auto templates, pool_templates(*action, world_.mirror().objects()));
+    co_return co_await create_nodes(&world_, action->name, std::move(templates), *action->count);
+}
+
+base::Task<void> StepRunner::perform(const LoadAction* action, std::size_t) {
+    CO_TRY(const Found found, co_await find_target(&world_, &action->target));
+    for (const auto& object : found.objects)
+        CO_TRY_VOID(world_.load().set(id_of(*object), action->load, &world_.caveats()));
+    co_return base::Status();
 }
 
 base::Task<void> StepRunner::perform(const PatchAction* action, std::size_t) {
@@ -275,7 +192,7 @@ base::Task<void> StepRunner::perform(const TraceAction* action, std::size_t) {
     CO_TRY_VOID(co_await ensure_namespace(&world_, action->namespace_name));
     for (const Arrival& arrival : action->arrivals) {
         const auto wait = std::chrono::ceil<base::Millis>(began + arrival.at - base::steady_now());
-        CO_TRY_VOID(co_await base::sleep_for(wait));
+        CO_TRY_VOID(co_await world_.wait(wait));
         if (const auto done = co_await submit(&world_, action, &arrival); !done)
             co_return done.error().with_context(fmt::format("{}:{}", action->file, arrival.line));
     }
@@ -291,7 +208,7 @@ base::Task<void> StepRunner::perform(const DrainAction* action, std::size_t inde
     for (std::size_t i = progress.workers; i > 0; --i)
         tasks_.spawn("drain", drain_nodes(action, index));
     while (progress.workers > 0)
-        CO_TRY_VOID(co_await base::sleep_for(kDrainPoll));
+        CO_TRY_VOID(co_await base::sleep_for(std::chrono::seconds(1)));
     co_return base::Status();
 }
 
@@ -308,34 +225,25 @@ base::Awaitable<void> StepRunner::drain_nodes(const DrainAction* action, std::si
 
 base::Task<void> StepRunner::drain(const DrainAction* action, std::string node,
                                    Progress* progress) {
-    const auto deadline = base::steady_now() + action->timeout;
-    CO_TRY_VOID(co_await set_cordon(&world_, node, true));
-    const api::ListOptions on_node{.field_selector = "spec.nodeName=" + node};
-    // Only the pods that are there now: one that tolerates the cordon may come back.
-    std::set<std::string> uids;
-    for (int poll = 0;; ++poll) {
-        CO_TRY(auto pods, co_await world_.admin().list(api::resource_of<Pod>(), "", on_node));
-        std::erase_if(pods.items, [&](const api::ObjectPtr& pod) {
-            if (poll == 0 && !is_node_agent(*pod)) uids.insert(api::meta_of(*pod).uid());
-            return !uids.contains(api::meta_of(*pod).uid());
-        });
-        if (pods.items.empty()) break;
-        if (action->timeout.count() > 0 && poll > 0 && base::steady_now() >= deadline)
-            co_return base::Status();
-        if (poll % kPollsPerEviction == 0) {
-            std::string blocker = api::key_of(*pods.items.front()) + " is terminating";
-            for (const auto& pod : pods.items) {
-                if (api::is_deleting(*pod)) continue;
-                CO_TRY(const std::string why, co_await try_to_evict(&world_, pod));
-                if (!why.empty()) blocker = api::key_of(*pod) + ": " + why;
-            }
-            progress->blocked[node] = std::move(blocker);
-        }
-        CO_TRY_VOID(co_await base::sleep_for(kDrainPoll));
+    if (action->then == "replace") {
+        CO_TRY(NodePtr old, co_await world_.admin().get<Node>("", node));
+        CO_TRY_VOID(co_await add_replacement(&world_, std::move(old)));
+    }
+    const DrainLimits limits{action->timeout, action->skip_after};
+    DrainBlock& block = progress->blocked[node];
+    const auto drained = co_await drain_node(&world_, node, limits, &block);
+    if (drained && !*drained) {
+        for (const PodPtr& pod : std::exchange(block.rejected, {}))
+            on_blocked_(*pod);
+        if (limits.patience.count() > 0) CO_TRY_VOID(co_await set_cordon(&world_, node, false));
+        co_return base::Status();
     }
     progress->blocked.erase(node);
+    CO_TRY_VOID(drained);
+    CO_TRY_VOID(co_await world_.wait(action->downtime));
     if (action->then == "uncordon") CO_TRY_VOID(co_await set_cordon(&world_, node, false));
-    if (action->then == "delete") CO_TRY_VOID(co_await world_.admin().remove<Node>("", node));
+    if (action->then == "delete" || action->then == "replace")
+        CO_TRY_VOID(co_await world_.admin().remove<Node>("", node));
     co_return base::Status();
 }
 
@@ -346,8 +254,11 @@ void StepRunner::report(json::object* run) const {
     for (std::size_t i = 0; i < steps_.size(); ++i) {
         const Progress& progress = progress_[i];
         json::array blocked;
-        for (const auto& [node, why] : progress.blocked)
-            blocked.emplace_back(fmt::format("{} is not drained: {}", node, why));
+        for (const auto& [node, block] : progress.blocked) {
+            blocked.emplace_back(fmt::format("{} is not drained: {}", node, block.why));
+            for (const PodPtr& pod : block.rejected)
+                on_blocked_(*pod);
+        }
         if (!progress.finished || !blocked.empty()) ++unfinished;
         rows.push_back({{"title", steps_[i].title},
                         {"started", or_null(progress.started)},

@@ -2,24 +2,27 @@
 // StepRunner: performs a scenario's steps as a cluster administrator would, through the API.
 
 #include <deque>
+#include <span>
 
-#include "simulate/scenario.h"
+#include "simulate/drain.h"
+#include "simulate/input/scenario.h"
 #include "simulate/world.h"
 
 namespace simulate {
 
-// Creates the pool's nodes, with the lowest numbers that are free.
-base::Task<void> add_nodes(World* world, const NodePool* pool);
-
 class StepRunner {
   public:
+    // Called for each pod that a drain could not evict, when it gives up or the run ends.
+    using OnBlocked = std::function<void(const Pod&)>;
+
     // Time zero is now. The arguments outlive it.
-    StepRunner(World& world, const std::vector<Step>& steps, Omissions& omissions);
+    StepRunner(World& world, std::span<const Step> steps, OnBlocked on_blocked);
     // Advances time until the steps under way are cancelled.
     ~StepRunner();
 
     // The error of the first step that could not be performed, with its file and line.
     const base::Status& status() const { return status_; }
+    bool is_done() const;
     // Adds "steps" to the report of a run, and their metric to its summary.
     void report(json::object* run) const;
 
@@ -31,7 +34,7 @@ class StepRunner {
         // Of a drain.
         std::deque<std::string> nodes_left;
         std::size_t workers = 0;
-        std::map<std::string, std::string> blocked;  // why, by node
+        std::map<std::string, DrainBlock> blocked;  // by node
     };
 
     void order_simultaneous_steps();
@@ -46,12 +49,13 @@ class StepRunner {
     base::Task<void> perform(const DrainAction* action, std::size_t index);
     base::Task<void> perform(const NodePool* action, std::size_t index);
     base::Task<void> perform(const TraceAction* action, std::size_t index);
+    base::Task<void> perform(const LoadAction* action, std::size_t index);
     base::Awaitable<void> drain_nodes(const DrainAction* action, std::size_t index);
     base::Task<void> drain(const DrainAction* action, std::string node, Progress* progress);
 
     World& world_;
-    const std::vector<Step>& steps_;
-    Omissions& omissions_;
+    const std::span<const Step> steps_;
+    const OnBlocked on_blocked_;
     const base::SteadyTime zero_;
     std::vector<Progress> progress_;
     base::Status status_;

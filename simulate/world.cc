@@ -1,7 +1,12 @@
 #include "simulate/world.h"
 
+#include <re2/re2.h>
+
 #include "apiserver/local_client.h"
 #include "apiserver/on_api_loop.h"
+#include "base/clock.h"
+#include "client/forwarding_client.h"
+#include "simulate/model/nodes.h"
 
 namespace simulate {
 namespace {
@@ -28,20 +33,56 @@ Options sole_candidate() {
     return out;
 }
 
+// Gives the controllers what a real cluster's webhooks and metrics-server would.
+class ModeledClient final : public api::ForwardingClient {
+  public:
+    ModeledClient(std::shared_ptr<api::Client> real, World& world)
+        : ForwardingClient(std::move(real)), world_(world) {}
+
+    base::Task<api::ObjectPtr> create(const api::ResourceInfo& resource,
+                                      api::ObjectPtr object) override {
+        if (&resource != &api::resource_of<Pod>())
+            return ForwardingClient::create(resource, std::move(object));
+        auto pod = api::copy(api::as<Pod>(*object));
+        world_.pod_model().admit(pod.get());
+        return ForwardingClient::create(resource, std::move(pod));
+    }
+
+    base::Task<json::value> get_json(std::string path) override {
+        static const RE2 kPodMetrics(R"(/apis/metrics.k8s.io/\w+/namespaces/([^/]+)/pods\??(.*))");
+        std::string name;
+        std::string query;
+        if (!RE2::FullMatch(path, kPodMetrics, &name, &query))
+            co_return co_await ForwardingClient::get_json(std::move(path));
+        const auto parameters = net::parse_query(query);
+        CO_TRY(const auto pods, api::LabelSelector::parse(
+                                    net::query_value(parameters, "labelSelector").value_or("")));
+        co_return world_.load().metrics(name, pods);
+    }
+
+  private:
+    World& world_;
+};
+
 }  // namespace
 
-World::World(std::uint64_t seed, base::VirtualTime::WallTime start)
+World::World(std::uint64_t seed, base::VirtualTime::WallTime start, const Dump& dump,
+             PodSettings pods)
     : time_(seed, start),
       store_(std::make_shared<Store>(time_)),
+      pod_model_(dump, pods, &caveats_),
+      load_(dump, mirror_),
       server_(time_.loop(), store_, simulated_server_options()),
       admin_(server_.make_client(admin_context().user)) {
+    mirror_.on<Node>([this](const Node& node, bool) { node_names_.insert(api::key_of(node)); });
     server_.start().value();
     const bool ready = time_.run_until([this] { return server_.ready(); }, kSettleTime);
     CHECK(ready);
 }
 
-World::~World() {
-    run(stop()).value();
+void World::stop() {
+    mirror_.drop_handlers();
+    run(stop_all()).value();
 }
 
 apiserver::WriteContext World::admin_context() {
@@ -52,31 +93,91 @@ std::shared_ptr<api::Client> World::client_of(const std::string& component,
                                               std::string_view account) {
     const auto user = apiserver::component_user(component, account);
     auto& client = clients_[user.name];
-    if (client == nullptr) client = server_.make_client(user, component);
+    if (client == nullptr)
+        client = std::make_shared<ModeledClient>(server_.make_client(user, component), *this);
     return client;
 }
 
-void World::start(tools::HollowNodesOptions nodes, std::vector<tools::stages::Stage> stages,
-                  scheduler::Configuration scheduling) {
+void World::start(std::vector<tools::stages::Stage> stages, scheduler::Configuration scheduling) {
+    tools::HollowNodesOptions nodes;
+    nodes.behavior_of = std::bind_front(&PodModel::behavior_of, &pod_model_);
     nodes.adopt = "";
     nodes.standing_leases = true;
     nodes_.emplace(time_.loop(), server_.make_client(apiserver::User::internal("hollow-nodes")),
                    std::move(nodes), std::move(stages), tools::HollowVolumes::Classes::kAll);
     nodes_->start().value();
     time_.run_for(kSettleTime);
+    scheduling_ = std::move(scheduling);
+    run(start_control_plane()).value();
+    // It has served the dump, so if it has no ready nodes, it does not depend on any.
+    if (!ControlPlane::of(mirror_).is_available()) return;
+    mirror_.on<Node>([this](const Node& node, bool) {
+        if (is_control_plane(node) || node.metadata().labels().contains(kEtcdRole))
+            on_control_plane_node();
+    });
+}
 
+base::Task<void> World::start_control_plane() {
     auto manager = sole_candidate<controllers::ManagerOptions>();
     manager.service_account_client =
         std::bind_front(&World::client_of, this, "kube-controller-manager");
     controllers_.emplace(time_.loop(), manager.service_account_client(""), manager);
     controllers_->start();
     // The first pods would crowd onto the nodes that lose their not-ready taint first.
-    time_.run_for(kSettleTime);
+    CO_TRY_VOID(co_await base::sleep_for(kSettleTime));
 
     auto options = sole_candidate<scheduler::SchedulerOptions>();
-    options.configuration = std::move(scheduling);
+    options.configuration = scheduling_;
     scheduler_.emplace(time_.loop(), client_of("kube-scheduler", ""), std::move(options));
     scheduler_->start();
+    co_return base::Status();
+}
+
+base::Awaitable<void> World::stop_control_plane() {
+    if (scheduler_) co_await scheduler_->stop();
+    if (controllers_) co_await controllers_->stop();
+    scheduler_.reset();
+    controllers_.reset();
+}
+
+void World::on_control_plane_node() {
+    const auto plane = ControlPlane::of(mirror_);
+    if (plane.etcd_members.empty() && plane.is_available() && !has_majority(plane.servers))
+        caveats_.doubt(Doubt::kEtcd, "half or more of the control-plane nodes");
+    if (plane.is_available() == has_control_plane()) return;
+    downtime_ = control_plane_downtime();
+    down_since_ = plane.is_available() ? std::nullopt : std::optional(base::steady_now());
+    if (!std::exchange(is_following_, true)) tasks_.spawn("quorum", follow_quorum());
+}
+
+base::Awaitable<void> World::follow_quorum() {
+    // Not from within the write that has caused it.
+    auto status = co_await base::sleep_for(base::Millis(1));
+    while (status && has_control_plane() != controllers_.has_value()) {
+        if (has_control_plane())
+            status = co_await start_control_plane();
+        else
+            co_await stop_control_plane();
+    }
+    is_following_ = false;
+}
+
+base::VirtualTime::Duration World::control_plane_downtime() const {
+    return downtime_ + (base::steady_now() - down_since_.value_or(base::steady_now()));
+}
+
+base::Task<void> World::wait(base::Millis time) {
+    CO_TRY_VOID(co_await base::sleep_for(time));
+    while (!has_control_plane())
+        CO_TRY_VOID(co_await base::sleep_for(kSettleTime));
+    co_return base::Status();
+}
+
+std::string World::new_node_name(const std::string& pool) {
+    while (true)
+        if (auto name = pool + "-" + std::to_string(node_numbers_[pool]++);
+            node_names_.insert(name).second)
+            return name;
 }
 
 base::Status World::run(base::Task<void> task) {
@@ -89,9 +190,9 @@ base::Status World::run(base::Task<void> task) {
     return outcome;
 }
 
-base::Task<void> World::stop() {
-    if (scheduler_) co_await scheduler_->stop();
-    if (controllers_) co_await controllers_->stop();
+base::Task<void> World::stop_all() {
+    co_await tasks_.stop();
+    co_await stop_control_plane();
     if (nodes_) co_await nodes_->stop();
     co_await server_.stop(base::Millis(0));
     co_return co_await base::sleep_for(kSettleTime);

@@ -1,8 +1,11 @@
 #pragma once
 // World: the production API server, controllers, scheduler and hollow nodes on one loop in virtual
 // time. Each has the identity and the permissions that it has in a cluster. A thread has at most
-// one World. Its constructor, destructor, start() and run() advance time, so no handler may call
+// one World. Its constructor, start(), run() and stop() advance time, so no handler may call
 // them.
+//
+// While the simulated cluster's control-plane nodes lack a quorum, the controllers and the
+// scheduler are stopped, and wait() holds up all other actors.
 
 #include <map>
 #include <memory>
@@ -12,22 +15,40 @@
 #include "controllers/manager.h"
 #include "hollow/hollow_cluster.h"
 #include "scheduler/scheduler.h"
+#include "simulate/model/load.h"
+#include "simulate/model/planner.h"
+#include "simulate/model/pod_model.h"
 #include "simulate/store.h"
 
 namespace simulate {
 
 class World {
   public:
-    // Returns when the API server is ready. Nothing else runs yet.
-    World(std::uint64_t seed, base::VirtualTime::WallTime start);
-    ~World();
+    // Returns when the API server is ready. It is empty, and nothing else runs yet. `dump` outlives
+    // it.
+    World(std::uint64_t seed, base::VirtualTime::WallTime start, const Dump& dump,
+          PodSettings pods);
 
     // Starts a kubelet for every present and future Node, the controllers and the scheduler.
-    void start(tools::HollowNodesOptions nodes, std::vector<tools::stages::Stage> stages,
-               scheduler::Configuration scheduling);
+    void start(std::vector<tools::stages::Stage> stages, scheduler::Configuration scheduling);
+    // Ends all tasks, and drops the mirror's handlers. Call it before destruction.
+    void stop();
     // Advances time until `task` has ended.
     base::Status run(base::Task<void> task);
 
+    // Sleeps, and then waits until the control plane is available. Cancelled with its task.
+    base::Task<void> wait(base::Millis time);
+    bool has_control_plane() const { return !down_since_; }
+    base::VirtualTime::Duration control_plane_downtime() const;
+    // "POOL-N". No name is used twice, since a local volume would attach to the new node.
+    std::string new_node_name(const std::string& pool);
+
+    base::TaskGroup& tasks() { return tasks_; }
+    Mirror& mirror() { return mirror_; }
+    Planner& planner() { return planner_; }
+    Caveats& caveats() { return caveats_; }
+    const PodModel& pod_model() const { return pod_model_; }
+    Load& load() { return load_; }
     base::VirtualTime& time() { return time_; }
     Store& store() { return *store_; }
     apiserver::ApiServer& server() { return server_; }
@@ -37,16 +58,32 @@ class World {
 
   private:
     std::shared_ptr<api::Client> client_of(const std::string& component, std::string_view account);
-    base::Task<void> stop();
+    base::Task<void> start_control_plane();
+    base::Awaitable<void> stop_control_plane();
+    void on_control_plane_node();
+    base::Awaitable<void> follow_quorum();
+    base::Task<void> stop_all();
 
     base::VirtualTime time_;
     std::shared_ptr<Store> store_;
+    Mirror mirror_{*store_};
+    Planner planner_{mirror_};
+    Caveats caveats_;
+    const PodModel pod_model_;
+    Load load_;
+    std::set<std::string> node_names_;                 // of all time
+    std::map<std::string, std::size_t> node_numbers_;  // the next to try, by pool
     apiserver::ApiServer server_;
     std::shared_ptr<api::Client> admin_;
     std::map<std::string, std::shared_ptr<api::Client>> clients_;  // by user
     std::optional<tools::HollowCluster> nodes_;
     std::optional<controllers::Manager> controllers_;
     std::optional<scheduler::Scheduler> scheduler_;
+    scheduler::Configuration scheduling_;
+    std::optional<base::SteadyTime> down_since_;
+    base::VirtualTime::Duration downtime_{0};
+    bool is_following_ = false;  // follow_quorum() is under way
+    base::TaskGroup tasks_{time_.loop()};
 };
 
 }  // namespace simulate

@@ -1,9 +1,9 @@
+#include "client/forwarding_client.h"
 #include "client/informer.h"
 
 #include "api/proto/core_v1_config.pb.h"
 #include "api/status.h"
 #include "test/client/on_loop.h"
-#include "test/support/forwarding_client.h"
 #include "test/support/memory_api.h"
 
 namespace {

@@ -1,5 +1,6 @@
 // Autoscalers on the real API; the metrics are the test's.
 
+#include "client/forwarding_client.h"
 #include "controllers/workloads/autoscaler.h"
 
 #include "api/codec/yaml.h"
@@ -7,7 +8,6 @@
 #include "controllers/workloads/deployment.h"
 #include "controllers/workloads/replicaset.h"
 #include "test/controllers/live_cluster.h"
-#include "test/support/forwarding_client.h"
 
 namespace {
 

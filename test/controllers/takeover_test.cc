@@ -3,12 +3,12 @@
 
 #include "api/codec/yaml.h"
 #include "base/file.h"
+#include "client/forwarding_client.h"
 #include "controllers/all.h"
 #include "controllers/cache_options.h"
 #include "net/pki.h"
 #include "schema/cel/program.h"
 #include "test/controllers/live_cluster.h"
-#include "test/support/forwarding_client.h"
 
 namespace {
 

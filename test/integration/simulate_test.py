@@ -6,60 +6,18 @@ import contextlib
 import html
 import json
 import os
-import pathlib
 import pty
 import select
 import shutil
 import socket
 import subprocess
 
-from harness import COXSWAIN, SOURCE, Cluster, Skip, contains, equal, eventually, main, run, scratch
+from harness import COXSWAIN, SOURCE, Cluster, Skip, contains, equal, eventually, main, run
+from simulations import EXAMPLES, HERE, NODES, left_out, manifest, play, runs_of, simulate, summarizes, workload, write
 
-EXAMPLES = SOURCE / "examples/simulate"
 OUTAGE = EXAMPLES / "zone-outage/scenario.yaml"
-HERE = pathlib.Path(scratch())
-NODES = {"name": "n", "count": 2, "zones": ["a", "b"], "capacity": {"cpu": 4}}
 WEB = {"kind": "Deployment", "name": "web"}
 PASSWORD = "correct-horse-battery"
-
-
-def write(name, content):
-    path = HERE / name
-    path.parent.mkdir(exist_ok=True)
-    path.write_text(content if isinstance(content, str) else json.dumps(content))
-    return path
-
-
-def simulate(*args, code=0):
-    got, output = run(COXSWAIN, "simulate", *args, check=False, timeout=300)
-    equal(got, code, output[-2000:])
-    return output
-
-
-def runs_of(*args, code=0):
-    return json.loads(simulate(*args, "-o", "json", code=code))["runs"]
-
-
-def play(objects, steps, *flags, **fields):
-    write("objects.json", {"apiVersion": "v1", "kind": "List", "items": objects})
-    cluster = ["objects.json"] if objects else []
-    scenario = {"duration": "10m", "cluster": cluster, "nodes": NODES, "steps": steps, **fields}
-    return runs_of(write("scenario.json", scenario), *flags)[0]
-
-
-def summarizes(result, **wanted):
-    equal({name: result["summary"][name] for name in wanted}, wanted)
-
-
-def manifest(version, kind, name, **fields):
-    return {"apiVersion": version, "kind": kind, "metadata": {"name": name}, **fields}
-
-
-def workload(name, replicas, kind="Deployment", **pod):
-    pod["containers"] = [{"name": "c", "image": "i", "resources": {"requests": {"cpu": "1"}}}]
-    template = {"metadata": {"labels": {"app": name}}, "spec": pod}
-    spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": template}
-    return manifest("apps/v1", kind, name, spec=spec)
 
 
 def widgets(**more):
@@ -68,10 +26,6 @@ def widgets(**more):
     names = {"kind": "Widget", "plural": "widgets"}
     spec = {"group": "example.com", "scope": "Namespaced", "names": names, "versions": versions, **more}
     return manifest("apiextensions.k8s.io/v1", "CustomResourceDefinition", "widgets.example.com", spec=spec)
-
-
-def left_out(result):
-    return {name for row in result["leftOut"] for name in row["names"]}
 
 
 def a_zone_outage_evicts_after_the_toleration_and_repeats_exactly():
@@ -157,14 +111,10 @@ def a_pool_like_another_gets_its_zones_and_only_its_lasting_taints():
 
 
 def what_would_distort_the_result_is_named():
-    pressure = {"conditions": [{"type": "DiskPressure", "status": "True"}]}
-    write(
-        "first/full.json", manifest("v1", "Node", "full", status=pressure) | {"metadata": {"name": "full", "uid": "1"}}
-    )
     write("first/web.json", workload("web", 1))
     write("linked/web.json", workload("web", 1, nodeName="n-0"))
     (HERE / "first/link").symlink_to(HERE / "linked")
-    equal(left_out(play([], [], "--cluster", HERE / "first")), {"full", "Deployment web"})
+    equal(left_out(play([], [], "--cluster", HERE / "first")), {"Deployment web"})
     equal(left_out(play([workload("db", 1, "StatefulSet")], [], podStartTime="6m")), {"default/db-0"})
     write("one.csv", "at,duration\n1,1m\n")
     staged = play([], [{"jobs": {"trace": "one.csv"}}], "--stages", SOURCE / "examples/stages/pods.yaml")
@@ -232,7 +182,8 @@ def a_dump_may_be_old_or_partial_and_manifests_change_it():
     objects = [workload("web", 3), *map(dumped, [workload("web", 1), workload("a.b", 1, "StatefulSet"), job])]
     result = play([*objects, {"apiVersion": "v1", "kind": "PodList", "items": untyped}], [])
     summarizes(result, readyPods=4)
-    equal(left_out(result), {"absent", "default/crashing", "default/job-0", "StatefulSet default/a.b"})
+    names = {"absent", "default/crashing", "default/job-0", "Pod default/stray", "Deployment default/web"}
+    equal({name.split(" (")[0] for name in left_out(result)}, names)
     contains(json.dumps(result["warnings"]), "StatefulSet default/a.b")
 
 
@@ -330,11 +281,11 @@ def a_dump_or_snapshot_keeps_its_pods_where_they_are():
     )
     cluster.coxctl("snapshot", "save", HERE / "snapshot.db")
     cluster.cluster("down")
-    for path, pending in ((dump, 3), (HERE / "snapshot.db", 3), (partial, 1)):
+    for path in (dump, HERE / "snapshot.db", partial):
         result = play([], [{"drain": {"name": "a"}}], "--cluster", path, nodes=[])
         equal([row["pod"] for row in result["disruptions"]], ["default/" + pod["metadata"]["name"] for pod in pods])
-        summarizes(result, readyPods=2, pendingPods=pending, startedPods=0)
-        missing = {"ReplicaSet " + pods[0]["metadata"]["ownerReferences"][0]["name"]}
+        summarizes(result, readyPods=2, pendingPods=3, startedPods=0)
+        missing = {"Deployment default/web"}
         equal(left_out(result), missing if path == partial else {"default/login", "widgets.example.com"})
         assert not any(text in json.dumps(result) for text in (PASSWORD, base64.b64encode(PASSWORD.encode()).decode()))
 
@@ -351,8 +302,6 @@ def wrong_input_is_rejected_with_its_file_and_line():
     write("overlay/kustomization.yaml", "resources: []")
     write("formula.csv", "at,duration\n# a, comment\n#DIV/0!,5\n")
     write("grouped.csv", "at;duration\n1.200;5\n")
-    pod = running_pod("web-1-a", "n-0", ownerReferences=owners("apps/v1", "ReplicaSet", "web-1"))
-    write("gap.json", [dumped(workload("web", 1)), pod])
     for text, error in {
         "cluster: empty.yaml": "empty.yaml: has no objects",
         "cluster: no-items.yaml": "no-items.yaml: has no objects",
@@ -368,7 +317,10 @@ def wrong_input_is_rejected_with_its_file_and_line():
         "cluster: joined.yaml": "joined.yaml:7: a second kind",
         "steps:\n- jobs: {trace: formula.csv}": "formula.csv:3: at: ",
         "cluster: overlay": "kubectl kustomize",
-        "cluster: gap.json": "add replicasets to the dump",
+        "nodes: {name: x, min: 3, max: 2}": "wrong.yaml:2: nodes.max: must be an integer from 3",
+        "nodes: {name: x, count: 1, bootTime: 1m}": "wrong.yaml:2: nodes.bootTime: needs max",
+        "assume: luck": "wrong.yaml:2: assume: unknown assumption",
+        "cluster: web.json\nsteps:\n- load: {kind: Deployment, name: web, cpu: 1}": "has no HPA",
         "nodes: {name: x, count: 1, capacity: {cpus: 4}}": "wrong.yaml:2: nodes.capacity.cpus: unknown resource",
         "steps:\n- jobs: {trace: grouped.csv}": "grouped.csv:2: 1.200 is ambiguous",
         "step: []": "wrong.yaml:2: step: unknown field",

@@ -9,9 +9,12 @@
 #include <string>
 #include <vector>
 
-#include "test/support/forwarding_client.h"
+#include "client/forwarding_client.h"
 
 namespace test {
+
+using Call = api::ClientCall;
+using api::ForwardingClient;
 
 class MemoryApi final : public ForwardingClient {
   public:

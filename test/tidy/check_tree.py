@@ -21,7 +21,7 @@ ALLOWED = {
     "controllers": {"controllers", "kinds", "client", "schema", "api", "base"},
     "scheduler": {"scheduler", "client", "schema", "api", "net", "base"},
     "hollow": {"hollow", "scheduler", "client", "schema", "api", "net", "base"},
-    "simulate": {"simulate", "hollow", "apiserver", "controllers", "scheduler", "kinds", "client", "schema", "api", "kvstore", "base"},
+    "simulate": {"simulate", "net", "hollow", "apiserver", "controllers", "scheduler", "kinds", "client", "schema", "api", "kvstore", "base"},
     "top": {"top", "client", "net", "base"},
 }
 ALLOWED["tools"] = {"tools", *ALLOWED}

@@ -329,10 +329,7 @@ int main(int argc, char** argv) {
         const auto valid = tools::check_server_config(argv[2], argv[3]);
         return valid ? 0 : (fmt::print("{}", valid.error().message), 1);
     }
-    if (first == "simulate") {
-        base::use_huge_pages_when_busy();
-        return tools::run_simulate(argc - 1, argv + 1);
-    }
+    if (first == "simulate") return tools::run_simulate(argc - 1, argv + 1);
     if (first == "translate-flags") {
         const auto text =
             hosts::upstream_flags::config_from_command_lines(std::span(g_command_line).subspan(2));

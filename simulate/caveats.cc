@@ -1,0 +1,85 @@
+#include "simulate/caveats.h"
+
+#include <fmt/ranges.h>
+
+#include <boost/json/value.hpp>
+#include <vector>
+
+namespace simulate {
+namespace {
+
+struct DoubtText {
+    Doubt doubt;
+    const char* name;
+    const char* why;
+};
+constexpr DoubtText kDoubts[] = {
+    {Doubt::kUnreadable, "unreadable", "These could not be read, and are assumed not to matter"},
+    {Doubt::kNamespaces, "namespaces", "Namespaces that the input lacks are assumed to be empty"},
+    {Doubt::kNodes, "nodes",
+     "The input has no Nodes, so their sizes, zones and taints are unknown"},
+    {Doubt::kVolumes, "volumes",
+     "The input lacks the volumes of these PVCs, so they are assumed to attach to any node"},
+    {Doubt::kPdbs, "pdbs", "The input does not list PDBs, so none is assumed to block"},
+    {Doubt::kOperators, "operators",
+     "The operators of these do not run, and are assumed to replace each pod with a copy"},
+    {Doubt::kSchedulers, "schedulers", "Other schedulers and scheduler extenders do not run"},
+    {Doubt::kUnhealthy, "unhealthy",
+     "Only some pods of these are failing, so their replacements are assumed to be healthy"},
+    {Doubt::kDrift, "drift", "These were not steady before the first step"},
+    {Doubt::kMetrics, "metrics", "These HPAs use metrics that the scenario's load does not give"},
+    {Doubt::kEtcd, "etcd",
+     "The input does not show where etcd runs, so it is assumed to survive the loss of"},
+};
+
+}  // namespace
+
+base::Result<Doubt> parse_doubt(const std::string& name) {
+    std::vector<std::string_view> names;
+    for (const DoubtText& text : kDoubts) {
+        if (name == text.name) return text.doubt;
+        names.emplace_back(text.name);
+    }
+    return base::invalid_argument(
+        fmt::format("unknown assumption \"{}\"; use {}", name, fmt::join(names, ", ")));
+}
+
+void Caveats::note(const std::string& why, std::string name) {
+    notes_[why].insert(std::move(name));
+}
+
+void Caveats::doubt(Doubt doubt, std::string name, std::string workload) {
+    doubts_[doubt].emplace(std::move(name), std::move(workload));
+}
+
+void Caveats::merge(const Caveats& other) {
+    for (const auto& [why, names] : other.notes_)
+        notes_[why].insert(names.begin(), names.end());
+    for (const auto& [doubt, subjects] : other.doubts_)
+        doubts_[doubt].insert(subjects.begin(), subjects.end());
+}
+
+json::array Caveats::report(const std::set<std::string>& disturbed,
+                            const std::set<Doubt>& assumed) const {
+    const auto list = [](const auto& names) { return json::array(names.begin(), names.end()); };
+    json::array out;
+    for (const DoubtText& text : kDoubts) {
+        if (!doubts_.contains(text.doubt)) continue;
+        std::set<std::string> names;
+        std::set<std::string> decisive;
+        for (const auto& [name, workload] : doubts_.at(text.doubt)) {
+            names.insert(name);
+            if (!assumed.contains(text.doubt) && (workload.empty() || disturbed.contains(workload)))
+                decisive.insert(name);
+        }
+        out.push_back({{"why", text.why},
+                       {"names", list(names)},
+                       {"assumption", text.name},
+                       {"decisive", list(decisive)}});
+    }
+    for (const auto& [why, names] : notes_)
+        out.push_back({{"why", why}, {"names", list(names)}});
+    return out;
+}
+
+}  // namespace simulate

@@ -1,0 +1,50 @@
+#pragma once
+// Caveats: where a simulation differs from the real cluster. A note is only listed. A doubt marks
+// an assumption that could change the outcome, and so prevents a PASS. Pure.
+
+#include <boost/json/array.hpp>
+#include <map>
+#include <set>
+#include <string>
+
+#include "base/result.h"
+
+namespace simulate {
+
+namespace json = boost::json;
+
+enum class Doubt {
+    kUnreadable,
+    kNamespaces,
+    kNodes,
+    kVolumes,
+    kPdbs,
+    kOperators,
+    kSchedulers,
+    kUnhealthy,
+    kDrift,
+    kMetrics,
+    kEtcd,
+};
+
+// By the name that `assume` takes. InvalidArgument lists the names.
+base::Result<Doubt> parse_doubt(const std::string& name);
+
+class Caveats {
+  public:
+    // `name` is that of the object or file.
+    void note(const std::string& why, std::string name);
+    // It counts if `workload` is disturbed. Without one, it always counts.
+    void doubt(Doubt doubt, std::string name, std::string workload = {});
+    void merge(const Caveats& other);
+
+    // The rows of the report's "leftOut", doubts first. Their "decisive" has the names that count.
+    json::array report(const std::set<std::string>& disturbed,
+                       const std::set<Doubt>& assumed) const;
+
+  private:
+    std::map<std::string, std::set<std::string>> notes_;
+    std::map<Doubt, std::set<std::pair<std::string, std::string>>> doubts_;  // name and workload
+};
+
+}  // namespace simulate

@@ -1,0 +1,275 @@
+#include "simulate/check.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <boost/json/value_to.hpp>
+
+#include "simulate/cures.h"
+#include "simulate/forks.h"
+#include "simulate/model/nodes.h"
+#include "simulate/report/report.h"
+#include "simulate/report/verdict.h"
+#include "simulate/simulation.h"
+
+namespace simulate {
+namespace {
+
+// A cure may need another: a second replica needs room, and then a PDB.
+constexpr int kCureRounds = 3;
+
+// One workload with one cause, over all trials of a round.
+struct Finding {
+    std::string cause;
+    std::string title;
+    json::object worst;  // its row in the trial that hit it hardest
+    json::array trials;
+    Cure cure;
+    bool is_follow_up = false;  // it appeared once other cures were applied
+};
+using FindingKey = std::pair<Cause, std::string>;
+using Findings = std::map<FindingKey, Finding>;
+
+auto severity(const json::value& row) {
+    return std::tuple(row.at("downSeconds").to_number<double>(), !row.at("recovers").as_bool(),
+                      row.at("blocksDrain").as_bool());
+}
+
+Findings findings_of(const json::array& runs, const Mirror& mirror) {
+    Findings out;
+    for (const auto& run : runs)
+        for (const auto& group : rows_of(run, "causes"))
+            for (const auto& row : rows_of(group, "workloads")) {
+                const std::string cause = text_at(group, "/cause");
+                Finding& finding = out[{cause_named(cause), text_at(row, "/name")}];
+                const bool is_worst =
+                    finding.trials.empty() || severity(row) > severity(finding.worst);
+                finding.cause = cause;
+                finding.title = text_at(group, "/title");
+                finding.trials.insert(is_worst ? finding.trials.begin() : finding.trials.end(),
+                                      run.at("name"));
+                if (is_worst) finding.worst = row.as_object();
+            }
+    for (auto& [key, finding] : out)
+        finding.cure = cure_for(key.first, key.second, runs, mirror);
+    return out;
+}
+
+// The caveats of all trials.
+json::array merged_caveats(const json::array& runs) {
+    std::map<std::pair<bool, std::string>, json::object> rows;
+    for (const auto& run : runs)
+        for (const auto& row : rows_of(run, "leftOut")) {
+            const bool is_note = !row.as_object().contains("decisive");
+            auto& all =
+                rows.try_emplace({is_note, text_at(row, "/why")}, row.as_object()).first->second;
+            for (auto& [field, list] : all) {
+                if (!list.is_array()) continue;
+                auto names = json::value_to<std::set<std::string>>(list);
+                names.merge(json::value_to<std::set<std::string>>(row.at(field)));
+                list = json::array(names.begin(), names.end());
+            }
+        }
+    json::array out;
+    for (auto& [key, row] : rows)
+        out.push_back(std::move(row));
+    return out;
+}
+
+std::string answer_for(const json::array& runs, const Findings& findings) {
+    std::set<std::string> down;
+    std::set<std::string> others;
+    std::vector<std::string> parts;
+    for (const auto& [key, finding] : findings) {
+        if (key.first == Cause::kControlPlane)
+            parts.emplace_back("the control plane went down");
+        else if (std::get<double>(severity(finding.worst)) > 0)
+            down.insert(key.second);
+        else
+            others.insert(key.second);
+    }
+    std::erase_if(others, [&](const std::string& id) { return down.contains(id); });
+    const auto all = counted(rows_of(runs[0], "health").size(), "workload");
+    parts.insert(parts.begin(), fmt::format("{} of {} went down", down.size(), all));
+    if (!others.empty())
+        parts.push_back(fmt::format("{} blocked a drain or stayed degraded", others.size()));
+    const auto failed =
+        std::ranges::count(runs, json::value(kFail), [](const auto& r) { return r.at("verdict"); });
+    if (failed == 0) return fmt::format("No workload went down in {} trials.", runs.size());
+    return fmt::format("{} of {} trials failed: {}.", failed, runs.size(), fmt::join(parts, "; "));
+}
+
+class Check {
+  public:
+    Check(const Scenario& setup, const Dump& dump, const CheckOptions& options,
+          const Progress& progress)
+        : simulation_(setup, dump), options_(options), progress_(progress) {}
+
+    base::Result<json::object> run() {
+        progress_(0, "warming up");
+        TRY_VOID(simulation_.warm_up());
+        TRY(json::array runs, run_trials("trying"));
+        Findings latest = findings_of(runs, simulation_.mirror());
+        json::object check{{"verdict", worst_verdict(runs)}, {"answer", answer_for(runs, latest)}};
+        findings_.assign(latest.begin(), latest.end());
+        for (int round = 0; round < kCureRounds && !options_.skips_cures; ++round) {
+            const json::array steps = take_new_cures(latest, round > 0);
+            if (steps.empty()) break;
+            progress_(0, "applying cures");
+            TRY(const auto cures,
+                read_scenario(Field::of({{"duration", "1h"}, {"steps", steps}}, "cures")));
+            simulation_.change(cures.steps);
+            TRY(const json::array again, run_trials("verifying cures"));
+            latest = findings_of(again, simulation_.mirror());
+            check["cured"] = {{"verdict", worst_verdict(again)},
+                              {"answer", answer_for(again, latest)}};
+        }
+        check["causes"] = groups(latest);
+        check["changes"] = std::move(applied_);
+        check["leftOut"] = merged_caveats(runs);
+        return json::object{{"check", std::move(check)}, {"runs", std::move(runs)}};
+    }
+
+  private:
+    // Those that the most workloads depend on entirely, then those with the most pods. One
+    // control-plane node comes in addition.
+    std::vector<NodePtr> critical_nodes() {
+        const Mirror& mirror = simulation_.mirror();
+        std::map<std::string, int> dependents;
+        for (const auto& [id, workload] : simulation_.health().workloads()) {
+            std::set<std::string> hosts;
+            for (const std::string& key : workload.serving)
+                hosts.insert(mirror.objects().get<Pod>(key)->spec().nodename());
+            if (hosts.size() == 1 && !incurable_.contains(id)) ++dependents[*hosts.begin()];
+        }
+        auto nodes = mirror.objects().all<Node>();
+        std::erase_if(nodes, std::not_fn(is_up));
+        std::ranges::stable_sort(nodes, std::greater(), [&](const NodePtr& node) {
+            const std::string& name = node->metadata().name();
+            return std::pair(dependents[name], mirror.pods_on(name).size());
+        });
+        std::vector<NodePtr> out;
+        bool has_server = false;
+        for (const NodePtr& node : nodes)
+            if ((is_control_plane(*node) && !std::exchange(has_server, true)) ||
+                out.size() < options_.nodes)
+                out.push_back(node);
+        return out;
+    }
+
+    // Scenarios, those that take longest first.
+    json::array plan_trials() {
+        json::array out;
+        const auto add = [&](const std::string& name, const char* verb, json::object action,
+                             const std::vector<NodePtr>& nodes, std::size_t seconds_each) {
+            json::array names;
+            for (const NodePtr& node : nodes)
+                if (is_up(node)) names.emplace_back(node->metadata().name());
+            if (names.empty()) return;
+            action["name"] = names;
+            out.push_back({{"name", name},
+                           {"duration", fmt::format("{}m", 20 + names.size() * seconds_each / 60)},
+                           {"steps", json::array(1, {{"at", "1m"}, {verb, action}})},
+                           {"expect", json::array{"workloads-survive", "steps-finish"}}});
+        };
+        const Objects& objects = simulation_.mirror().objects();
+        for (const auto& [pool, nodes] : nodes_by(pool_of, objects)) {
+            const bool replaces = options_.upgrade == "auto" ? is_in_managed_pool(*nodes[0])
+                                                             : options_.upgrade == "replace" &&
+                                                                   !is_control_plane(*nodes[0]);
+            json::object drain{{"skipAfter", "15m"}, {"then", replaces ? "replace" : "uncordon"}};
+            if (!replaces) drain["downtime"] = "2m";
+            add("pool " + pool + (replaces ? " is replaced" : " is upgraded"), "drain", drain,
+                nodes, 30);
+        }
+        auto zones = nodes_by(zone_of, objects);
+        zones.erase("");
+        if (zones.size() < 2)
+            simulation_.caveats().note("No zone failure is tried, since the cluster has",
+                                       zones.empty() ? "no zone labels" : "only one zone");
+        // The node lifecycle controller evicts one node of a zone every 10 s.
+        for (const auto& [zone, nodes] : zones)
+            if (zones.size() > 1) add("zone " + zone + " fails", "fail", {}, nodes, 10);
+        for (const NodePtr& node : critical_nodes())
+            add("node " + node->metadata().name() + " fails", "fail", {}, {node}, 0);
+        return out;
+    }
+
+    base::Result<json::array> run_trials(const char* activity) {
+        const json::array trials = plan_trials();
+        if (trials.empty()) return base::invalid_argument("the cluster has no ready node");
+        const auto run_one = [&](std::size_t i) -> base::Result<json::object> {
+            TRY(Scenario scenario,
+                read_scenario(Field::of(trials[i], text_at(trials[i], "/name"))));
+            scenario.runs_until_steady = true;
+            TRY(auto run, simulation_.run(scenario, [](double, const std::string&) {}));
+            auto& repeatable = (run["scenario"] = trials[i]);
+            repeatable.at("duration") = duration_text(run.at("seconds").as_double());
+            return run;
+        };
+        return run_forked(trials.size(), run_one, [&](std::size_t done) {
+            progress_(static_cast<double>(done) / static_cast<double>(trials.size()),
+                      fmt::format("{}: {} of {} trials done", activity, done, trials.size()));
+        });
+    }
+
+    // The steps that have not been tried. Only more nodes can help a second time.
+    json::array take_new_cures(const Findings& latest, bool are_follow_ups) {
+        json::array out;
+        for (const auto& [key, finding] : latest) {
+            if (finding.cure.steps.empty() && !are_follow_ups) incurable_.insert(key.second);
+            if (!tried_.insert(key).second && key.first != Cause::kNoRoom) continue;
+            if (are_follow_ups) findings_.emplace_back(key, finding).second.is_follow_up = true;
+            // A cure may have the same step twice, but two cures share theirs.
+            const auto earlier = std::ssize(out);
+            for (const auto& step : finding.cure.steps)
+                if (std::count(out.begin(), out.begin() + earlier, step) == 0) out.push_back(step);
+        }
+        applied_.insert(applied_.end(), out.begin(), out.end());
+        return out;
+    }
+
+    // A cure is verified if its workload has no finding in `last`.
+    json::array groups(const Findings& last) {
+        std::set<std::string> unresolved;
+        for (const auto& [key, finding] : last)
+            unresolved.insert(key.second);
+        std::ranges::stable_sort(findings_, std::greater(),
+                                 [](const auto& entry) { return severity(entry.second.worst); });
+        std::map<std::tuple<bool, Cause, std::string, std::string>, json::object> grouped;
+        for (auto& [key, finding] : findings_) {
+            const char* outcome = finding.cure.steps.empty() || options_.skips_cures
+                                      ? "not simulated"
+                                  : unresolved.contains(key.second) ? "not enough"
+                                                                    : "verified";
+            auto& group = grouped[{finding.is_follow_up, key.first, finding.cure.text, outcome}];
+            if (group.empty())
+                group = {{"cause", finding.cause},           {"title", finding.title},
+                         {"cure", finding.cure.text},        {"outcome", outcome},
+                         {"followUp", finding.is_follow_up}, {"workloads", json::array()}};
+            finding.worst["trials"] = finding.trials;
+            group["workloads"].as_array().push_back(finding.worst);
+        }
+        json::array out;
+        for (auto& [key, group] : grouped)
+            out.push_back(std::move(group));
+        return out;
+    }
+
+    Simulation simulation_;
+    const CheckOptions& options_;
+    const Progress& progress_;
+    std::vector<std::pair<FindingKey, Finding>> findings_;  // of all rounds
+    std::set<FindingKey> tried_;
+    std::set<std::string> incurable_;  // workloads
+    json::array applied_;
+};
+
+}  // namespace
+
+base::Result<json::object> run_check(const Scenario& setup, const Dump& dump,
+                                     const CheckOptions& options, const Progress& progress) {
+    return Check(setup, dump, options, progress).run();
+}
+
+}  // namespace simulate

@@ -1,0 +1,96 @@
+#include "simulate/input/documents.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <boost/algorithm/string/replace.hpp>
+#include <boost/locale/encoding_utf.hpp>
+
+#include "api/codec/json.h"
+#include "api/codec/yaml.h"
+#include "simulate/input/field.h"
+
+namespace simulate {
+namespace {
+
+constexpr const char* kBlanks = " \t\r\n";
+
+// Of the object or array that `text` begins with.
+std::size_t json_length(std::string_view text) {
+    std::int64_t depth = 0;
+    bool is_quoted = false;
+    for (std::size_t i = 0; i < text.size(); ++i) {
+        const char c = text[i];
+        if (c == '\\') ++i;
+        if (c == '"') is_quoted = !is_quoted;
+        if (is_quoted) continue;
+        if (c == '{' || c == '[') ++depth;
+        if ((c == '}' || c == ']') && --depth == 0) return i + 1;
+    }
+    return text.size();
+}
+
+base::Status parse_json_values(std::string_view text, const std::string& file,
+                               std::vector<json::value>* out) {
+    for (auto at = text.find_first_not_of(kBlanks); at != std::string::npos;) {
+        const auto rest = text.substr(at);
+        // Older kubectl releases end with this.
+        if (rest.starts_with("Cluster info dumped to ")) break;
+        const std::size_t length = json_length(rest);
+        auto value = api::parse_json(rest.substr(0, length));
+        if (!value)
+            return value.error().with_context(
+                fmt::format("{}: the value from line {}", file,
+                            std::ranges::count(text.substr(0, at), '\n') + 1));
+        out->push_back(std::move(*value));
+        at = text.find_first_not_of(kBlanks, at + length);
+    }
+    return {};
+}
+
+}  // namespace
+
+bool blank_out_logs(std::string* text) {
+    constexpr std::string_view kStart = "\n==== START logs for ";
+    for (auto at = text->find(kStart); at != std::string::npos; at = text->find(kStart, at)) {
+        const auto subject = at + kStart.size();
+        const std::string last =
+            "==== END logs for " +
+            text->substr(subject, text->find_first_of("\r\n", subject) - subject);
+        const auto end = text->find(last, subject);
+        if (end == std::string::npos) return text->resize(at), false;
+        for (; at < end + last.size(); ++at)
+            if ((*text)[at] != '\n') (*text)[at] = ' ';
+    }
+    return true;
+}
+
+std::string to_utf8(std::string text) {
+    if (text.starts_with("\xEF\xBB\xBF")) return text.substr(3);
+    const bool is_little = text.starts_with("\xFF\xFE");
+    if (!is_little && !text.starts_with("\xFE\xFF")) return text;
+    const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(text[i]); };
+    std::u16string wide;
+    for (std::size_t i = 2; i + 1 < text.size(); i += 2)
+        wide += static_cast<char16_t>(is_little ? byte(i + 1) << 8 | byte(i)
+                                                : byte(i) << 8 | byte(i + 1));
+    return boost::locale::conv::utf_to_utf<char>(wide);
+}
+
+base::Result<std::vector<json::value>> parse_documents(std::string text, const std::string& file) {
+    // YAML forbids some characters and escapes that JSON allows.
+    std::vector<json::value> values;
+    const auto as_json = parse_json_values(text, file, &values);
+    if (as_json) return values;
+    // In support bundles, this mark of a redacted value would read as an alias.
+    boost::replace_all(text, "***HIDDEN***", "HIDDEN");
+    auto documents = api::parse_yaml_documents(text);
+    if (!documents) return values.empty() ? documents.error().with_context(file) : as_json.error();
+    if (const auto line = line_of_repeated_kind(text))
+        return base::invalid_argument(
+            fmt::format("{}:{}: a second kind in one document; put a line with --- between objects",
+                        file, *line));
+    return documents;
+}
+
+}  // namespace simulate

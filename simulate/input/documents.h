@@ -1,0 +1,23 @@
+#pragma once
+// The values in a text file, as kubectl, editors and shells save them. Pure.
+
+#include <boost/json/value.hpp>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+
+namespace simulate {
+
+// Converts UTF-16 that has a byte order mark, and removes the mark.
+std::string to_utf8(std::string text);
+
+// Replaces the container logs of `kubectl cluster-info dump` with blanks, which keeps the line
+// numbers. False if the text ends in a log.
+bool blank_out_logs(std::string* text);
+
+// YAML documents or consecutive JSON values, in UTF-8. Errors name `file`.
+base::Result<std::vector<boost::json::value>> parse_documents(std::string text,
+                                                              const std::string& file);
+
+}  // namespace simulate

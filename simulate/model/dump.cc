@@ -1,0 +1,89 @@
+#include "simulate/model/dump.h"
+
+#include "api/codec/json.h"
+#include "api/names.h"
+#include "api/proto/batch_v1.pb.h"
+#include "api/proto/core_v1_replicationcontroller.pb.h"
+#include "kinds/kind.h"
+#include "schema/conversion/conversion.h"
+
+namespace simulate {
+namespace {
+
+// A stored object may be invalid as a new one, such as a pod with ephemeral containers. An update
+// tolerates that, but also an edited replica count or selector, which the controllers rely on.
+kinds::FieldErrors validate_stored(const api::ResourceInfo& resource, const api::Message& object) {
+    if (resource.group != "apps") return kinds::validate_update(resource, object, object, "");
+    auto errors = kinds::validate_create(resource, object);
+    // Older releases allowed more in these. At worst, pods cannot be created, as in the cluster.
+    std::erase_if(errors, [&](const api::FieldError& error) {
+        if (error.path == "metadata.name")
+            return api::bad_dns1123_subdomain(api::meta_of(object).name()).empty();
+        return error.path == "spec.serviceName" || error.path.starts_with("spec.template.spec") ||
+               error.path.starts_with("spec.volumeClaimTemplates");
+    });
+    return errors;
+}
+
+template <class... Owners>
+const api::core::PodTemplateSpec* template_in(const api::Message& object) {
+    const api::core::PodTemplateSpec* out = nullptr;
+    const auto read = [&](const auto* owner) {
+        if (owner != nullptr) out = &owner->spec().template_();
+    };
+    (read(dynamic_cast<const Owners*>(&object)), ...);
+    return out;
+}
+
+}  // namespace
+
+base::Result<std::shared_ptr<api::Message>> decode_dumped(const api::ResourceInfo& resource,
+                                                          const json::value& value) {
+    std::shared_ptr<api::Message> object(resource.prototype().New());
+    TRY_VOID(api::from_value(value, object.get()));
+    const auto& stored = api::stored_as(resource);
+    if (&stored != &resource) object = api::convert(*object, stored);
+    kinds::set_defaults(stored, object.get());
+    auto* m = api::mutable_meta(object.get());
+    if (resource.namespaced && m->namespace_().empty()) m->set_namespace_("default");
+    m->set_resourceversion("1");
+    const auto errors = validate_stored(stored, *object);
+    if (!errors.empty()) return base::invalid_argument(kinds::text_of(errors));
+    m->clear_resourceversion();
+    return object;
+}
+
+base::Result<Dump> Dump::decode(Input input) {
+    auto all = std::exchange(input.objects, {});
+    Dump out{.rest = std::move(input)};
+    for (InputObject& object : all) {
+        const auto* resource = api::find_kind(text_at(object.value, "/apiVersion"), object.kind());
+        if (object.uid().empty() || resource == nullptr || !is_modeled(*resource)) {
+            out.rest.objects.push_back(std::move(object));
+            continue;
+        }
+        const auto decoded = decode_dumped(*resource, std::exchange(object.value, nullptr));
+        if (!decoded) return decoded.error().with_context(object.origin);
+        out.set(*decoded);
+    }
+    return out;
+}
+
+void Dump::set(const api::ObjectPtr& object) {
+    objects.set(object);
+    by_id[id_of(*object)] = object;
+}
+
+const api::core::PodTemplateSpec* Dump::template_of(const Pod& pod) const {
+    using api::apps::DaemonSet;
+    using api::apps::StatefulSet;
+    const auto* owner = api::controller_of(pod);
+    if (owner == nullptr) return nullptr;
+    const auto it =
+        by_id.find(owner->kind() + " " + api::key_of(pod.metadata().namespace_(), owner->name()));
+    if (it == by_id.end()) return nullptr;
+    return template_in<api::apps::ReplicaSet, StatefulSet, DaemonSet, api::batch::Job,
+                       api::core::ReplicationController>(*it->second);
+}
+
+}  // namespace simulate

@@ -1,0 +1,35 @@
+#pragma once
+// Dump: the input, decoded and completed, from which any number of runs can start. Pure.
+
+#include "simulate/input/input.h"
+#include "simulate/model/objects.h"
+
+namespace simulate {
+
+struct Dump {
+    // Errors name the object's origin.
+    static base::Result<Dump> decode(Input input);
+
+    // Adds or replaces an object of a modeled kind.
+    void set(const api::ObjectPtr& object);
+    // The template that a dumped pod was created from; null if the dump lacks it.
+    const api::core::PodTemplateSpec* template_of(const Pod& pod) const;
+
+    // What has a UID and a modeled kind, by kind and by id_of().
+    Objects objects;
+    std::map<std::string, api::ObjectPtr> by_id;
+    // All other objects, including the manifests.
+    Input rest;
+};
+
+// A dumped object in its stored version, with its defaults. InvalidArgument if it is invalid.
+base::Result<std::shared_ptr<api::Message>> decode_dumped(const api::ResourceInfo& resource,
+                                                          const json::value& value);
+
+// Rebuilds what the pods show that the dump lacks: ReplicaSets, revisions, classes and volumes.
+// Removes references to other missing owners, since the garbage collector would act on them.
+void complete(Dump* dump);
+// Adds the nodes that the pods run on, for a dump that has none.
+void invent_nodes(Dump* dump);
+
+}  // namespace simulate

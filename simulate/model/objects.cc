@@ -1,0 +1,89 @@
+#include "simulate/model/objects.h"
+
+#include <algorithm>
+
+#include "api/selector.h"
+#include "hollow/hollow_nodes.h"
+
+namespace simulate {
+
+const std::vector<const api::ResourceInfo*>& modeled_resources() {
+    static const auto kResources = [] {
+        std::vector<const api::ResourceInfo*> out;
+        for (const std::string_view kind :
+             {"Namespace", "PriorityClass", "RuntimeClass", "StorageClass", "Node", "CSINode",
+              "PersistentVolume", "PersistentVolumeClaim", "Deployment", "ReplicaSet",
+              "ReplicationController", "StatefulSet", "DaemonSet", "ControllerRevision", "Job",
+              "PodDisruptionBudget", "HorizontalPodAutoscaler", "Pod"})
+            out.push_back(&api::stored_as(
+                *std::ranges::find(api::all_resources(), kind, &api::ResourceInfo::kind)));
+        return out;
+    }();
+    return kResources;
+}
+
+bool is_modeled(const api::ResourceInfo& resource) {
+    return std::ranges::count(modeled_resources(), resource.storage_prefix,
+                              &api::ResourceInfo::storage_prefix) > 0;
+}
+
+const api::ResourceInfo* modeled_resource_at(std::string_view key) {
+    const auto prefix = key.substr(0, key.find('/', std::size("/registry/")));
+    const auto& all = modeled_resources();
+    const auto it = std::ranges::find(all, prefix, &api::ResourceInfo::storage_prefix);
+    return it == all.end() ? nullptr : *it;
+}
+
+std::string id_of(const api::Message& object) {
+    return std::string(object.GetDescriptor()->name()) + " " + api::key_of(object);
+}
+
+ObjectId ObjectId::parse(std::string_view id) {
+    const auto space = id.find(' ');
+    return {std::string(id.substr(0, space)), std::string(id.substr(space + 1))};
+}
+
+std::string workload_of(const Pod& pod) {
+    auto owner = ObjectId::parse(api::annotation(pod, kAbsentOwner));
+    if (const auto* present = api::controller_of(pod)) owner = {present->kind(), present->name()};
+    if (owner.kind.empty() || owner.kind == "Node") return id_of(pod);
+    if (const std::string suffix = "-" + std::string(api::label(pod, kTemplateHash));
+        owner.kind == "ReplicaSet" && owner.key.ends_with(suffix))
+        owner = {"Deployment", owner.key.substr(0, owner.key.size() - suffix.size())};
+    return owner.kind + " " + api::key_of(pod.metadata().namespace_(), owner.key);
+}
+
+bool is_node_agent(const Pod& pod) {
+    return workload_of(pod).starts_with("DaemonSet ") ||
+           !api::annotation(pod, "kubernetes.io/config.mirror").empty();
+}
+
+bool is_replica(const Pod& pod) {
+    return !workload_of(pod).starts_with("Job ") && !is_node_agent(pod);
+}
+
+std::string_view disruption_of(const Pod& pod) {
+    const auto* mark = find_condition(pod, "DisruptionTarget");
+    return mark == nullptr ? std::string_view() : mark->reason();
+}
+
+std::vector<api::Ptr<Pdb>> pdbs_of(const Pod& pod, const Objects& objects) {
+    std::vector<api::Ptr<Pdb>> out;
+    objects.each_in<Pdb>(pod.metadata().namespace_(), [&](const Pdb& pdb) {
+        const auto selector = api::LabelSelector::from(pdb.spec().selector());
+        if (pdb.spec().has_selector() && selector && selector->matches(pod.metadata().labels()))
+            out.push_back(api::as<Pdb>(objects.known(pdb)));
+    });
+    return out;
+}
+
+std::string zone_of(const Node& node) {
+    return std::string(
+        api::label(node, kZoneLabel, api::label(node, "failure-domain.beta.kubernetes.io/zone")));
+}
+
+bool is_up(const NodePtr& node) {
+    return node != nullptr && api::annotation(*node, tools::kNodeFailed) != "true";
+}
+
+}  // namespace simulate

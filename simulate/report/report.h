@@ -1,0 +1,35 @@
+#pragma once
+// The forms of a report. Its "runs" are one result of run_scenario(), or two to compare, or the
+// trials of its "check", or a run with the pools of its "size".
+
+#include <string>
+#include <string_view>
+
+#include "simulate/report/metrics.h"
+
+namespace simulate {
+
+std::string text_report(const json::object& report);
+// A summary in GitHub's dialect. Whatever comes from the input is in code spans.
+std::string markdown_report(const json::object& report);
+std::string json_report(json::object report);
+// A page that loads nothing else.
+std::string html_report(const json::object& report);
+
+// The runs in a file that json_report() wrote, in this release or an earlier one. Errors name the
+// file. Blocking.
+base::Result<json::array> read_runs(const std::string& file);
+
+// A list in a part of a report; empty if it has none.
+const json::array& rows_of(const json::value& part, std::string_view key);
+// "1h2m3s", "0.5s".
+std::string duration_text(double seconds);
+// "1 node", "2 nodes".
+template <class Number>
+std::string counted(Number count, const std::string& noun) {
+    return std::to_string(static_cast<std::int64_t>(count)) + " " + noun + (count == 1 ? "" : "s");
+}
+// Replaces the control characters, so that a terminal shows `text` as one line.
+std::string printable(std::string text);
+
+}  // namespace simulate

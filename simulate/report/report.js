@@ -1,0 +1,305 @@
+// Draws the report. Its data enters the page only as text nodes, never as markup.
+'use strict';
+
+const report = JSON.parse(document.getElementById('report').textContent);
+// Those that are shown. Of a check's trials, that is one at a time.
+let runs = report.runs;
+const COLORS = ['#2f7ed8', '#e08a1e', '#1f9e75', '#c2569b', '#7a67d8', '#8a8f3a'];
+const NOT_READY = '#d9534a';
+const CAUSES = new Map([
+  ['EvictionByEvictionAPI', 'Evicted by a drain'],
+  ['DeletionByTaintManager', 'Evicted by a taint'],
+  ['PreemptionByScheduler', 'Preempted'],
+  ['DeletionByPodGC', 'Node deleted'],
+]);
+
+function fill(element, attributes, children) {
+  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+  for (const child of children.flat(Infinity)) element.append(child);
+  return element;
+}
+const html = (tag, attributes, ...children) => fill(document.createElement(tag), attributes, children);
+const svg = (tag, attributes, ...children) =>
+  fill(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children);
+const styled = (style, text) => html('span', {class: style}, text);
+const tight = text => styled('tight', text);
+const titled = (title, run) => [title, runs.length > 1 && run.name].filter(Boolean).join(' · ');
+const zoneName = zone => zone || 'no zone';
+
+function duration(seconds) {
+  if (seconds < 10) return `${Math.round(seconds * 10) / 10}s`;
+  const whole = Math.round(seconds);
+  return [[Math.floor(whole / 3600), 'h'], [Math.floor(whole / 60) % 60, 'm'], [whole % 60, 's']]
+    .filter(([amount]) => amount).flat().join('');
+}
+
+// `describe` gets the pointer's position as fractions of the element, and returns the lines to show.
+function withTooltip(element, describe) {
+  const tip = document.getElementById('tip');
+  element.onpointermove = event => {
+    const box = element.getBoundingClientRect();
+    const fraction = (offset, size) => Math.min(Math.max(offset / size, 0), 0.99999);
+    tip.textContent = describe(fraction(event.x - box.x, box.width), fraction(event.y - box.y, box.height)).join('\n');
+    tip.hidden = false;
+    tip.style.left = `${Math.min(event.x + 14, innerWidth - tip.offsetWidth - 20)}px`;
+    tip.style.top = `${event.y + 14}px`;
+  };
+  element.onpointerleave = () => { tip.hidden = true; };
+  return element;
+}
+
+const legend = entries => html('div', {class: 'legend'},
+  entries.map(([name, color]) => html('span', {}, html('i', {style: `background:${color}`}), name)));
+
+const percent = value => value === null ? 'absent' : value < 0 ? 'not ready' : `${value}%`;
+
+// `seriesOf(run)` returns [name, points] pairs. Two runs are overlaid, the first with dashes.
+function chart(seriesOf, format = String) {
+  const [left, top, width, height] = [42, 20, 520, 150];
+  const series = runs.flatMap(run => seriesOf(run).map(([name, points]) => ({run, name, points})));
+  const names = [...new Set(series.map(one => one.name))];
+  const seconds = Math.max(...runs.map(run => run.seconds));
+  const highest = Math.max(format === percent ? 100 : 4, ...series.map(one => Math.max(...one.points)));
+  const power = 10 ** Math.floor(Math.log10(highest / 4));
+  const yStep = [1, 2, 5, 10].map(n => n * power).find(n => highest / n <= 5);
+  const yMax = Math.ceil(highest / yStep) * yStep;
+  const xStep = [1, 5, 15, 30, 60, 120, 300, 900, 1800, 3600, 10800, 21600, 86400, 604800, 5184000]
+    .find(n => seconds / n <= 8);
+  const x = at => left + width * at / seconds;
+  const y = value => top + height * (1 - Math.max(value, 0) / yMax);
+  const color = name => COLORS[names.indexOf(name) % COLORS.length];
+
+  const plot = svg('svg', {viewBox: '0 0 580 192', role: 'img', 'aria-label': names.join(', ')});
+  for (let value = 0; value <= yMax; value += yStep) {
+    plot.append(svg('line', {x1: left, x2: left + width, y1: y(value), y2: y(value)}),
+      svg('text', {x: left - 6, y: y(value) + 4, 'text-anchor': 'end'}, format(value)));
+  }
+  for (let at = 0; at <= seconds; at += xStep) {
+    plot.append(svg('text', {x: x(at), y: top + height + 17, 'text-anchor': 'middle'}, duration(at)));
+  }
+  const labeled = [];
+  runs.at(-1).steps.forEach((step, i) => {
+    const at = x(step.started);
+    if (step.started === null || labeled.some(other => Math.abs(other - at) < 14)) return;
+    labeled.push(at);
+    plot.append(svg('line', {class: 'step', x1: at, x2: at, y1: top - 4, y2: top + height}),
+      svg('text', {x: at, y: top - 8, 'text-anchor': 'middle'}, i + 1));
+  });
+  series.forEach(({run, name, points}, i) => {
+    const known = n => typeof points[n] === 'number';
+    const d = points.map((value, n) =>
+      known(n) ? `${known(n - 1) ? 'L' : 'M'}${x(run.seconds * n / (points.length - 1))},${y(value)}` : '').join('');
+    // Dashes also keep lines visible that coincide.
+    const dashes = runs.length > 1 ? (run === runs[0] ? '3 3' : 'none') : ['none', '7 3', '2 3'][i % 3];
+    plot.append(svg('path', {d, stroke: color(name), 'stroke-dasharray': dashes}));
+  });
+  plot.append(withTooltip(svg('rect', {x: left, y: top, width, height, fill: 'transparent'}), across => [
+    duration(across * seconds),
+    ...series.filter(({run}) => across * seconds <= run.seconds).map(({run, name, points}) =>
+      `${titled(name, run)}: ${format(points[Math.round(across * seconds / run.seconds * (points.length - 1))])}`),
+  ]));
+  const key = legend(names.map(name => [name, color(name)]));
+  if (runs.length > 1) key.append(styled('muted', `dashed: ${runs[0].name}`));
+  return [key, plot];
+}
+
+// One row of pixels for each node, grouped by zone.
+function heatMap(run, resource) {
+  const shade = value => value < 0 ? NOT_READY : `rgba(47,126,216,${0.08 + value * 0.0092})`;
+  const all = run.nodes.filter(node => node.requested[resource])
+    .sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
+  const rowHeight = Math.min(Math.max(160 / all.length, 0.5), 16);
+  const groups = [...new Set(all.map(node => node.zone))].sort().map(zone => {
+    const nodes = all.filter(node => node.zone === zone);
+    const width = nodes[0].requested[resource].length;
+    const canvas = html('canvas', {width, height: nodes.length, style: `height:${nodes.length * rowHeight}px`});
+    const pen = canvas.getContext('2d');
+    nodes.forEach((node, row) => node.requested[resource].forEach((value, column) => {
+      pen.fillStyle = shade(value);
+      if (value !== null) pen.fillRect(column, row, 1, 1);
+    }));
+    return [html('span', {}, zoneName(zone)), withTooltip(canvas, (across, down) => {
+      const [node, n] = [nodes[Math.floor(down * nodes.length)], Math.floor(across * width)];
+      return [node.name, `${duration(run.seconds * n / (width - 1))}: ${percent(node.requested[resource][n])}`];
+    })];
+  });
+  const axis = html('div', {}, [0, 1, 2, 3, 4].map(n => html('span', {}, duration(run.seconds * n / 4))));
+  return [legend([0, 50, 100, -1].map(value => [percent(value), shade(value)])),
+    html('div', {class: 'heat'}, groups, axis)];
+}
+
+// A long table shows its first rows, and can be filtered.
+function table(headings, rows, cellsOf, limit = 8) {
+  if (!rows?.length) return null;
+  const body = html('tbody', {});
+  const filter = html('input', {type: 'search', placeholder: `Filter ${rows.length} rows`, 'aria-label': 'Filter'});
+  const more = html('button', {});
+  const draw = () => {
+    const wanted = filter.value.toLowerCase();
+    const matches = row => cellsOf(row).some(cell => `${cell.textContent ?? cell}`.toLowerCase().includes(wanted));
+    const found = wanted ? rows.filter(matches) : rows;
+    body.replaceChildren(
+      ...found.slice(0, limit).map(row => html('tr', {}, cellsOf(row).map(cell => html('td', {}, cell)))));
+    more.hidden = found.length <= limit;
+    more.textContent = `Show more (${found.length - limit} left)`;
+  };
+  filter.hidden = rows.length <= limit;
+  filter.oninput = draw;
+  more.onclick = () => { limit *= 5; draw(); };
+  draw();
+  const head = html('thead', {}, html('tr', {}, headings.map(text => html('th', {}, text))));
+  return [filter, html('table', {}, head, body), more];
+}
+
+// What has no content is left out.
+const card = (title, content) => content ? html('div', {class: 'card'}, title ? html('h3', {}, title) : [], content) : [];
+const eachRun = (title, view) => runs.map(run => card(titled(title, run), view(run)));
+const columns = (...cards) => cards.flat(Infinity).length ? html('div', {class: 'columns'}, cards) : [];
+const section = (title, note, ...content) =>
+  content.flat(Infinity).length ? html('section', {'aria-label': title}, html('h2', {}, title), html('p', {}, note), content) : [];
+const descending = (rows, key) => [...rows].sort((a, b) => b[key] - a[key]);
+const timeline = names => chart(run => Object.entries(names).map(([key, name]) => [name, run.timeline[key]]));
+const badge = verdict => verdict ? styled(`badge ${{PASS: 'good', FAIL: 'bad'}[verdict] ?? 'unsure'}`, verdict) : [];
+const change = gain => gain > 0 ? styled('good', ' better') : gain < 0 ? styled('bad', ' worse') : [];
+
+const abridged = names => names.length <= 3 ? names.join(', ')
+  : html('details', {}, html('summary', {}, `${names.slice(0, 2).join(', ')} and ${names.length - 2} more`), names.slice(2).join(', '));
+
+const effect = row => [
+  row.downSeconds ? (row.recovers ? `down for ${duration(row.downSeconds)}` : 'stays down') : !row.recovers && 'stays degraded',
+  row.blocksDrain && 'blocks the drain'].filter(Boolean).join(', ');
+
+// The answer of a run, a check or a size search. A baseline of an earlier release has none.
+function lead(part) {
+  if (!part?.answer) return null;
+  const findings = (part.causes ?? []).filter(group => !group.followUp)
+    .flatMap(group => group.workloads.map(row => ({...row, why: group.title})));
+  const worst = [...new Map(descending(findings, 'downSeconds').reverse().map(row => [row.name, row])).values()];
+  const lines = [
+    descending(worst.reverse(), 'downSeconds').slice(0, 3)
+      .map(row => [html('b', {}, row.name), ' ', styled('bad', effect(row)), `. ${row.why}.`]),
+    (part.expectations ?? []).map(row => [row.holds ? styled('good', 'Holds: ') : styled('bad', 'Fails: '),
+      `${row.expect} (${row.implied ? 'implied; ' : ''}${row.lacks ? `the run has no ${row.lacks}` : `${row.metric} is ${row.value}`})`]),
+    (part.leftOut ?? []).filter(row => row.decisive?.length)
+      .map(row => [styled('unsure', 'Could change the outcome. '), `${row.why}: `, abridged(row.decisive)]),
+    part.cured ? [['With the cures below: ', badge(part.cured.verdict), part.cured.answer]] : [],
+  ].flat();
+  return [html('div', {class: 'answer'}, badge(part.verdict), part.answer),
+    lines.length ? html('ul', {}, lines.map(line => html('li', {}, line))) : []];
+}
+
+const causes = part => (part.causes ?? []).map(group => card(
+  titled(group.title + (group.followUp ? ', after the other cures' : ''), part), [
+    group.cure ? html('div', {class: 'cure'}, styled(group.outcome === 'verified' ? 'good' : 'unsure', `Cure (${group.outcome}): `), group.cure) : [],
+    table(['Workload', 'Effect', ...group.cure ? ['Worst trial'] : []], group.workloads,
+      row => [row.name, effect(row), ...(row.trials ?? []).slice(0, 1)], 5)]));
+
+// One bar for each workload and run.
+function healthBars() {
+  const byName = runs.map(run => new Map((run.health ?? []).map(row => [row.name, row])));
+  const seconds = Math.max(...runs.map(run => run.seconds));
+  const bar = (row, i) => html('div', {class: 'bar'}, (row?.spans ?? []).map(({from, state}, n) => {
+    const until = row.spans[n + 1]?.from ?? runs[i].seconds;
+    return html('i', {class: state, style: `left:${100 * from / seconds}%;width:${100 * (until - from) / seconds}%`,
+      title: titled(`${state} from ${duration(from)} to ${duration(until)}`, runs[i])});
+  }));
+  const worstDown = name => Math.max(...byName.map(rows => rows.get(name)?.wentDown ? rows.get(name).downSeconds : 0));
+  const names = [...new Set(byName.flatMap(rows => [...rows.keys()]))].sort((a, b) => worstDown(b) - worstDown(a));
+  const bars = table(['Workload', `From 0s to ${duration(seconds)}`, 'Down'], names, name => {
+    const rows = byName.map(one => one.get(name));
+    const down = rows.map(row => !row?.downSeconds ? '–' : row.wentDown ? duration(row.downSeconds) : 'already');
+    const gain = Math.round(rows[0]?.downSeconds - rows.at(-1)?.downSeconds);
+    return [name, html('div', {}, rows.map(bar)), html('span', {}, [...new Set(down)].join(' → '), change(gain))];
+  }, 12);
+  return bars && [legend(['healthy', 'degraded', 'down'].map(state => [state, `var(--${state})`])), html('div', {class: 'bars'}, bars)];
+}
+
+function tile([name, title]) {
+  const format = name.endsWith('Seconds') ? duration : value => value.toLocaleString('en');
+  const values = runs.map(run => run.summary[name]);
+  if (!values.some(Boolean)) return [];
+  const texts = [...new Set(values.map(value => value === undefined ? '?' : format(value)))];
+  const gain = texts.length > 1 ? (values[1] - values[0]) * report.better[name] : 0;
+  return html('div', {}, html('b', {}, texts.join(' → ')), styled('muted', title), change(gain));
+}
+
+function utilization() {
+  const zones = runs.flatMap(run => run.zones);
+  const peak = resource => Math.max(...zones.map(zone => Math.max(...zone.requested[resource] ?? [0])));
+  const resources = [...new Set(zones.flatMap(zone => Object.keys(zone.requested)))].sort((a, b) => peak(b) - peak(a));
+  const choice = html('select', {'aria-label': 'Resource'}, resources.map(name => html('option', {}, name)));
+  const byZone = run => run.zones.filter(zone => zone.requested[choice.value])
+    .map(zone => [zoneName(zone.name), zone.requested[choice.value]]);
+  const content = html('div', {});
+  choice.onchange = () => content.replaceChildren(
+    columns(eachRun('By node', run => heatMap(run, choice.value)), card('By zone', chart(byZone, percent))));
+  choice.onchange();
+  return section('Utilization', ['Requests for ', choice, ' as a share of what ready nodes can allocate.'], content);
+}
+
+const took = row => row.finished === null ? styled('bad', 'not finished') : tight(duration(row.finished - row.started));
+const steps = run => table(['#', 'Start', 'Step', 'Took'], [...run.steps.entries()], ([i, step]) => [
+  i + 1, step.started === null ? '–' : tight(duration(step.started)), [`${step.title}\n`, abridged(step.blocked)], took(step)]);
+const rollouts = run => table(['Start', 'Workload', 'Took'], run.rollouts, row => [duration(row.started), row.name, took(row)]);
+const pools = run => table(['Pool', 'Nodes at the end', 'Most nodes', 'Node-hours', 'Cost'], run.pools,
+  row => [row.name, row.nodes, row.peakNodes, row.nodeHours, row.cost ?? '–']);
+const belowMinimum = run => table(['Name', 'For', 'Fewest ready'],
+  descending(run.workloads.filter(row => row.wasUnavailable), 'unavailableSeconds'),
+  row => [`${row.kind} ${row.name}`, tight(duration(row.unavailableSeconds)), row.fewestReady]);
+
+function grouped(rows, keyOf) {
+  const groups = new Map();
+  for (const row of rows) {
+    if (!groups.has(keyOf(row))) groups.set(keyOf(row), []);
+    groups.get(keyOf(row)).push(row);
+  }
+  return [...groups.values()];
+}
+
+// The scheduler's messages that differ only in their numbers are one reason.
+const reason = wait => wait.reasons.at(-1).message.split(' preemption: ')[0];
+const waits = run => table(['Why', 'Pods', 'Longest', 'Still pending'],
+  grouped(descending(run.waits, 'seconds'), wait => reason(wait).replace(/\d+/g, '')), rows => [
+    reason(rows[0]), abridged(rows.map(row => row.pod)), tight(duration(rows[0].seconds)),
+    rows.filter(row => row.outcome === 'pending').length]);
+
+const disruptions = run => table(['From', 'Node', 'Cause', 'Pods'], grouped(run.disruptions, row => row.node + row.reason),
+  rows => [tight(duration(rows[0].at)), rows[0].node, CAUSES.get(rows[0].reason) ?? rows[0].reason, abridged(rows.map(row => row.pod))]);
+
+const details = () => [
+  section('Workloads', 'A workload is down while none of its pods is ready on a running node.', card('', healthBars())),
+  report.check ? [] : section('Causes', 'Why workloads went down, did not recover, or blocked a drain.', columns(runs.map(causes))),
+  section('Timelines', 'The numbers mark the steps. Each point is the worst value since the one before.',
+    columns(card('Pods', timeline({readyPods: 'Ready', pendingPods: 'Waiting or starting'})),
+      card('Nodes', timeline({readyNodes: 'Ready', busyNodes: 'In use'})),
+      eachRun('Steps', steps), eachRun('Rollouts', rollouts), eachRun('Pools', pools))),
+  utilization(),
+  section('Figures', runs.map(run => html('div', {}, titled(`${duration(run.seconds)} simulated · seed ${run.seed} · trace ${run.traceHash}`, run))),
+    html('div', {class: 'card tiles'}, Object.entries(report.metrics).map(tile))),
+  section('Details', 'As the control plane reports them.',
+    columns(eachRun('Pods that waited', waits), eachRun('Disruptions', disruptions), eachRun('Below their minimum', belowMinimum),
+      eachRun('Warnings', run => table(['Object', 'Message'], run.warnings, row => [row.object, row.message])))),
+  section('Left out or assumed', 'Where the simulation differs from the cluster.',
+    columns(eachRun('', run => table(['What', 'Names'], run.leftOut, row => [row.why, abridged(row.names)], 20)))),
+];
+
+// It opens with the worst trial.
+function checkPage() {
+  const trials = [...report.runs].sort((a, b) => b.summary.maxDownSeconds * b.summary.downWorkloads - a.summary.maxDownSeconds * a.summary.downWorkloads);
+  const choice = html('select', {'aria-label': 'Trial'}, trials.map(run => html('option', {}, `${run.verdict}: ${run.name}`)));
+  const content = html('div', {});
+  choice.onchange = () => {
+    runs = [trials[choice.selectedIndex]];
+    content.replaceChildren(html('div', {}, card('', runs[0].answer), details()));
+  };
+  choice.onchange();
+  return [card('', lead(report.check)),
+    section('Causes', 'A cure is verified if its workloads have no finding when all trials run again with all cures.', columns(causes(report.check))),
+    section('Trial', choice, content)];
+}
+
+document.title = report.check ? 'Cluster check' : runs.map(run => run.name).join(' vs. ');
+fill(document.querySelector('main'), {}, [
+  html('h1', {}, document.title),
+  report.check ? checkPage() : [columns(card('', lead(report.size)), eachRun('', lead)), details()],
+]);

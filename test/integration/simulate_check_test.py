@@ -1,0 +1,85 @@
+#!/usr/bin/env python3
+"""`coxswain simulate check` and `size`."""
+
+import json
+
+from harness import contains, equal, main
+from simulations import EXAMPLES, ZONE, deployed, node, pdb, running, runs_of, simulate, stored, workload, write
+
+NODES = [node(name, **{ZONE: zone}) for name, zone in zip("abcd", "1123", strict=True)]
+NO_PDBS = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudgetList", "items": []}
+
+
+def check(objects, *flags, code=1):
+    return json.loads(simulate("check", write("dump.json", objects), "-o", "json", *flags, code=code))
+
+
+def outcomes(report):
+    groups = report["check"]["causes"]
+    return {(g["cause"], row["name"].split("/")[-1]): g["outcome"] for g in groups for row in g["workloads"]}
+
+
+def the_example_has_four_weaknesses_and_their_cures_work():
+    first = simulate("check", EXAMPLES / "shop", "-o", "json", code=1)
+    equal(simulate("check", EXAMPLES / "shop", "-o", "json", code=1), first)
+    report = json.loads(first)
+    for finding in (("zonal-volume", "db"), ("no-room", "web"), ("pdb-blocks", "payments"), ("one-replica", "cart")):
+        equal(outcomes(report)[finding], "verified")
+    equal(report["check"]["cured"]["verdict"], "PASS")
+    # A user can repeat a trial, with and without the cures.
+    trial = next(run["scenario"] for run in report["runs"] if run["name"] == "zone a fails")
+    runs_of(write("trial.json", trial), "--cluster", EXAMPLES / "shop", code=1)
+    trial["steps"][0]["at"] = "5m"
+    trial["steps"][:0] = [step for step in report["check"]["changes"] if "addNodes" in step]
+    [cured] = runs_of(write("trial.json", trial | {"expect": []}), "--cluster", EXAMPLES / "shop")
+    assert "no-room" not in [group["cause"] for group in cured["causes"]], cured["causes"]
+
+
+def a_sound_cluster_passes_if_its_pdbs_are_known():
+    objects = NODES + deployed("web", "acd")
+    equal(check(objects, code=3)["check"]["verdict"], "INCONCLUSIVE")
+    report = check([*objects, NO_PDBS], "--nodes", 1, code=0)
+    trials = ["pool nodes is upgraded", "zone 1 fails", "zone 2 fails", "zone 3 fails", "node a fails"]
+    equal([run["name"] for run in report["runs"]], trials)
+
+
+def a_cure_that_does_not_work_is_not_verified():
+    pinned = running(workload("pinned", 2, nodeSelector={ZONE: "1"}), "ab")
+    objects = NODES + pinned + deployed("zone", "ab") + deployed("node", "cc")
+    found = outcomes(check(objects))
+    wanted = {("one-zone", "pinned"): "not enough", ("one-zone", "zone"): "verified"}
+    wanted |= {("one-node", "node"): "verified", ("no-pdb", "node"): "verified"}
+    equal({key: found[key] for key in wanted}, wanted)
+    equal(set(outcomes(check(objects, "--no-verify")).values()), {"not simulated"})
+
+
+def crash_loops_and_a_lopsided_control_plane_are_found():
+    roles = {"node-role.kubernetes.io/control-plane": "", "node-role.kubernetes.io/etcd": ""}
+    servers = [node(name, 0, **roles, **{ZONE: zone}) for name, zone in zip("xyz", "112", strict=True)]
+    broken = [*deployed("broken", "ac", ready=False), stored(pdb("broken", minAvailable=1))]
+    report = check(servers + NODES + broken + deployed("web", "acd"))
+    equal(outcomes(report), {("control-plane", "control plane"): "verified", ("pdb-blocks", "broken"): "verified"})
+    contains(report["check"]["causes"][0]["cure"], "Add 2 control-plane nodes")
+
+
+def names_stay_text_in_markdown():
+    pods = deployed("web", "a")[2:]
+    pods[0]["metadata"]["ownerReferences"][0] |= {"kind": "Odd", "name": "a`<b>@all\n# x"}
+    text = simulate("check", write("dump.json", NODES + pods), "--markdown", code=1)
+    assert text.startswith("### FAIL: "), text
+    contains(text, "- `` Odd default/a`<b>@all?# x `` stays down")
+
+
+def size_finds_the_cheapest_pools():
+    # A small node holds two of the nine large pods, and a large node five. One node is lost.
+    size = json.loads(simulate("size", EXAMPLES / "sizing/scenario.yaml", "-o", "json", "--seeds", 2))["size"]
+    equal((size["pools"], size["costPerHour"]), ({"small": 0, "large": 3}, 1.14))
+    scenario = {"duration": "1m", "cluster": str(write("web.json", workload("web", 5))), "expect": "no-outage"}
+    pool = {"name": "n", "max": 8, "capacity": {"cpu": 2}}
+    contains(simulate("size", write("size.json", scenario | {"nodes": pool}), code=2), "nodes: size needs its price")
+    path = write("size.json", scenario | {"nodes": pool | {"price": 2}})
+    contains(simulate("size", path), "PASS: 3 nodes in n, for 6 per hour")
+    contains(simulate("size", path, "--expect", "readyPods==6", code=1), "Even the largest pools fail")
+
+
+main([the_example_has_four_weaknesses_and_their_cures_work, a_sound_cluster_passes_if_its_pdbs_are_known, a_cure_that_does_not_work_is_not_verified, crash_loops_and_a_lopsided_control_plane_are_found, names_stay_text_in_markdown, size_finds_the_cheapest_pools,])
