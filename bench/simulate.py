@@ -110,12 +110,18 @@ def write_dump(directory: pathlib.Path, nodes: int) -> pathlib.Path:
         return subprocess.check_output(list(map(str, command)), input=text, text=True)
 
     cluster, where = [BUILD / "bin/coxctl", "cluster"], f"--dir={directory}/cluster"
-    kubectl = ["kubectl", f"--kubeconfig={directory}/cluster/kubeconfig"]
     with contextlib.ExitStack() as stack:
         output(*cluster, "up", where, "--members=1")
         stack.callback(output, *cluster, "down", where)
         access = json.loads(output(*cluster, "status", where, "-o", "json"))
-        command = [str(BUILD / "bin/coxswain"), "hollow-nodes", "--adopt=!real", "--server", access["members"][0]["api"]]
+        kubectl = ["kubectl", "--kubeconfig", access["kubeconfig"]]
+        command = [
+            str(BUILD / "bin/coxswain"),
+            "hollow-nodes",
+            "--adopt=!real",
+            "--server",
+            access["members"][0]["api"],
+        ]
         command += [f"--{name}-file={access[name]}" for name in ("ca", "cert", "key")]
         stack.callback(stack.enter_context(subprocess.Popen(command, stderr=subprocess.DEVNULL)).kill)
         for part, kind, field, wanted in (

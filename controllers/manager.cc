@@ -24,7 +24,7 @@ class Term {
     Term(base::Loop& loop, const std::shared_ptr<api::Client>& client,
          const ManagerOptions& options, Authority& authority, const api::LeaseTerm& term)
         : sync_grace_(options.cache_sync_grace),
-          informers_(loop, client, cache_options),
+          informers_(loop, client, options.compacts_caches ? cache_options : nullptr),
           tasks_(loop) {
         std::set<std::string> accounts;
         const auto client_of = [&](std::string_view account) {

@@ -30,6 +30,9 @@ struct ManagerOptions {
     base::Millis node_grace{50 * 1000};
     // How long a controller waits for the caches that it can work without.
     base::Millis cache_sync_grace{30 * 1000};
+    // Whether caches trim and serialize objects (cache_options.h). Otherwise they share those of an
+    // API server in the same process, which takes more memory and less CPU.
+    bool compacts_caches = true;
     // PEM: what pods know the API server by.
     std::string root_ca;
     // Signs the tokens in secrets of service accounts; without it they stay empty.

@@ -95,8 +95,11 @@ std::string answer_for(const json::array& runs, const Findings& findings) {
         parts.push_back(fmt::format("{} blocked a drain or stayed degraded", others.size()));
     const auto failed =
         std::ranges::count(runs, json::value(kFail), [](const auto& r) { return r.at("verdict"); });
-    if (failed == 0) return fmt::format("No workload went down in {} trials.", runs.size());
-    return fmt::format("{} of {} trials failed: {}.", failed, runs.size(), fmt::join(parts, "; "));
+    const auto broken = already_down(runs[0].at("health"));
+    if (failed == 0)
+        return fmt::format("No workload went down in {} trials{}.", runs.size(), broken);
+    return fmt::format("{} of {} trials failed: {}{}.", failed, runs.size(), fmt::join(parts, "; "),
+                       broken);
 }
 
 class Check {

@@ -107,11 +107,14 @@ base::Task<void> Pools::create(Pool* pool) {
             CO_TRY_VOID(co_await world_.admin().update<Node>(member));
         }
     }
+    CO_TRY_VOID(co_await world_.server().caches().wait_fresh());
     const std::size_t count = spec.count.value_or(spec.adopts ? pool->nodes.size() : spec.min);
-    while (pool->nodes.size() > count)
+    while (spec.adopts && pool->nodes.size() > count) {
         CO_TRY_VOID(co_await remove_emptiest(pool));
+        CO_TRY_VOID(co_await world_.server().caches().wait_fresh());
+    }
     co_return co_await create_nodes(&world_, spec.name, pool->templates,
-                                    count - pool->nodes.size());
+                                    spec.adopts ? count - pool->nodes.size() : count);
 }
 
 // Of the zone that has the most nodes.

@@ -2,6 +2,7 @@
 
 #include <re2/re2.h>
 
+#include "api/proto/core_v1_event.pb.h"
 #include "apiserver/local_client.h"
 #include "apiserver/on_api_loop.h"
 #include "base/clock.h"
@@ -33,7 +34,8 @@ Options sole_candidate() {
     return out;
 }
 
-// Gives the controllers what a real cluster's webhooks and metrics-server would.
+// Gives the controllers what a real cluster's webhooks and metrics-server would. Their Events go
+// straight to the mirror, since only the report reads them.
 class ModeledClient final : public api::ForwardingClient {
   public:
     ModeledClient(std::shared_ptr<api::Client> real, World& world)
@@ -41,11 +43,18 @@ class ModeledClient final : public api::ForwardingClient {
 
     base::Task<api::ObjectPtr> create(const api::ResourceInfo& resource,
                                       api::ObjectPtr object) override {
+        if (&resource == &api::resource_of<api::core::Event>()) return announce(std::move(object));
         if (&resource != &api::resource_of<Pod>())
             return ForwardingClient::create(resource, std::move(object));
         auto pod = api::copy(api::as<Pod>(*object));
         world_.pod_model().admit(pod.get());
         return ForwardingClient::create(resource, std::move(pod));
+    }
+
+    base::Task<api::ObjectPtr> update(const api::ResourceInfo& resource, api::ObjectPtr object,
+                                      std::string subresource) override {
+        if (&resource == &api::resource_of<api::core::Event>()) return announce(std::move(object));
+        return ForwardingClient::update(resource, std::move(object), std::move(subresource));
     }
 
     base::Task<json::value> get_json(std::string path) override {
@@ -61,6 +70,11 @@ class ModeledClient final : public api::ForwardingClient {
     }
 
   private:
+    base::Task<api::ObjectPtr> announce(api::ObjectPtr event) {
+        world_.mirror().announce(nullptr, event);
+        co_return event;
+    }
+
     World& world_;
 };
 
@@ -70,9 +84,9 @@ World::World(std::uint64_t seed, base::VirtualTime::WallTime start, const Dump& 
              PodSettings pods)
     : time_(seed, start),
       store_(std::make_shared<Store>(time_)),
+      server_(time_.loop(), store_, simulated_server_options()),
       pod_model_(dump, pods, &caveats_),
       load_(dump, mirror_),
-      server_(time_.loop(), store_, simulated_server_options()),
       admin_(server_.make_client(admin_context().user)) {
     mirror_.on<Node>([this](const Node& node, bool) { node_names_.insert(api::key_of(node)); });
     server_.start().value();
@@ -119,6 +133,9 @@ void World::start(std::vector<tools::stages::Stage> stages, scheduler::Configura
 
 base::Task<void> World::start_control_plane() {
     auto manager = sole_candidate<controllers::ManagerOptions>();
+    manager.compacts_caches = false;
+    // No traffic is simulated, so nothing reads what these write.
+    manager.disabled = {"endpoints", "endpointslice", "endpoint_mirroring"};
     manager.service_account_client =
         std::bind_front(&World::client_of, this, "kube-controller-manager");
     controllers_.emplace(time_.loop(), manager.service_account_client(""), manager);

@@ -66,14 +66,14 @@ class World {
 
     base::VirtualTime time_;
     std::shared_ptr<Store> store_;
-    Mirror mirror_{*store_};
+    apiserver::ApiServer server_;
+    Mirror mirror_{server_.caches()};
     Planner planner_{mirror_};
     Caveats caveats_;
     const PodModel pod_model_;
     Load load_;
     std::set<std::string> node_names_;                 // of all time
     std::map<std::string, std::size_t> node_numbers_;  // the next to try, by pool
-    apiserver::ApiServer server_;
     std::shared_ptr<api::Client> admin_;
     std::map<std::string, std::shared_ptr<api::Client>> clients_;  // by user
     std::optional<tools::HollowCluster> nodes_;

@@ -40,8 +40,8 @@ struct Input {
     base::Status add(json::value value, const std::string& origin);
 
     std::vector<InputObject> objects;
-    std::size_t seen = 0;     // objects, including those that are left out
-    bool lists_pdbs = false;  // otherwise, the cluster may have PDBs that the input lacks
+    std::size_t seen = 0;              // objects, including those that are left out
+    bool lists_pdbs = false;           // otherwise, the cluster may have PDBs that the input lacks
     std::map<std::string, int> lists;  // how many it has had, by kind
     Caveats caveats;
     // Of a dump or snapshot: the time of the last activity that it shows.

@@ -29,6 +29,14 @@ std::shared_ptr<T> blank(const Pod& pod, const std::string& name) {
     return out;
 }
 
+// Its controller, or else a custom resource that owns it: not every operator marks itself.
+const api::meta::OwnerReference* manager_of(const Pod& pod) {
+    if (const auto* controller = api::controller_of(pod)) return controller;
+    for (const auto& owner : pod.metadata().ownerreferences())
+        if (api::find_kind(owner.apiversion(), owner.kind()) == nullptr) return &owner;
+    return nullptr;
+}
+
 class Completion {
   public:
     explicit Completion(Dump* dump) : dump_(*dump), caveats_(dump->rest.caveats) {
@@ -198,7 +206,7 @@ class Completion {
                 api::find_kind(text_at(object.value, "/apiVersion"), object.kind()) != nullptr)
                 uids.insert(object.uid());
         for (const PodPtr& pod : dump_.objects.all<Pod>())
-            if (const auto* owner = api::controller_of(*pod);
+            if (const auto* owner = manager_of(*pod);
                 owner != nullptr && owner->kind() != "Node" &&
                 (!uids.contains(owner->uid()) || dump_.template_of(*pod) == nullptr))
                 mark_absent_owner(*pod, *owner);
@@ -223,7 +231,7 @@ class Completion {
         marked->mutable_metadata()->clear_finalizers();
         dump_.set(marked);
         if (!controllers::is_active(pod)) return;
-        const std::string workload = workload_of(pod);
+        const std::string workload = workload_of(*marked);
         if (is_node_agent(pod))
             caveats_.note("The input lacks these, so new nodes do not get their pods", workload);
         else if (owner.apiversion() == "apps/v1" || owner.apiversion() == "batch/v1")

@@ -1,7 +1,6 @@
 #include "simulate/model/mirror.h"
 
-#include "api/proto/core_v1_event.pb.h"
-#include "apiserver/cache/stored_object.h"
+#include "apiserver/cache/object_cache.h"
 
 namespace simulate {
 namespace {
@@ -22,13 +21,31 @@ void unindex(const std::string& value, const Pod& pod, PodIndex* index) {
 
 }  // namespace
 
-Mirror::Mirror(Store& store) : store_(store) {
-    store_.observe(std::bind_front(&Mirror::apply, this));
+class Mirror::Subscription final : apiserver::ObjectCache::Subscriber {
+  public:
+    Subscription(apiserver::ObjectCache& cache, Mirror& mirror) : cache_(cache), mirror_(mirror) {
+        cache_.subscribe(this);
+    }
+    ~Subscription() override { cache_.unsubscribe(this); }
+
+  private:
+    void on_event(const apiserver::CacheEventPtr& event) override {
+        mirror_.apply(event->previous ? event->previous->object() : nullptr,
+                      event->object ? event->object->object() : nullptr);
+    }
+    // The store keeps up with its watch, so this happens only at the start and at the end.
+    void on_reset() override { CHECK(cache_.objects().empty() || mirror_.handlers_.empty()); }
+
+    apiserver::ObjectCache& cache_;
+    Mirror& mirror_;
+};
+
+Mirror::Mirror(apiserver::CacheSet& caches) {
+    for (const auto* resource : modeled_resources())
+        subscriptions_.emplace_back(caches.of(*resource), *this);
 }
 
-Mirror::~Mirror() {
-    store_.observe(nullptr);
-}
+Mirror::~Mirror() = default;
 
 const Mirror::Pods& Mirror::pods_on(const std::string& node) const {
     return indexed(by_node_, node);
@@ -49,21 +66,10 @@ std::vector<PodPtr> Mirror::unschedulable_pods() const {
     return out;
 }
 
-void Mirror::apply(const Store::Change& change) {
-    const bool is_event = change.key.starts_with("/registry/events/") && change.after &&
-                          change.after->find("Warning") != std::string_view::npos;
-    const auto* resource =
-        is_event ? &api::resource_of<api::core::Event>() : modeled_resource_at(change.key);
-    if (resource == nullptr) return;
-    auto last = apiserver::decode_stored(*resource, change.after ? *change.after : *change.before);
-    CHECK(last != nullptr);
-    auto* managed = api::mutable_meta(last.get())->mutable_managedfields();
-    managed->DeleteSubrange(0, managed->size());
-    const api::ObjectPtr before = objects_.known(*last);
-    const api::ObjectPtr after = change.after ? std::move(last) : nullptr;
+void Mirror::apply(const api::ObjectPtr& before, const api::ObjectPtr& after) {
     if (after == nullptr) objects_.remove(*before);
-    if (after != nullptr && !is_event) objects_.set(after);
-    if (resource == &api::resource_of<Pod>()) {
+    if (after != nullptr) objects_.set(after);
+    if (const api::Message& last = after ? *after : *before; typeid(last) == typeid(Pod)) {
         if (const PodPtr pod = api::as<Pod>(before)) {
             unindex(pod->spec().nodename(), *pod, &by_node_);
             unindex(workload_of(*pod), *pod, &by_workload_);
@@ -73,6 +79,10 @@ void Mirror::apply(const Store::Change& change) {
             by_workload_[workload_of(*pod)][api::key_of(*pod)] = pod;
         }
     }
+    announce(before, after);
+}
+
+void Mirror::announce(const api::ObjectPtr& before, const api::ObjectPtr& after) const {
     for (const Handler& handler : handlers_)
         handler(before, after);
 }

@@ -1,12 +1,16 @@
 #pragma once
-// Mirror: the decoded objects of the modeled kinds, exactly as the store has them. Unlike an
-// informer it never lags, and reading it takes no virtual time.
+// Mirror: the objects of the modeled kinds, as the API server's watch cache has them. It sees every
+// revision in order, across all kinds, and reading it takes no virtual time.
 
 #include <functional>
+#include <list>
 #include <map>
 
 #include "simulate/model/objects.h"
-#include "simulate/store.h"
+
+namespace apiserver {
+class CacheSet;
+}
 
 namespace simulate {
 
@@ -16,8 +20,8 @@ class Mirror {
     // Null `before`: created. Null `after`: deleted. It must not write to the store.
     using Handler = std::function<void(const api::ObjectPtr& before, const api::ObjectPtr& after)>;
 
-    // `store` is still empty, and outlives it.
-    explicit Mirror(Store& store);
+    // `caches` are still empty, and outlive it.
+    explicit Mirror(apiserver::CacheSet& caches);
     ~Mirror();
     Mirror(const Mirror&) = delete;
     Mirror& operator=(const Mirror&) = delete;
@@ -30,8 +34,7 @@ class Mirror {
     // Those that the scheduler has rejected, and for which it is not preempting others.
     std::vector<PodPtr> unschedulable_pods() const;
 
-    // Handlers are called after each later change, until drop_handlers(). They also get warning
-    // Events, which are not kept.
+    // Handlers are called after each later change, until drop_handlers().
     void on_any(Handler handler) { handlers_.push_back(std::move(handler)); }
     // Calls `handler(last_state, exists)`.
     template <class T, class TypedHandler>
@@ -41,12 +44,15 @@ class Mirror {
             if (typeid(last) == typeid(T)) handler(api::as<T>(last), after != nullptr);
         });
     }
+    // Calls the handlers, and keeps nothing. Events arrive this way.
+    void announce(const api::ObjectPtr& before, const api::ObjectPtr& after) const;
     void drop_handlers() { handlers_.clear(); }
 
   private:
-    void apply(const Store::Change& change);
+    class Subscription;
+    void apply(const api::ObjectPtr& before, const api::ObjectPtr& after);
 
-    Store& store_;
+    std::list<Subscription> subscriptions_;
     Objects objects_;
     std::map<std::string, Pods> by_node_;
     std::map<std::string, Pods> by_workload_;

@@ -107,7 +107,7 @@ bool Diagnosis::is_stranded(const Pod& pod) {
 void Diagnosis::look() {
     const Mirror& mirror = world_.mirror();
     for (const NodePtr& node : mirror.objects().all<Node>())
-        if (!is_up(node))
+        if (!is_up(node) && failed_nodes_.insert(node->metadata().name()).second)
             for (const auto& [key, pod] : mirror.pods_on(node->metadata().name()))
                 if (hit_by_failure_.insert(workload_of(*pod)).second) is_stranded(*pod);
     auto pods = mirror.unschedulable_pods();

@@ -49,6 +49,7 @@ class Diagnosis {
     const Health& health_;
     std::set<std::string> waiting_at_start_;  // UIDs
     std::vector<PodPtr> waiting_;             // at the last look
+    std::set<std::string> failed_nodes_;      // those that it has examined
     // By workload.
     std::map<std::string, std::set<Cause>> outage_causes_;
     std::map<std::string, std::set<Cause>> wait_causes_;

@@ -112,6 +112,28 @@ class Summary {
         return out;
     }
 
+    // A cause has a group for each of its cures.
+    void causes(const json::value& part) {
+        std::string title;
+        Lines lines;
+        for (const auto& group : rows_of(part, "causes")) {
+            const bool has_cure = group.as_object().contains("cure");
+            const bool is_follow_up = has_cure && group.at("followUp") == true;
+            if (auto next =
+                    plain(group.at("title")) + (is_follow_up ? ", after the cures above" : "");
+                next != title)
+                section(std::exchange(title, next), std::exchange(lines, {}));
+            Lines rows;
+            for (const auto& row : rows_of(group, "workloads"))
+                rows.push_back(finding(row));
+            std::ranges::move(first_of(std::move(rows)), std::back_inserter(lines));
+            if (has_cure)
+                lines.push_back(fmt::format("  Cure ({}): {}", plain(group.at("outcome")),
+                                            name(group.at("cure"))));
+        }
+        section(title, lines);
+    }
+
     void lead(const json::value& part, const std::string& prefix) {
         out_ += fmt::format("{}{}{}{}{}\n", out_.empty() ? "" : "\n", is_markdown_ ? "### " : "",
                             prefix, verdict_of(part), printable(text_at(part, "/answer")));
@@ -123,19 +145,7 @@ class Summary {
                 lacks.empty() ? plain(row.at("metric")) + " is " + plain(row.at("value"))
                               : "the run has no " + printable(lacks));
         });
-        for (const auto& group : rows_of(part, "causes")) {
-            Lines lines;
-            for (const auto& row : rows_of(group, "workloads"))
-                lines.push_back(finding(row));
-            lines = first_of(std::move(lines));
-            const bool has_cure = group.as_object().contains("cure");
-            if (has_cure)
-                lines.push_back(fmt::format("Cure ({}): {}", plain(group.at("outcome")),
-                                            name(group.at("cure"))));
-            section(plain(group.at("title")) +
-                        (has_cure && group.at("followUp") == true ? ", after the cures above" : ""),
-                    lines);
-        }
+        causes(part);
         list("Assumptions that could change the outcome", rows_of(part, "leftOut"), INT32_MAX,
              [&](const json::value& row) {
                  if (rows_of(row, "decisive").empty()) return std::string();

@@ -33,6 +33,7 @@ std::string answer_of(const json::object& run) {
                                     duration_text(metric("maxDownSeconds"))));
     else if (workloads > 0)
         parts.emplace_back("No workload went down");
+    if (workloads > 0) parts.back() += already_down(run.at("health"));
     if (metric("fewestServingPods") < metric("servingPodsAtStart"))
         parts.push_back(fmt::format("serving replicas fell from {} to {}",
                                     metric("servingPodsAtStart"), metric("fewestServingPods")));
@@ -79,6 +80,14 @@ void judge(std::vector<Expectation> expectations, const std::set<std::string>& s
     (*run)["passed"] = stated == 0 || (all_hold && !is_doubtful);
     (*run)["verdict"] = stated == 0 ? json::value() : json::value(verdict);
     (*run)["answer"] = answer_of(*run);
+}
+
+std::string already_down(const json::value& health) {
+    const auto count = std::ranges::count_if(health.as_array(), [](const json::value& row) {
+        return row.at("wentDown") == false && row.at("downSeconds").to_number<double>() > 0;
+    });
+    return count == 0 ? ""
+                      : fmt::format("; {} {} down already", count, count == 1 ? "was" : "were");
 }
 
 std::string worst_verdict(const json::array& runs) {

@@ -18,6 +18,9 @@ inline constexpr const char* kInconclusive = "INCONCLUSIVE";
 void judge(std::vector<Expectation> expectations, const std::set<std::string>& subjects,
            json::object* run);
 
+// "; 2 were down already", or "".
+std::string already_down(const json::value& health);
+
 // FAIL if any of the runs fails, otherwise INCONCLUSIVE if any is, otherwise PASS.
 std::string worst_verdict(const json::array& runs);
 

@@ -82,4 +82,13 @@ def size_finds_the_cheapest_pools():
     contains(simulate("size", path, "--expect", "readyPods==6", code=1), "Even the largest pools fail")
 
 
-main([the_example_has_four_weaknesses_and_their_cures_work, a_sound_cluster_passes_if_its_pdbs_are_known, a_cure_that_does_not_work_is_not_verified, crash_loops_and_a_lopsided_control_plane_are_found, names_stay_text_in_markdown, size_finds_the_cheapest_pools,])
+main(
+    [
+        the_example_has_four_weaknesses_and_their_cures_work,
+        a_sound_cluster_passes_if_its_pdbs_are_known,
+        a_cure_that_does_not_work_is_not_verified,
+        crash_loops_and_a_lopsided_control_plane_are_found,
+        names_stay_text_in_markdown,
+        size_finds_the_cheapest_pools,
+    ]
+)

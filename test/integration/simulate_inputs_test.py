@@ -110,7 +110,10 @@ def a_live_cluster_is_listed_with_a_credential_plugin():
         path = write("kubeconfig", {kind + "s": [{"name": "x", kind: part}] for kind, part in parts.items()})
         return ["--kubeconfig", path, "--context", "x"]
 
-    pair = {"clientCertificateData": (HERE / status["cert"]).read_text(), "clientKeyData": (HERE / status["key"]).read_text()}
+    pair = {
+        "clientCertificateData": (HERE / status["cert"]).read_text(),
+        "clientKeyData": (HERE / status["key"]).read_text(),
+    }
     contains(cluster.kubectl("get", "nodes", *kubeconfig(pair)), "NAME")
     names = left_out(runs_of(IDLE, *kubeconfig(pair))[0])
     equal(names & {"default/login", "PriorityClass p500"}, set())
@@ -123,7 +126,11 @@ def a_live_cluster_is_listed_with_a_credential_plugin():
 
 
 def a_trace_takes_a_column_mapping_with_units():
-    write("jobs.csv", 'note,created,deleted,milli,mib\n"a, b",1700000000,1700000060,3.00E+03,512\n' + ",1700000000,1700000060,3000,512\n" * 2)
+    write(
+        "jobs.csv",
+        'note,created,deleted,milli,mib\n"a, b",1700000000,1700000060,3.00E+03,512\n'
+        + ",1700000000,1700000060,3000,512\n" * 2,
+    )
     units = {"at": ("created", "s"), "end": ("deleted", "s"), "cpu": ("milli", "m"), "memory": ("mib", "Mi")}
     columns = {name: {"column": column, "unit": unit} for name, (column, unit) in units.items()}
     result = play([], [{"jobs": {"trace": "jobs.csv", "columns": columns}}])
@@ -134,4 +141,14 @@ def a_trace_takes_a_column_mapping_with_units():
         contains(simulate(write("ambiguous.json", scenario), code=2), f"is ambiguous; set columns.{name}.unit")
 
 
-main([the_output_of_cluster_info_dump_loads_from_a_file_or_a_pipe, foreign_files_are_listed_and_damaged_ones_are_not_taken_for_empty, old_bundles_have_beta_versions_and_lists_without_a_kind, archives_give_the_same_run_as_their_directory, archives_have_limits, a_live_cluster_is_listed_with_a_credential_plugin, a_trace_takes_a_column_mapping_with_units,])
+main(
+    [
+        the_output_of_cluster_info_dump_loads_from_a_file_or_a_pipe,
+        foreign_files_are_listed_and_damaged_ones_are_not_taken_for_empty,
+        old_bundles_have_beta_versions_and_lists_without_a_kind,
+        archives_give_the_same_run_as_their_directory,
+        archives_have_limits,
+        a_live_cluster_is_listed_with_a_credential_plugin,
+        a_trace_takes_a_column_mapping_with_units,
+    ]
+)

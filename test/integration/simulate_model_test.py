@@ -2,7 +2,21 @@
 """`coxswain simulate`: what it learns from a dump, and when it withholds a PASS."""
 
 from harness import equal, main
-from simulations import ZONE, condition, deployed, left_out, manifest, node, pdb, play, pod_of, running, stored, summarizes, workload
+from simulations import (
+    ZONE,
+    condition,
+    deployed,
+    left_out,
+    manifest,
+    node,
+    pdb,
+    play,
+    pod_of,
+    running,
+    stored,
+    summarizes,
+    workload,
+)
 
 TWO = [node("a"), node("b")]
 DRAIN = [{"drain": {"name": "a", "timeout": "5m"}}]
@@ -162,4 +176,20 @@ def a_projected_token_needs_no_service_account():
     summarizes(result, readyPods=2)
 
 
-main([replacements_have_what_admission_added_unless_the_template_changes_it, times_come_from_history_probes_and_hooks, failing_pods_stay_so_until_their_template_changes, a_dump_without_steps_stays_as_it_is_or_the_report_says_where_not, a_node_under_pressure_takes_no_pods, an_operators_pod_is_copied_and_casts_doubt_only_if_it_is_disturbed, absence_is_not_success, a_local_volume_does_not_move_to_a_new_node, without_a_quorum_nothing_is_replaced, an_hpa_follows_the_load, pools_grow_and_shrink_and_are_paid_for, the_autoscaler_avoids_a_failed_zone_and_keeps_pinned_pods, a_projected_token_needs_no_service_account,])
+main(
+    [
+        replacements_have_what_admission_added_unless_the_template_changes_it,
+        times_come_from_history_probes_and_hooks,
+        failing_pods_stay_so_until_their_template_changes,
+        a_dump_without_steps_stays_as_it_is_or_the_report_says_where_not,
+        a_node_under_pressure_takes_no_pods,
+        an_operators_pod_is_copied_and_casts_doubt_only_if_it_is_disturbed,
+        absence_is_not_success,
+        a_local_volume_does_not_move_to_a_new_node,
+        without_a_quorum_nothing_is_replaced,
+        an_hpa_follows_the_load,
+        pools_grow_and_shrink_and_are_paid_for,
+        the_autoscaler_avoids_a_failed_zone_and_keeps_pinned_pods,
+        a_projected_token_needs_no_service_account,
+    ]
+)
