@@ -316,7 +316,8 @@ struct HollowNodes::Impl {
         if (api::is_terminal(*pod)) co_return base::Status();
         if (runs(*pod)) co_return co_await go_on(key, pod);
         const auto start = behavior_of(*pod).start;
-        if (start == PodBehavior::Start::kNever ||
+        if (start == PodBehavior::Start::kLater) queue.add_after(key, std::chrono::seconds(10));
+        if (start == PodBehavior::Start::kLater || start == PodBehavior::Start::kNever ||
             (start == PodBehavior::Start::kUnready && pod->status().phase() == "Running"))
             co_return base::Status();
         if (are_ports_taken(*pod)) {

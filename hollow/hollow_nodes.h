@@ -17,7 +17,8 @@ namespace tools {
 inline constexpr const char* kNodeFailed = "hollow/failed";
 
 struct PodBehavior {
-    enum class Start { kReady, kUnready, kNever };
+    // After kLater, the behavior is requested again every few seconds.
+    enum class Start { kReady, kUnready, kLater, kNever };
     Start start = Start::kReady;
     base::Millis start_delay{0};
     base::Millis max_grace{0};

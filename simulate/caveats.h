@@ -19,6 +19,8 @@ enum class Doubt {
     kNodes,
     kVolumes,
     kPdbs,
+    kTiming,
+    kOwners,
     kOperators,
     kSchedulers,
     kUnhealthy,
@@ -29,6 +31,9 @@ enum class Doubt {
 
 // By the name that `assume` takes. InvalidArgument lists the names.
 base::Result<Doubt> parse_doubt(const std::string& name);
+
+// As the workload of a doubt: it counts if any node is added.
+inline constexpr const char* kNewNodes = "new nodes";
 
 class Caveats {
   public:

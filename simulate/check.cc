@@ -95,6 +95,8 @@ std::string answer_for(const json::array& runs, const Findings& findings) {
         parts.push_back(fmt::format("{} blocked a drain or stayed degraded", others.size()));
     const auto failed =
         std::ranges::count(runs, json::value(kFail), [](const auto& r) { return r.at("verdict"); });
+    for (const auto& row : rows_of(runs[0], "expectations"))
+        if (row.as_object().contains("lacks")) return "The input has no running workload.";
     const auto broken = already_down(runs[0].at("health"));
     if (failed == 0)
         return fmt::format("No workload went down in {} trials{}.", runs.size(), broken);
@@ -134,30 +136,45 @@ class Check {
     }
 
   private:
-    // Those that the most workloads depend on entirely, then those with the most pods. One
-    // control-plane node comes in addition.
-    std::vector<NodePtr> critical_nodes() {
-        const Mirror& mirror = simulation_.mirror();
-        std::map<std::string, int> dependents;
+    // By the workloads that serve from one node only.
+    std::map<std::string, std::string> sole_nodes() {
+        std::map<std::string, std::string> out;
         for (const auto& [id, workload] : simulation_.health().workloads()) {
             std::set<std::string> hosts;
             for (const std::string& key : workload.serving)
-                hosts.insert(mirror.objects().get<Pod>(key)->spec().nodename());
-            if (hosts.size() == 1 && !incurable_.contains(id)) ++dependents[*hosts.begin()];
+                hosts.insert(simulation_.mirror().objects().get<Pod>(key)->spec().nodename());
+            if (hosts.size() == 1) out[id] = *hosts.begin();
         }
-        auto nodes = mirror.objects().all<Node>();
-        std::erase_if(nodes, std::not_fn(is_up));
-        std::ranges::stable_sort(nodes, std::greater(), [&](const NodePtr& node) {
-            const std::string& name = node->metadata().name();
+        return out;
+    }
+
+    // Adds those that the most workloads depend on entirely, those whose pods request the most of
+    // each resource, and one control-plane node.
+    void add_critical_nodes() {
+        const Mirror& mirror = simulation_.mirror();
+        std::map<std::string, int> dependents;
+        for (const auto& [id, node] : sole_nodes())
+            ++dependents[node];
+        std::vector<std::string> nodes;
+        std::map<std::string, std::map<std::string, api::Quantity>> requested;  // by resource
+        for (const NodePtr& node : mirror.objects().all<Node>()) {
+            if (!is_up(node)) continue;
+            for (const auto& [key, pod] : mirror.pods_on(nodes.emplace_back(api::key_of(*node))))
+                for (const auto& [resource, amount] : api::container_requests(pod->spec()))
+                    if (is_replica(*pod) && !api::is_terminal(*pod))
+                        requested[resource][nodes.back()] += amount;
+        }
+        std::ranges::stable_sort(nodes, std::greater(), [&](const std::string& name) {
             return std::pair(dependents[name], mirror.pods_on(name).size());
         });
-        std::vector<NodePtr> out;
         bool has_server = false;
-        for (const NodePtr& node : nodes)
-            if ((is_control_plane(*node) && !std::exchange(has_server, true)) ||
-                out.size() < options_.nodes)
-                out.push_back(node);
-        return out;
+        for (std::size_t i = 0; i < nodes.size(); ++i)
+            if ((is_control_plane(*mirror.node(nodes[i])) && !std::exchange(has_server, true)) ||
+                i < options_.nodes)
+                critical_.insert(nodes[i]);
+        for (auto& entry : requested)
+            critical_.insert(std::ranges::max(
+                nodes, {}, [&](const std::string& name) { return entry.second[name]; }));
     }
 
     // Scenarios, those that take longest first.
@@ -180,7 +197,7 @@ class Check {
             const bool replaces = options_.upgrade == "auto" ? is_in_managed_pool(*nodes[0])
                                                              : options_.upgrade == "replace" &&
                                                                    !is_control_plane(*nodes[0]);
-            json::object drain{{"skipAfter", "15m"}, {"then", replaces ? "replace" : "uncordon"}};
+            json::object drain{{"skipAfter", "15m"}, {"then", replaces ? "replace" : "restore"}};
             if (!replaces) drain["downtime"] = "2m";
             add("pool " + pool + (replaces ? " is replaced" : " is upgraded"), "drain", drain,
                 nodes, 30);
@@ -193,8 +210,9 @@ class Check {
         // The node lifecycle controller evicts one node of a zone every 10 s.
         for (const auto& [zone, nodes] : zones)
             if (zones.size() > 1) add("zone " + zone + " fails", "fail", {}, nodes, 10);
-        for (const NodePtr& node : critical_nodes())
-            add("node " + node->metadata().name() + " fails", "fail", {}, {node}, 0);
+        add_critical_nodes();
+        for (const std::string& name : critical_)
+            add("node " + name + " fails", "fail", {}, {simulation_.mirror().node(name)}, 0);
         return out;
     }
 
@@ -220,7 +238,6 @@ class Check {
     json::array take_new_cures(const Findings& latest, bool are_follow_ups) {
         json::array out;
         for (const auto& [key, finding] : latest) {
-            if (finding.cure.steps.empty() && !are_follow_ups) incurable_.insert(key.second);
             if (!tried_.insert(key).second && key.first != Cause::kNoRoom) continue;
             if (are_follow_ups) findings_.emplace_back(key, finding).second.is_follow_up = true;
             // A cure may have the same step twice, but two cures share theirs.
@@ -232,19 +249,23 @@ class Check {
         return out;
     }
 
-    // A cure is verified if its workload has no finding in `last`.
+    // A cure is verified if its workload has no finding in `last`, has finished its rollout, and
+    // does not depend on a node that no trial has failed.
     json::array groups(const Findings& last) {
         std::set<std::string> unresolved;
         for (const auto& [key, finding] : last)
             unresolved.insert(key.second);
+        for (const auto& [id, node] : sole_nodes())
+            unresolved.insert(id);
         std::ranges::stable_sort(findings_, std::greater(),
                                  [](const auto& entry) { return severity(entry.second.worst); });
         std::map<std::tuple<bool, Cause, std::string, std::string>, json::object> grouped;
         for (auto& [key, finding] : findings_) {
-            const char* outcome = finding.cure.steps.empty() || options_.skips_cures
-                                      ? "not simulated"
-                                  : unresolved.contains(key.second) ? "not enough"
-                                                                    : "verified";
+            const char* outcome =
+                finding.cure.steps.empty() || options_.skips_cures ? "not simulated"
+                : unresolved.contains(key.second) || simulation_.health().is_rolling(key.second)
+                    ? "not enough"
+                    : "verified";
             auto& group = grouped[{finding.is_follow_up, key.first, finding.cure.text, outcome}];
             if (group.empty())
                 group = {{"cause", finding.cause},           {"title", finding.title},
@@ -264,7 +285,7 @@ class Check {
     const Progress& progress_;
     std::vector<std::pair<FindingKey, Finding>> findings_;  // of all rounds
     std::set<FindingKey> tried_;
-    std::set<std::string> incurable_;  // workloads
+    std::set<std::string> critical_;  // nodes, of all rounds
     json::array applied_;
 };
 

@@ -13,6 +13,9 @@
 namespace simulate {
 namespace {
 
+constexpr const char* kShareVolume =
+    "Keep its data on storage that replicas on several nodes can share.";
+
 // {"a": {"b": value}} for the keys a and b.
 json::value nested(std::initializer_list<const char*> keys, json::value value) {
     for (auto key = std::rbegin(keys); key != std::rend(keys); ++key)
@@ -114,12 +117,11 @@ class WorkloadCures {
     }
 
     Cure add_replica() const {
-        if (shares_volume_)
-            return {"Keep its data on storage that replicas on several nodes can share."};
         Cure out = spread();
-        out.text =
-            fmt::format("Run {} replica, in another {}{}.", replicas_ > 1 ? "one more" : "a second",
-                        domain(), has_volumes_ ? ", with a copy of the data" : "");
+        if (shares_volume_) return out;
+        out.text = fmt::format("Run {} replica in another {}{}{}.",
+                               replicas_ > 1 ? "one more" : "a second", domain(),
+                               has_volumes_ ? " with a copy of the data" : "", and_pdb());
         if (owner_ == nullptr) return out;
         const int replicas = replicas_ + 1;
         if (const HpaPtr hpa = hpa_of(id_of(*owner_), objects_))
@@ -131,8 +133,11 @@ class WorkloadCures {
     }
 
     Cure spread() const {
-        Cure out{fmt::format("Add a topologySpreadConstraint for {}s.", domain())};
+        if (shares_volume_) return {kShareVolume};
+        Cure out{fmt::format("Add a topologySpreadConstraint for {}s{}.", domain(), and_pdb())};
         if (owner_ == nullptr) return out;
+        // Without one, it would survive a drain only by luck.
+        if (pdbs_.empty()) out.steps = allow_one_disruption().steps;
         // A pod cannot leave its volume to satisfy a strict one.
         json::object rule{{"maxSkew", 1},
                           {"topologyKey", has_zones_ ? kZoneLabel : kHostLabel},
@@ -171,8 +176,9 @@ class WorkloadCures {
         if (pdbs_.size() > 1)
             return {"Keep only one of the PDBs that select its pods.",
                     only_if(true, step_on("delete", *pdbs_.back(), {}))};
-        if (!is_healthy_ && pdbs_[0]->status().currenthealthy() > 0)
-            return {"Repair its unready pods, which use up the PDB's budget."};
+        if (const auto& status = pdbs_[0]->status();
+            status.currenthealthy() > 0 && status.currenthealthy() < status.expectedpods())
+            return {"Repair the unready pods that use up its PDB's budget."};
         if (!is_healthy_)
             return {"Set its PDB to unhealthyPodEvictionPolicy: AlwaysAllow.",
                     only_if(true, patch_spec(*pdbs_[0], nested({"unhealthyPodEvictionPolicy"},
@@ -201,6 +207,7 @@ class WorkloadCures {
     static json::array only_if(bool applies, const json::value& step) {
         return json::array(applies ? 1 : 0, step);
     }
+    const char* and_pdb() const { return pdbs_.empty() ? ", and add a PDB" : ""; }
     const char* domain() const { return has_zones_ ? "zone" : "node"; }
 
     const Objects& objects_;
@@ -235,6 +242,10 @@ Cure cure_for(Cause cause, const std::string& workload, const json::array& runs,
             return cures.allow_one_disruption();
         case Cause::kPdbBlocks:
             return cures.unblock();
+        case Cause::kVolumeInUse:
+            return {kShareVolume};
+        case Cause::kTerminating:
+            return {"Check its finalizers and its preStop hook."};
         case Cause::kNoController:
             return {"Run it in a Deployment."};
         case Cause::kConstraints:

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/status.h"
+#include "api/util.h"
 #include "base/clock.h"
 
 namespace simulate {
@@ -11,6 +12,14 @@ namespace {
 // As in kubectl drain: it looks for deletions every second, and retries evictions every five.
 constexpr base::Millis kDrainPoll{1000};
 constexpr int kPollsPerEviction = 5;
+
+// Its grace period is over, or has lasted as long as providers wait.
+bool is_stuck(const Pod& pod) {
+    constexpr std::chrono::seconds kLongestGrace{3600};
+    const std::chrono::seconds grace(pod.metadata().deletiongraceperiodseconds());
+    const auto deleted = api::from_time(pod.metadata().deletiontimestamp()) - grace;
+    return api::is_deleting(pod) && api::wall_now() > deleted + std::min(grace, kLongestGrace);
+}
 
 // Returns why the eviction was rejected, or "".
 base::Task<std::string> try_to_evict(World* world, api::ObjectPtr pod) {
@@ -50,8 +59,7 @@ base::Task<bool> drain_node(World* world, std::string node, DrainLimits limits, 
             if (poll == 0 && !is_node_agent(*pod)) uids.insert(pod->metadata().uid());
             if (!uids.contains(pod->metadata().uid())) continue;
             pods.push_back(pod);
-            if (api::from_time(pod->metadata().deletiontimestamp()) > world->time().system_now())
-                progressed = base::steady_now();
+            if (api::is_deleting(*pod) && !is_stuck(*pod)) progressed = base::steady_now();
         }
         if (pods.empty()) co_return true;
         if (poll > 0 && (is_over(limits.timeout, began) || is_over(limits.patience, progressed)))
@@ -59,6 +67,7 @@ base::Task<bool> drain_node(World* world, std::string node, DrainLimits limits, 
         if (poll % kPollsPerEviction == 0) {
             DrainBlock now{api::key_of(*pods.front()) + " is terminating"};
             for (const PodPtr& pod : pods) {
+                if (is_stuck(*pod)) now.rejected.push_back(pod);
                 if (api::is_deleting(*pod)) continue;
                 CO_TRY(const std::string why, co_await try_to_evict(world, pod));
                 if (why.empty()) {

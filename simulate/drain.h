@@ -13,7 +13,7 @@ struct DrainLimits {
 // What a drain is waiting for.
 struct DrainBlock {
     std::string why;
-    std::vector<PodPtr> rejected;
+    std::vector<PodPtr> rejected;  // or stuck in termination
 };
 
 base::Task<api::ObjectPtr> set_cordon(World* world, const std::string& node, bool cordoned);

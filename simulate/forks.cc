@@ -15,6 +15,7 @@
 #include "api/codec/json.h"
 #include "base/cgroup.h"
 #include "base/file.h"
+#include "base/huge_pages.h"
 
 namespace simulate {
 namespace {
@@ -75,6 +76,7 @@ base::Result<boost::json::array> run_forked(
             if (fork.pid < 0) return base::errno_error(errno, "fork");
             if (fork.pid > 0) continue;
             if (::prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || ::getppid() != parent) ::_exit(1);
+            base::use_huge_pages_when_busy();
             auto result = task(fork.index);
             const auto text = api::json_text(result ? boost::json::value(std::move(*result))
                                                     : boost::json::value(result.error().message));

@@ -11,7 +11,6 @@
 #include "simulate/model/nodes.h"
 
 namespace simulate {
-namespace {
 
 base::Result<std::vector<NodePtr>> nodes_matching(const std::string& text, const Objects& objects) {
     TRY(const auto selector, api::LabelSelector::parse(text));
@@ -20,8 +19,6 @@ base::Result<std::vector<NodePtr>> nodes_matching(const std::string& text, const
     if (out.empty()) return base::not_found(fmt::format("no Node matches \"{}\"", text));
     return out;
 }
-
-}  // namespace
 
 base::Result<std::vector<Node>> pool_templates(const NodePool& pool, const Objects& objects) {
     Node model;

@@ -8,6 +8,8 @@
 
 namespace simulate {
 
+// By a label selector. NotFound if there are none.
+base::Result<std::vector<NodePtr>> nodes_matching(const std::string& text, const Objects& objects);
 // What the pool's new nodes look like: one for each of its zones, or just one.
 base::Result<std::vector<Node>> pool_templates(const NodePool& pool, const Objects& objects);
 // Creates `count` nodes in a pool, from each template in turn.

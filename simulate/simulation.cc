@@ -150,7 +150,7 @@ std::vector<PodPtr> Simulation::changing_pods() {
         if (api::is_terminal(*pod) || (controllers::is_ready(*pod) && !api::is_deleting(*pod)))
             return true;
         return !is_replica(*pod) || !is_up(mirror().node(pod->spec().nodename())) ||
-               world_.pod_model().behavior_of(*pod).start != tools::PodBehavior::Start::kReady;
+               world_.behavior_of(*pod).start != tools::PodBehavior::Start::kReady;
     });
     return pods;
 }
@@ -172,9 +172,11 @@ void Simulation::change(const std::vector<Step>& steps) {
 }
 
 base::Result<json::object> Simulation::run(const Scenario& scenario, const Progress& progress) {
+    const auto expects = [&](const char* metric) {
+        return std::ranges::count(scenario.expectations, metric, &Expectation::metric) > 0;
+    };
     if (!dump_.rest.lists_pdbs && !dump_.objects.all<Pod>().empty() &&
-        has_step<DrainAction>(scenario) &&
-        std::ranges::count(scenario.expectations, "unfinishedSteps", &Expectation::metric) > 0)
+        has_step<DrainAction>(scenario) && expects("unfinishedSteps"))
         caveats().doubt(Doubt::kPdbs, "any drain");
     const auto zero = base::steady_now();
     recorder_.sample();
@@ -209,6 +211,8 @@ base::Result<json::object> Simulation::run(const Scenario& scenario, const Progr
     pools_.report(&run);
     health_.report(&run);
     diagnosis_->report(&run);
+    if (expects("downWorkloads") || expects("maxDownSeconds") || expects("affectedWorkloads"))
+        diagnosis_->doubt_timing();
     run["leftOut"] = caveats().report(health_.disturbed(), setup_.assumed);
     auto subjects = recorder_.subjects();
     for (const auto& [id, workload] : health_.workloads())

@@ -28,6 +28,18 @@ class SizeSearch {
         if (scenario_.expectations.empty() || pools_.empty())
             return base::invalid_argument(scenario_.name +
                                           ": size needs an expectation, and a pool with max");
+        if (std::ranges::count(scenario_.expectations, "cost", &Expectation::metric) > 0)
+            return base::invalid_argument(
+                scenario_.name + ": size minimizes cost, so it takes no expectation about it");
+        for (const NodePool& pool : scenario_.nodes) {
+            if (pool.max || !pool.price) continue;
+            std::size_t count = pool.count.value_or(0);
+            if (!pool.count) {
+                TRY(const auto members, nodes_matching(*pool.like, dump_.objects));
+                count = members.size();
+            }
+            fixed_cost_ += *pool.price * static_cast<double>(count);
+        }
         Sizes largest;
         for (const NodePool* pool : pools_) {
             if (pool->price.value_or(0) == 0)
@@ -50,10 +62,7 @@ class SizeSearch {
 
   private:
     double cost_of(const Sizes& sizes) const {
-        double out = 0;
-        for (const NodePool& pool : scenario_.nodes)
-            if (!pool.max)
-                out += pool.price.value_or(0) * static_cast<double>(pool.count.value_or(0));
+        double out = fixed_cost_;
         for (std::size_t i = 0; i < sizes.size(); ++i)
             out += *pools_[i]->price * static_cast<double>(sizes[i]);
         return std::round(out * 1e6) / 1e6;
@@ -91,6 +100,7 @@ class SizeSearch {
             return runs.error();
         std::string& verdict = verdicts_[sizes] = runs ? worst_verdict(*runs) : kFail;
         if (!runs) return false;
+        if (verdict == kInconclusive && !is_first && verdicts_.at(best_) == kPass) verdict = kFail;
         // Pods that do not fit from the start would never be seen to go down.
         for (const auto& run : *runs) {
             const auto serving = run.at("summary").at("servingPodsAtStart").to_number<double>();
@@ -166,6 +176,7 @@ class SizeSearch {
     std::vector<const NodePool*> pools_;
     std::map<Sizes, std::string> verdicts_;
     double fully_serving_ = INFINITY;  // replicas at time zero, with the largest sizes
+    double fixed_cost_ = 0;            // per hour, of the other pools
     Sizes best_;
     json::value best_run_;
 };

@@ -64,10 +64,10 @@ base::Task<void> submit(World* world, const TraceAction* trace, const Arrival* a
     using api::batch::Job;
     CO_TRY(const auto value,
            api::strategic_merge_patch(arrival->job(), trace->job_patch, Job::descriptor()));
-    auto job = std::make_shared<Job>();
+    auto job = std::make_unique<Job>();
     CO_TRY_VOID(read_strictly(value, job.get()));
     job->mutable_metadata()->set_namespace_(trace->namespace_name);
-    CO_TRY_VOID(co_await world->admin().create<Job>(std::move(job)));
+    CO_TRY_VOID(co_await world->create(std::move(job), World::admin_context().user));
     co_return base::Status();
 }
 
@@ -225,23 +225,25 @@ base::Awaitable<void> StepRunner::drain_nodes(const DrainAction* action, std::si
 
 base::Task<void> StepRunner::drain(const DrainAction* action, std::string node,
                                    Progress* progress) {
-    if (action->then == "replace") {
-        CO_TRY(NodePtr old, co_await world_.admin().get<Node>("", node));
-        CO_TRY_VOID(co_await add_replacement(&world_, std::move(old)));
-    }
+    const NodePtr old = world_.mirror().node(node);
+    if (old == nullptr) co_return base::Status();
+    if (action->then == "replace") CO_TRY_VOID(co_await add_replacement(&world_, old));
+    const bool was_cordoned = old->spec().unschedulable();
     const DrainLimits limits{action->timeout, action->skip_after};
     DrainBlock& block = progress->blocked[node];
     const auto drained = co_await drain_node(&world_, node, limits, &block);
     if (drained && !*drained) {
         for (const PodPtr& pod : std::exchange(block.rejected, {}))
             on_blocked_(*pod);
-        if (limits.patience.count() > 0) CO_TRY_VOID(co_await set_cordon(&world_, node, false));
+        if (limits.patience.count() > 0)
+            CO_TRY_VOID(co_await set_cordon(&world_, node, was_cordoned));
         co_return base::Status();
     }
     progress->blocked.erase(node);
     CO_TRY_VOID(drained);
     CO_TRY_VOID(co_await world_.wait(action->downtime));
-    if (action->then == "uncordon") CO_TRY_VOID(co_await set_cordon(&world_, node, false));
+    if (action->then == "uncordon" || (action->then == "restore" && !was_cordoned))
+        CO_TRY_VOID(co_await set_cordon(&world_, node, false));
     if (action->then == "delete" || action->then == "replace")
         CO_TRY_VOID(co_await world_.admin().remove<Node>("", node));
     co_return base::Status();

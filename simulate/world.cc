@@ -38,17 +38,17 @@ Options sole_candidate() {
 // straight to the mirror, since only the report reads them.
 class ModeledClient final : public api::ForwardingClient {
   public:
-    ModeledClient(std::shared_ptr<api::Client> real, World& world)
-        : ForwardingClient(std::move(real)), world_(world) {}
+    ModeledClient(std::shared_ptr<api::Client> real, apiserver::User user, World& world)
+        : ForwardingClient(std::move(real)), user_(std::move(user)), world_(world) {}
 
     base::Task<api::ObjectPtr> create(const api::ResourceInfo& resource,
                                       api::ObjectPtr object) override {
         if (&resource == &api::resource_of<api::core::Event>()) return announce(std::move(object));
         if (&resource != &api::resource_of<Pod>())
             return ForwardingClient::create(resource, std::move(object));
-        auto pod = api::copy(api::as<Pod>(*object));
+        auto pod = std::make_unique<Pod>(api::as<Pod>(*object));
         world_.pod_model().admit(pod.get());
-        return ForwardingClient::create(resource, std::move(pod));
+        return world_.create(std::move(pod), user_);
     }
 
     base::Task<api::ObjectPtr> update(const api::ResourceInfo& resource, api::ObjectPtr object,
@@ -75,6 +75,7 @@ class ModeledClient final : public api::ForwardingClient {
         co_return event;
     }
 
+    const apiserver::User user_;
     World& world_;
 };
 
@@ -108,13 +109,13 @@ std::shared_ptr<api::Client> World::client_of(const std::string& component,
     const auto user = apiserver::component_user(component, account);
     auto& client = clients_[user.name];
     if (client == nullptr)
-        client = std::make_shared<ModeledClient>(server_.make_client(user, component), *this);
+        client = std::make_shared<ModeledClient>(server_.make_client(user, component), user, *this);
     return client;
 }
 
 void World::start(std::vector<tools::stages::Stage> stages, scheduler::Configuration scheduling) {
     tools::HollowNodesOptions nodes;
-    nodes.behavior_of = std::bind_front(&PodModel::behavior_of, &pod_model_);
+    nodes.behavior_of = std::bind_front(&World::behavior_of, this);
     nodes.adopt = "";
     nodes.standing_leases = true;
     nodes_.emplace(time_.loop(), server_.make_client(apiserver::User::internal("hollow-nodes")),
@@ -188,6 +189,20 @@ base::Task<void> World::wait(base::Millis time) {
     while (!has_control_plane())
         CO_TRY_VOID(co_await base::sleep_for(kSettleTime));
     co_return base::Status();
+}
+
+tools::PodBehavior World::behavior_of(const Pod& pod) const {
+    auto out = pod_model_.behavior_of(pod);
+    if (waits_for_volume(pod, mirror_.objects())) out.start = tools::PodBehavior::Start::kLater;
+    return out;
+}
+
+base::Task<api::ObjectPtr> World::create(std::unique_ptr<api::Message> object,
+                                         apiserver::User user) {
+    const auto& resource = api::resource_of(object->GetDescriptor());
+    const std::string home = api::meta_of(*object).namespace_();
+    return server_.registry().create(resource, home, std::move(object),
+                                     {.user = std::move(user), .applied = true});
 }
 
 std::string World::new_node_name(const std::string& pool) {

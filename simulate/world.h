@@ -40,6 +40,9 @@ class World {
     base::Task<void> wait(base::Millis time);
     bool has_control_plane() const { return !down_since_; }
     base::VirtualTime::Duration control_plane_downtime() const;
+    tools::PodBehavior behavior_of(const Pod& pod) const;
+    // Creates an object without managedFields, which only an object that is applied needs.
+    base::Task<api::ObjectPtr> create(std::unique_ptr<api::Message> object, apiserver::User user);
     // "POOL-N". No name is used twice, since a local volume would attach to the new node.
     std::string new_node_name(const std::string& pool);
 

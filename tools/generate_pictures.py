@@ -28,10 +28,10 @@ import time
 from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-SCENARIO = ROOT / "examples/simulate/zone-outage/scenario.yaml"
-# The picture is an excerpt: the title, the timelines and the utilization.
-REPORT_STYLE = "<style>.tiles, section:not(:nth-of-type(2), :nth-of-type(3)), section > p { display: none }</style>"
-REPORT_SIZE = "1280,774"
+CLUSTER = ROOT / "examples/simulate/shop"
+# The picture is an excerpt: the answer, and the workloads of the worst trial.
+REPORT_STYLE = "<style>section:not([aria-label=Trial], [aria-label=Workloads]) { display: none }</style>"
+REPORT_SIZE = "1280,690"
 COLUMNS, LINES = 132, 13
 CELL_WIDTH, CELL_HEIGHT, MARGIN = 7.2, 18, 12
 NODES, PODS = 50, 500
@@ -203,7 +203,9 @@ def write_top(binaries: pathlib.Path, work: pathlib.Path, target: pathlib.Path) 
 
 def write_report(binaries: pathlib.Path, work: pathlib.Path, target: pathlib.Path) -> None:
     report, screenshot = work / "report.html", work / "report.png"
-    run(binaries / "coxswain", "simulate", SCENARIO, "--html", report)
+    check = [str(binaries / "coxswain"), "simulate", "check", str(CLUSTER), f"--html={report}"]
+    if subprocess.run(check, stdout=subprocess.DEVNULL, check=False).returncode != 1:
+        raise Failure("coxswain simulate check has not found the example's weaknesses")
     report.write_bytes(report.read_bytes() + REPORT_STYLE.encode())
     flags = ["--headless", "--disable-gpu", "--hide-scrollbars", f"--user-data-dir={work}/chromium"]
     # The report is self-contained, so the browser needs no network.

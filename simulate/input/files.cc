@@ -98,7 +98,9 @@ const api::ResourceInfo* resource_in_path(const fs::path& path) {
         std::erase(name, '-');
         if (kAliases.contains(name)) name = kAliases.at(name);
         for (const auto& resource : api::all_resources())
-            if (resource.plural == name) return &resource;
+            if (resource.plural == name || resource.singular == name ||
+                std::ranges::count(resource.short_names, name) > 0)
+                return &resource;
     }
     return nullptr;
 }
@@ -149,15 +151,18 @@ base::Status read_text(const std::string& file, std::string text, bool is_member
     if (file.find("cluster-scoped-resources/") != std::string::npos)
         input->caveats.doubt(Doubt::kNamespaces, "a must-gather has only those of OpenShift");
     const bool must_parse = !is_member || RE2::PartialMatch(text, kObject);
+    const bool is_error = text.starts_with("Error from server") || text.starts_with("error: ");
     auto documents = parse_documents(std::move(text), file);
     if (!documents && must_parse) return documents.error();
     // A collector that fails leaves an empty file, an error message, or "pods-errors.json".
     std::string collected = file;
     const bool lists_errors = RE2::Replace(&collected, R"(-errors\.json$)", "");
-    const auto is_data = [](const json::value& v) { return v.is_structured() || v.is_null(); };
-    const bool is_unusable = !documents || std::ranges::none_of(*documents, is_data);
+    const auto is_data = [](const json::value& v) {
+        return (v.is_structured() || v.is_null()) && text_at(v, "/kind") != "Status";
+    };
+    const bool is_unusable = !documents || is_error || std::ranges::none_of(*documents, is_data);
     if (const auto* resource = resource_in_path(collected);
-        (lists_errors || is_unusable) && resource != nullptr && is_modeled(*resource))
+        is_error || ((lists_errors || is_unusable) && resource != nullptr && is_modeled(*resource)))
         input->caveats.doubt(Doubt::kUnreadable, file);
     if (is_unusable && is_member) return input->caveats.note(kForeignFiles, file), base::Status();
     for (std::size_t i = 0; i < documents->size(); ++i) {

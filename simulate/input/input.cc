@@ -102,7 +102,9 @@ base::Status Input::add(json::value value, const std::string& origin) {
     if (kind.ends_with("List")) ++lists[kind];
     // An empty list of them is information too.
     if (kind == "PodDisruptionBudgetList") ++seen;
-    if (kind.starts_with("PodDisruptionBudget")) lists_pdbs = true;
+    if (kind == "PodDisruptionBudgetList" ||
+        (kind == "PodDisruptionBudget" && !object.uid().empty()))
+        lists_pdbs = true;
     if (items != nullptr && items->is_null() && !kind.empty()) return {};
     if (items != nullptr && items->is_array()) {
         for (auto& item : items->get_array()) {

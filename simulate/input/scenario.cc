@@ -130,8 +130,8 @@ DrainAction read_drain(const Field& field, Step* step) {
         field["skipAfter"].fail("cannot be used together with timeout");
     out.downtime = field["downtime"].duration();
     out.then = field["then"].text("keep");
-    if (!RE2::FullMatch(out.then, "keep|uncordon|delete|replace"))
-        field["then"].fail("must be keep, uncordon, delete or replace");
+    if (!RE2::FullMatch(out.then, "keep|uncordon|restore|delete|replace"))
+        field["then"].fail("must be keep, uncordon, restore, delete or replace");
     return out;
 }
 

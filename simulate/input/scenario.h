@@ -42,7 +42,7 @@ struct DrainAction {
     base::Millis timeout{0};
     base::Millis skip_after{0};
     base::Millis downtime{0};
-    std::string then;  // "keep", "uncordon", "delete" or "replace"
+    std::string then;  // "keep", "uncordon", "restore", "delete" or "replace"
 };
 struct LoadAction {
     Target target;

@@ -151,7 +151,7 @@ class Completion {
     void rebuild_classes(const Pod& pod) {
         const auto& spec = pod.spec();
         if (const std::string& name = spec.priorityclassname();
-            !name.empty() && !name.starts_with("system-")) {
+            !name.empty() && !name.starts_with("system-") && !lists_classes_) {
             const auto out = blank<api::scheduling::PriorityClass>(pod, name);
             out->set_value(spec.priority());
             if (spec.has_preemptionpolicy()) out->set_preemptionpolicy(spec.preemptionpolicy());
@@ -233,9 +233,9 @@ class Completion {
         if (!controllers::is_active(pod)) return;
         const std::string workload = workload_of(*marked);
         if (is_node_agent(pod))
-            caveats_.note("The input lacks these, so new nodes do not get their pods", workload);
+            caveats_.doubt(Doubt::kOwners, workload, kNewNodes);
         else if (owner.apiversion() == "apps/v1" || owner.apiversion() == "batch/v1")
-            caveats_.note("The input lacks these, so their pods are replaced by copies", workload);
+            caveats_.doubt(Doubt::kOwners, workload, workload);
         else
             caveats_.doubt(Doubt::kOperators, workload, workload);
         // Percentages and maxUnavailable need the owner's scale.
@@ -253,6 +253,8 @@ class Completion {
     Caveats& caveats_;
     const std::vector<api::Ptr<api::core::PersistentVolume>> volumes_ =
         dump_.objects.all<api::core::PersistentVolume>();
+    // Then one that it lacks has been deleted.
+    const bool lists_classes_ = !dump_.objects.all<api::scheduling::PriorityClass>().empty();
     std::set<std::string> others_;       // the IDs of the manifests
     std::set<std::string> has_history_;  // UIDs of the owners of ReplicaSets and revisions
 };

@@ -33,8 +33,15 @@ base::Status Load::set(const std::string& workload, WorkloadLoad load, Caveats* 
     auto& totals = totals_[workload];
     totals.swap(load.totals);
     totals.merge(load.totals);
+    const auto lacks_request = [&](const api::autoscalingv2::ResourceMetricSource& metric) {
+        for (const auto& [key, pod] : mirror_.pods_of(workload))
+            for (const auto& container : pod->spec().containers())
+                if (!container.resources().requests().contains(metric.name()))
+                    return metric.target().type() == "Utilization";
+        return false;
+    };
     for (const auto& metric : hpa->spec().metrics())
-        if (!totals.contains(metric.resource().name()))
+        if (!totals.contains(metric.resource().name()) || lacks_request(metric.resource()))
             caveats->doubt(Doubt::kMetrics, api::key_of(*hpa));
     return {};
 }

@@ -11,11 +11,15 @@
 namespace simulate {
 namespace {
 
-constexpr const char* kManagedPools[] = {
-    "eks.amazonaws.com/nodegroup",    "alpha.eksctl.io/nodegroup-name",
-    "karpenter.sh/nodepool",          "cloud.google.com/gke-nodepool",
-    "kubernetes.azure.com/agentpool", "doks.digitalocean.com/node-pool",
-    "kops.k8s.io/instancegroup",      "worker.gardener.cloud/pool"};
+constexpr const char* kManagedPools[] = {"eks.amazonaws.com/nodegroup",
+                                         "alpha.eksctl.io/nodegroup-name",
+                                         "karpenter.sh/nodepool",
+                                         "cloud.google.com/gke-nodepool",
+                                         "kubernetes.azure.com/agentpool",
+                                         "doks.digitalocean.com/node-pool",
+                                         "kops.k8s.io/instancegroup",
+                                         "worker.gardener.cloud/pool",
+                                         "agentpool"};
 // In a template, this label value stands for the node's name.
 constexpr const char* kOwnName = "$name";
 
@@ -26,7 +30,7 @@ std::string pool_label_of(const Node& node) {
     const auto& labels = node.metadata().labels();
     for (const char* key : kManagedPools)
         if (labels.contains(key)) return labels.at(key);
-    for (const char* key : {"pool", "nodepool", "agentpool"})
+    for (const char* key : {"pool", "nodepool"})
         if (labels.contains(key)) return labels.at(key);
     std::set<std::string> roles;
     for (const auto& [key, value] : labels)
@@ -91,7 +95,8 @@ bool is_control_plane(const Node& node) {
 }
 
 bool is_zone_label(const std::string& key) {
-    return key.ends_with("/zone") || key.ends_with("/zone-id");
+    static const RE2 kZone(".*/(zone|zone-id|k8s-zone|availability-zone|location)");
+    return RE2::FullMatch(key, kZone);
 }
 
 NodesByName nodes_by(std::string (*group_of)(const Node&), const Objects& objects) {

@@ -2,17 +2,31 @@
 
 #include <algorithm>
 
+#include "api/proto/storage_v1.pb.h"
 #include "api/selector.h"
+#include "api/volume_binding.h"
 #include "hollow/hollow_nodes.h"
 
 namespace simulate {
+namespace {
+
+bool attaches_to_one_node(const api::core::PersistentVolume& volume, const Objects& objects) {
+    const auto& source = volume.spec().persistentvolumesource();
+    const auto driver = objects.get<api::storage::CSIDriver>(source.csi().driver());
+    return !source.has_hostpath() && !source.has_nfs() &&
+           (driver == nullptr || driver->spec().attachrequired()) &&
+           std::ranges::none_of(volume.spec().accessmodes(),
+                                [](const std::string& mode) { return mode.ends_with("Many"); });
+}
+
+}  // namespace
 
 const std::vector<const api::ResourceInfo*>& modeled_resources() {
     static const auto kResources = [] {
         std::vector<const api::ResourceInfo*> out;
         for (const std::string_view kind :
              {"Namespace", "PriorityClass", "RuntimeClass", "StorageClass", "Node", "CSINode",
-              "PersistentVolume", "PersistentVolumeClaim", "Deployment", "ReplicaSet",
+              "CSIDriver", "PersistentVolume", "PersistentVolumeClaim", "Deployment", "ReplicaSet",
               "ReplicationController", "StatefulSet", "DaemonSet", "ControllerRevision", "Job",
               "PodDisruptionBudget", "HorizontalPodAutoscaler", "Pod"})
             out.push_back(&api::stored_as(
@@ -75,6 +89,34 @@ std::vector<api::Ptr<Pdb>> pdbs_of(const Pod& pod, const Objects& objects) {
             out.push_back(api::as<Pdb>(objects.known(pdb)));
     });
     return out;
+}
+
+std::vector<api::Ptr<api::core::PersistentVolume>> volumes_of(const Pod& pod,
+                                                              const Objects& objects) {
+    std::vector<api::Ptr<api::core::PersistentVolume>> out;
+    for (const auto& source : pod.spec().volumes())
+        if (const auto claim = objects.get<api::core::PersistentVolumeClaim>(
+                api::key_of(pod.metadata().namespace_(), api::claim_name_of(pod, source))))
+            if (auto volume = objects.get<api::core::PersistentVolume>(claim->spec().volumename()))
+                out.push_back(std::move(volume));
+    return out;
+}
+
+bool waits_for_volume(const Pod& pod, const Objects& objects) {
+    if (pod.status().phase() != "Pending" || pod.spec().nodename().empty()) return false;
+    for (const auto& volume : volumes_of(pod, objects)) {
+        if (!attaches_to_one_node(*volume, objects)) continue;
+        std::set<std::string> holders;
+        objects.each_in<Pod>(pod.metadata().namespace_(), [&](const Pod& other) {
+            for (const auto& source : other.spec().volumes())
+                if (other.status().phase() == "Running" &&
+                    api::claim_name_of(other, source) == volume->spec().claimref().name())
+                    holders.insert(other.spec().nodename());
+        });
+        // Several holders prove that its driver allows them.
+        if (holders.size() == 1 && !holders.contains(pod.spec().nodename())) return true;
+    }
+    return false;
 }
 
 std::string zone_of(const Node& node) {

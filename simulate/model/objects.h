@@ -9,6 +9,7 @@
 #include "api/pod.h"
 #include "api/proto/apps_v1.pb.h"
 #include "api/proto/core_v1_node.pb.h"
+#include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/policy_v1.pb.h"
 #include "scheduler/objects.h"
@@ -60,6 +61,11 @@ bool is_replica(const Pod& pod);
 // Why it was evicted, preempted or collected; "" if it was not.
 std::string_view disruption_of(const Pod& pod);
 std::vector<api::Ptr<Pdb>> pdbs_of(const Pod& pod, const Objects& objects);
+// The bound PVs of its PVCs.
+std::vector<api::Ptr<api::core::PersistentVolume>> volumes_of(const Pod& pod,
+                                                              const Objects& objects);
+// Whether it cannot start, because a pod on another node holds its ReadWriteOnce volume.
+bool waits_for_volume(const Pod& pod, const Objects& objects);
 
 std::string zone_of(const Node& node);
 // Whether it exists and its kubelet runs, whatever the control plane has noticed.

@@ -19,6 +19,7 @@ using Seconds = std::chrono::seconds;
 
 // A pod that took longer has lost its readiness in between, or will not get it.
 constexpr std::chrono::minutes kLongestStart{15};
+constexpr std::chrono::minutes kUnknownHookTime{5};
 
 // Nullopt if the hook does something else than sleep.
 std::optional<Seconds> duration_of(const api::core::LifecycleHandler& hook) {
@@ -51,11 +52,11 @@ Seconds declared_start(const PodSpec& pod) {
 }
 
 Seconds declared_stop(const PodSpec& pod) {
-    const Seconds grace(pod.terminationgraceperiodseconds());
     Seconds out{0};
     for (const Containers* containers : {&pod.initcontainers(), &pod.containers()})
         for (const Container& container : *containers)
-            out = std::max(out, duration_of(container.lifecycle().prestop()).value_or(grace));
+            out = std::max(out,
+                           duration_of(container.lifecycle().prestop()).value_or(kUnknownHookTime));
     return std::min<Seconds>(out, std::chrono::years(1));
 }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "api/node_affinity.h"
-#include "api/volume_binding.h"
 #include "controllers/pod_util.h"
 #include "simulate/model/nodes.h"
 #include "simulate/report/metrics.h"
@@ -20,8 +19,10 @@ constexpr CauseText kCauses[] = {
     {Cause::kControlPlane, "control-plane", "The control plane loses its quorum"},
     {Cause::kLocalVolume, "local-volume", "A local volume ties the pod to its node"},
     {Cause::kZonalVolume, "zonal-volume", "A zonal volume ties the pod to its zone"},
+    {Cause::kVolumeInUse, "volume-in-use", "Its ReadWriteOnce volume is attached to another node"},
     {Cause::kNoRoom, "no-room", "The other nodes have no room"},
     {Cause::kPdbBlocks, "pdb-blocks", "A PDB blocks the drain"},
+    {Cause::kTerminating, "terminating", "An evicted pod does not terminate"},
     {Cause::kOneZone, "one-zone", "All ready replicas are in one zone"},
     {Cause::kOneNode, "one-node", "All ready replicas are on one node"},
     {Cause::kNoPdb, "no-pdb", "No PDB keeps a replica ready during the drain"},
@@ -54,7 +55,7 @@ Diagnosis::Diagnosis(World& world, Health& health) : world_(world), health_(heal
     health.start(std::bind_front(&Diagnosis::on_down, this));
     for (const PodPtr& pod : world.mirror().unschedulable_pods())
         if (const auto it = health.workloads().find(workload_of(*pod));
-            it != health.workloads().end() && !it->second.went_down)
+            it != health.workloads().end() && !it->second.is_short())
             waiting_at_start_.insert(pod->metadata().uid());
 }
 
@@ -83,12 +84,8 @@ void Diagnosis::on_down(const Health::Workload& workload, const Pod& last) {
 
 bool Diagnosis::is_stranded(const Pod& pod) {
     const Objects& objects = world_.mirror().objects();
-    for (const auto& source : pod.spec().volumes()) {
-        const auto claim = objects.get<api::core::PersistentVolumeClaim>(
-            api::key_of(pod.metadata().namespace_(), api::claim_name_of(pod, source)));
-        const auto volume =
-            claim ? objects.get<api::core::PersistentVolume>(claim->spec().volumename()) : nullptr;
-        if (volume == nullptr || !volume->spec().has_nodeaffinity()) continue;
+    for (const auto& volume : volumes_of(pod, objects)) {
+        if (!volume->spec().has_nodeaffinity()) continue;
         const auto& required = volume->spec().nodeaffinity().required();
         if (std::ranges::any_of(objects.all<Node>(), [&](const NodePtr& node) {
                 return is_usable(node) && api::matches_node(required, *node);
@@ -102,6 +99,22 @@ bool Diagnosis::is_stranded(const Pod& pod) {
         return true;
     }
     return false;
+}
+
+bool Diagnosis::lacks_volume(const std::string& id) {
+    const bool lacks = std::ranges::any_of(world_.mirror().pods_of(id), [&](const auto& entry) {
+        return waits_for_volume(*entry.second, world_.mirror().objects());
+    });
+    if (lacks) wait_causes_[id].insert(Cause::kVolumeInUse);
+    return lacks;
+}
+
+void Diagnosis::doubt_timing() {
+    for (const auto& [id, workload] : health_.workloads())
+        if (const auto& pods = world_.mirror().pods_of(id);
+            !workload.went_down && workload.evicted >= std::max(workload.ready_at_start, 1) &&
+            !pods.empty() && pdbs_of(*pods.begin()->second, world_.mirror().objects()).empty())
+            world_.caveats().doubt(Doubt::kTiming, id);
 }
 
 void Diagnosis::look() {
@@ -121,9 +134,11 @@ void Diagnosis::look() {
 void Diagnosis::explain_waits(std::vector<PodPtr> pods) {
     const Objects& objects = world_.mirror().objects();
     std::map<std::pair<std::string, std::string>, Node> models;
+    const bool has_one_zone = nodes_by(zone_of, objects).size() == 1;
     for (const auto& [pool, nodes] : nodes_by(pool_of, objects))
         for (const NodePtr& node : nodes)
-            if (const std::pair key(pool, zone_of(*node)); is_up(node) && !models.contains(key))
+            if (const std::pair key(pool, zone_of(*node));
+                (has_one_zone || is_up(node)) && !models.contains(key))
                 models[key] = node_like(*node, {node}, objects);
     std::vector<NodeGroup> groups;
     groups.reserve(models.size());
@@ -132,26 +147,34 @@ void Diagnosis::explain_waits(std::vector<PodPtr> pods) {
     Planner& planner = world_.planner();
     planner.reset();
     sort_largest_first(&pods);
-    for (const PodPtr& pod : pods)
-        if (!is_stranded(*pod))
-            wait_causes_[workload_of(*pod)].insert(
-                lacks_room(*pod) && planner.place_on_new(*pod, SIZE_MAX, &groups)
-                    ? Cause::kNoRoom
-                    : Cause::kConstraints);
+    for (const PodPtr& pod : pods) {
+        const std::string id = workload_of(*pod);
+        if (is_stranded(*pod)) continue;
+        // Otherwise its anti-affinity or spread makes it wait by design.
+        const bool needs_node =
+            lacks_room(*pod) || blockers_.contains(id) || health_.workloads().at(id).ready() == 0;
+        wait_causes_[id].insert(needs_node && planner.place_on_new(*pod, SIZE_MAX, &groups)
+                                    ? Cause::kNoRoom
+                                    : Cause::kConstraints);
+    }
     for (auto group = groups.begin(); const auto& [key, model] : models)
         nodes_needed_[key] = std::max(nodes_needed_[key], group++->added.size());
 }
 
 void Diagnosis::note_blocked(const Pod& pod) {
-    look();
     const std::string id = workload_of(pod);
-    blockers_.insert(id);
+    if (blockers_.insert(id).second) waiting_.clear();
+    look();
     // If a replacement is waiting, the PDB only does its job.
-    if (std::ranges::none_of(waiting_, [&](const PodPtr& p) { return workload_of(*p) == id; }))
+    const auto is_replacement = [&](const PodPtr& other) { return workload_of(*other) == id; };
+    if (api::is_deleting(pod))
+        wait_causes_[id].insert(Cause::kTerminating);
+    else if (!lacks_volume(id) && std::ranges::none_of(waiting_, is_replacement))
         wait_causes_[id].insert(Cause::kPdbBlocks);
 }
 
 std::set<Cause> Diagnosis::causes_of(const std::string& id, const Health::Workload& workload) {
+    lacks_volume(id);
     std::set<Cause> out = wait_causes_[id];
     // While nodes are down, a replica may wait for them by design, as a StatefulSet's does.
     const bool is_short = workload.is_short() || workload.missing() > 0;
@@ -191,7 +214,8 @@ void Diagnosis::report(json::object* run) {
     }
     for (const std::string& id : blockers_)
         if (!health_.workloads().contains(id))
-            found[Cause::kPdbBlocks].emplace(0, row(id, 0, true, true));
+            for (const Cause cause : wait_causes_[id])
+                found[cause].emplace(0, row(id, 0, true, true));
     auto& causes = (*run)["causes"].emplace_array();
     for (const CauseText& text : kCauses) {
         json::array rows;

@@ -11,8 +11,10 @@ enum class Cause {
     kControlPlane,
     kLocalVolume,
     kZonalVolume,
+    kVolumeInUse,
     kNoRoom,
     kPdbBlocks,
+    kTerminating,
     kOneZone,
     kOneNode,
     kNoPdb,
@@ -35,6 +37,8 @@ class Diagnosis {
     void look();
     // A drain has failed to evict it.
     void note_blocked(const Pod& pod);
+    // Doubts the workloads that have survived a drain only by its pace and order.
+    void doubt_timing();
     // Adds "causes" and "nodesNeeded" to the report of a run, after Health::report().
     void report(json::object* run);
 
@@ -42,6 +46,8 @@ class Diagnosis {
     void on_down(const Health::Workload& workload, const Pod& last);
     // Notes the cause if one of its volumes attaches to no usable node.
     bool is_stranded(const Pod& pod);
+    // The same if a pod of the workload waits for a volume that another node holds.
+    bool lacks_volume(const std::string& id);
     void explain_waits(std::vector<PodPtr> pods);
     std::set<Cause> causes_of(const std::string& id, const Health::Workload& workload);
 

@@ -7,6 +7,7 @@
 #include "api/util.h"
 #include "base/clock.h"
 #include "controllers/pod_util.h"
+#include "simulate/model/nodes.h"
 #include "simulate/report/metrics.h"
 
 namespace simulate {
@@ -47,13 +48,18 @@ bool is_rolled_out(const DaemonSet& owner) {
 }  // namespace
 
 int Health::Workload::missing() const {
-    return std::max(desired - static_cast<int>(active.size()) - missing_at_start, 0);
+    return std::max(desired - static_cast<int>(active.size()) - missing_in_dump, 0);
 }
 
-Health::Health(Mirror& mirror, const Dump& dump) : mirror_(mirror) {
-    for (const PodPtr& pod : dump.objects.all<Pod>())
-        if (is_replica(*pod) && controllers::is_active(*pod))
-            workloads_[workload_of(*pod)].was_broken = true;
+Health::Health(Mirror& mirror, const Dump& dump) : mirror_(mirror), dump_(dump) {
+    for (const PodPtr& pod : dump.objects.all<Pod>()) {
+        if (!is_replica(*pod) || !controllers::is_active(*pod)) continue;
+        Workload& workload = workloads_[workload_of(*pod)];
+        workload.was_broken = true;
+        // on_owner() adds the replicas.
+        --workload.missing_in_dump;
+        if (!controllers::is_ready(*pod)) ++workload.unready_in_dump;
+    }
     mirror.on<Pod>(std::bind_front(&Health::on_pod, this));
     const auto owner = [this](const auto& object, bool exists) { this->on_owner(object, exists); };
     mirror.on<Deployment>(owner);
@@ -65,6 +71,8 @@ Health::Health(Mirror& mirror, const Dump& dump) : mirror_(mirror) {
     follow_rollouts<DaemonSet>();
     mirror.on<Node>([this](const Node& node, bool) {
         const std::string& name = node.metadata().name();
+        if (!api::annotation(node, kPoolAnnotation).empty() && !dump_.objects.known(node))
+            disturbed_.insert(kNewNodes);
         if (set_member(name, is_up(mirror_.node(name)), &up_nodes_) == 0) return;
         for (const auto& [key, pod] : mirror_.pods_on(name))
             on_pod(*pod, true);
@@ -72,7 +80,7 @@ Health::Health(Mirror& mirror, const Dump& dump) : mirror_(mirror) {
 }
 
 double Health::now() const {
-    return to_seconds(base::steady_now() - *zero_);
+    return zero_ ? to_seconds(base::steady_now() - *zero_) : 0;
 }
 
 template <class Owner>
@@ -81,7 +89,8 @@ void Health::on_owner(const Owner& owner, bool exists) {
     if (std::is_same_v<Owner, api::apps::ReplicaSet> && !api::label(owner, kTemplateHash).empty())
         return;
     Workload& workload = workloads_[id_of(owner)];
-    workload.has_owner = true;
+    if (!std::exchange(workload.has_owner, true) && dump_.objects.known(owner) != nullptr)
+        workload.missing_in_dump += owner.spec().replicas();
     workload.desired = exists && !api::is_deleting(owner) ? owner.spec().replicas() : 0;
     update(id_of(owner), &workload, nullptr);
 }
@@ -90,7 +99,7 @@ template <class Owner>
 void Health::follow_rollouts() {
     mirror_.on_any([this](const api::ObjectPtr& before, const api::ObjectPtr& after) {
         const auto* old = dynamic_cast<const Owner*>(before.get());
-        if (old == nullptr || !zero_) return;
+        if (old == nullptr) return;
         const auto owner = api::as<Owner>(after);
         if (owner != nullptr && owner->metadata().generation() != old->metadata().generation() &&
             !api::same(old->spec().template_(), owner->spec().template_()) &&
@@ -115,6 +124,9 @@ void Health::on_pod(const Pod& pod, bool exists) {
     const bool is_ready = is_active && controllers::is_ready(pod);
     Workload& workload = workloads_[id];
     if (is_ready) workload.was_broken = false;
+    if (zero_ && !is_active && workload.serving.contains(key) &&
+        disruption_of(pod) == "EvictionByEvictionAPI")
+        ++workload.evicted;
     const bool has_left = set_member(key, is_active, &workload.active) < 0;
     serving_ +=
         set_member(key, is_ready && up_nodes_.contains(pod.spec().nodename()), &workload.serving);
@@ -155,7 +167,11 @@ void Health::start(OnDown on_down) {
     serving_at_start_ = fewest_serving_ = serving_;
     for (auto& [id, workload] : workloads_) {
         workload.ready_at_start = workload.fewest_ready = workload.ready();
-        workload.missing_at_start = workload.missing();
+        const auto up_to = [](int count, int most) { return std::max(std::min(count, most), 0); };
+        workload.missing_in_dump = up_to(
+            workload.missing_in_dump, workload.desired - static_cast<int>(workload.active.size()));
+        workload.unready_in_dump = up_to(workload.unready_in_dump + workload.missing_in_dump,
+                                         workload.desired - workload.ready());
         update(id, &workload, nullptr);
     }
 }
@@ -202,7 +218,9 @@ void Health::report(json::object* run) {
     auto& rows = (*run)["health"].emplace_array();
     for (auto& [rank, row] : worst_first)
         rows.push_back(std::move(row));
-    (*run)["rollouts"] = std::move(rollouts_);
+    auto& rollouts = (*run)["rollouts"].emplace_array();
+    for (const auto& row : rollouts_)
+        if (row.at("finished") != 0.0) rollouts.push_back(row);
     auto& summary = run->at("summary").as_object();
     summary["downWorkloads"] = down;
     summary["maxDownSeconds"] = longest;

@@ -15,10 +15,10 @@ class Health {
     enum class State { kAbsent, kHealthy, kDegraded, kDown };
     struct Workload {
         int ready() const { return static_cast<int>(serving.size()); }
-        // Replicas that have no pod, or only a terminating one, beyond those at time zero.
+        // These two do not count what it has lacked since the dump.
+        // Replicas that have no pod, or only a terminating one.
         int missing() const;
-        // At the end of the run, it has fewer ready pods than it wants and than it had.
-        bool is_short() const { return ready() < std::min(desired, ready_at_start); }
+        bool is_short() const { return ready() < desired - unready_in_dump; }
 
         int desired = 0;
         std::set<std::string> active;  // the keys of its pods
@@ -27,7 +27,9 @@ class Health {
         bool was_broken = false;  // no pod of it was ready in the dump, or has been since
         bool is_new = false;      // a step has created it, and it has not served yet
         int ready_at_start = 0;
-        int missing_at_start = 0;
+        int missing_in_dump = 0;
+        int unready_in_dump = 0;
+        int evicted = 0;  // serving pods, by drains
         int fewest_ready = 0;
         bool went_down = false;
         std::vector<std::pair<double, State>> spans;  // from when, in seconds
@@ -35,7 +37,7 @@ class Health {
     // Called when a workload loses its last serving pod.
     using OnDown = std::function<void(const Workload& workload, const Pod& last)>;
 
-    // `mirror` has no pods yet, and outlives it.
+    // `mirror` has no pods yet. Both outlive it.
     Health(Mirror& mirror, const Dump& dump);
 
     // Time zero is now.
@@ -45,6 +47,7 @@ class Health {
     const std::set<std::string>& disturbed() const { return disturbed_; }
     // When a pod of a workload last changed.
     base::SteadyTime last_change() const { return last_change_; }
+    bool is_rolling(const std::string& id) const { return rolling_.contains(id); }
     double seconds_in(State state, const Workload& workload) const;
     // Adds "health" and "rollouts" to the report of a run, and their metrics to its summary.
     void report(json::object* run);
@@ -59,6 +62,7 @@ class Health {
     void update(const std::string& id, Workload* workload, const Pod* changed);
 
     Mirror& mirror_;
+    const Dump& dump_;
     OnDown on_down_;
     std::optional<base::SteadyTime> zero_;
     base::SteadyTime last_change_;

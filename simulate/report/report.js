@@ -173,10 +173,9 @@ const effect = row => [
 function lead(part) {
   if (!part?.answer) return null;
   const findings = (part.causes ?? []).filter(group => !group.followUp)
-    .flatMap(group => group.workloads.map(row => ({...row, why: group.title})));
-  const worst = [...new Map(descending(findings, 'downSeconds').reverse().map(row => [row.name, row])).values()];
+    .flatMap(group => group.workloads.map(row => ({...row, why: group.title, rank: Math.round(row.downSeconds)})));
   const lines = [
-    descending(worst.reverse(), 'downSeconds').slice(0, 3)
+    grouped(descending(findings, 'rank'), row => row.name).slice(0, 3).map(rows => rows[0])
       .map(row => [html('b', {}, row.name), ' ', styled('bad', effect(row)), `. ${row.why}.`]),
     (part.expectations ?? []).map(row => [row.holds ? styled('good', 'Holds: ') : styled('bad', 'Fails: '),
       `${row.expect} (${row.implied ? 'implied; ' : ''}${row.lacks ? `the run has no ${row.lacks}` : `${row.metric} is ${row.value}`})`]),

@@ -43,7 +43,10 @@ class Summary {
             if (const auto* cured = check->as_object().if_contains("cured"))
                 section("With these cures", {verdict_of(*cured) + plain(cured->at("answer"))});
             list("Trials", runs, 4 * kShown, [&](const json::value& run) {
-                return fmt::format("{}  {}", plain(run.at("verdict")), name(run.at("name")));
+                const bool is_unexplained =
+                    run.at("verdict") == "FAIL" && rows_of(run, "causes").empty();
+                return fmt::format("{}  {}{}", plain(run.at("verdict")), name(run.at("name")),
+                                   is_unexplained ? ": " + plain(run.at("answer")) : "");
             });
             if (!is_markdown_) notes(*check);
             return out_;
@@ -71,6 +74,7 @@ class Summary {
 
     static std::string verdict_of(const json::value& part) {
         const std::string verdict = text_at(part, "/verdict");
+        if (!part.as_object().contains("verdict")) return "from an earlier release";
         return verdict.empty() ? "" : printable(verdict) + ": ";
     }
 

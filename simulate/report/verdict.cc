@@ -4,17 +4,23 @@
 
 #include <algorithm>
 
+#include "simulate/input/input.h"
 #include "simulate/report/report.h"
 
 namespace simulate {
 namespace {
 
 // Other metrics do not show these losses, so each is expected to be 0 unless the user allows it.
-void add_implied(std::vector<Expectation>* expectations) {
+void add_implied(const json::object& run, std::vector<Expectation>* expectations) {
     const auto has = [&](std::string_view metric) {
         return std::ranges::count(*expectations, metric, &Expectation::metric) > 0;
     };
-    for (const char* name : {"no-missing-pods", "rollouts-finish", "control-plane-available"}) {
+    std::vector names{"no-missing-pods", "rollouts-finish", "control-plane-available"};
+    // Only a trace may outlast the run.
+    for (const auto& step : run.at("steps").as_array())
+        if (step.at("started").is_null() || !rows_of(step, "blocked").empty())
+            names.push_back("steps-finish");
+    for (const char* name : names) {
         const Expectation implied = Expectation::parse(name).value();
         if (!has(implied.metric) && !(implied.metric == "missingPods" && has("affectedWorkloads")))
             expectations->push_back(implied);
@@ -54,7 +60,7 @@ std::string answer_of(const json::object& run) {
 void judge(std::vector<Expectation> expectations, const std::set<std::string>& subjects,
            json::object* run) {
     const std::size_t stated = expectations.size();
-    if (stated > 0) add_implied(&expectations);
+    if (stated > 0) add_implied(*run, &expectations);
     json::array rows;
     bool all_hold = true;
     for (std::size_t i = 0; i < expectations.size(); ++i) {
@@ -83,11 +89,15 @@ void judge(std::vector<Expectation> expectations, const std::set<std::string>& s
 }
 
 std::string already_down(const json::value& health) {
-    const auto count = std::ranges::count_if(health.as_array(), [](const json::value& row) {
-        return row.at("wentDown") == false && row.at("downSeconds").to_number<double>() > 0;
-    });
-    return count == 0 ? ""
-                      : fmt::format("; {} {} down already", count, count == 1 ? "was" : "were");
+    std::map<std::string, int> counts;
+    for (const auto& row : health.as_array())
+        if (const std::string state = text_at(row, "/spans/0/state");
+            row.at("wentDown") == false && (state == "down" || state == "degraded"))
+            ++counts[state];
+    std::string out;
+    for (const auto& [state, count] : counts)
+        out += fmt::format("; {} {} {} already", count, count == 1 ? "was" : "were", state);
+    return out;
 }
 
 std::string worst_verdict(const json::array& runs) {

@@ -38,7 +38,10 @@ def the_example_has_four_weaknesses_and_their_cures_work():
 def a_sound_cluster_passes_if_its_pdbs_are_known():
     objects = NODES + deployed("web", "acd")
     equal(check(objects, code=3)["check"]["verdict"], "INCONCLUSIVE")
-    report = check([*objects, NO_PDBS], "--nodes", 1, code=0)
+    check([*objects, pdb("web", maxUnavailable=1)], code=3)
+    check([*objects, NO_PDBS], code=3)
+    check([*objects, NO_PDBS], "--assume=timing", code=0)
+    report = check([*objects, stored(pdb("web", maxUnavailable=1))], "--nodes", 1, code=0)
     trials = ["pool nodes is upgraded", "zone 1 fails", "zone 2 fails", "zone 3 fails", "node a fails"]
     equal([run["name"] for run in report["runs"]], trials)
 
@@ -51,6 +54,13 @@ def a_cure_that_does_not_work_is_not_verified():
     wanted |= {("one-node", "node"): "verified", ("no-pdb", "node"): "verified"}
     equal({key: found[key] for key in wanted}, wanted)
     equal(set(outcomes(check(objects, "--no-verify")).values()), {"not simulated"})
+
+
+def the_only_node_needs_a_second_and_a_stuck_pod_is_named():
+    equal(outcomes(check([node("a"), *deployed("web", "a")]))["no-room", "web"], "verified")
+    web = deployed("web", "acd")
+    web[2]["metadata"]["finalizers"] = ["example.com/hold"]
+    equal(outcomes(check(NODES + web)), {("terminating", "web"): "not simulated"})
 
 
 def crash_loops_and_a_lopsided_control_plane_are_found():
@@ -88,6 +98,7 @@ main(
         a_sound_cluster_passes_if_its_pdbs_are_known,
         a_cure_that_does_not_work_is_not_verified,
         crash_loops_and_a_lopsided_control_plane_are_found,
+        the_only_node_needs_a_second_and_a_stuck_pod_is_named,
         names_stay_text_in_markdown,
         size_finds_the_cheapest_pools,
     ]

@@ -50,8 +50,9 @@ def the_output_of_cluster_info_dump_loads_from_a_file_or_a_pipe():
 def foreign_files_are_listed_and_damaged_ones_are_not_taken_for_empty():
     [result] = runs_of(IDLE, "--cluster", bundle("mixed"))
     equal({name.split("/")[-1] for name in left_out(result)}, {"version.json", "output.json", "*.txt"})
-    write("mixed/statefulsets.json", "")
-    contains(load(HERE / "mixed", 3), "statefulsets.json (--assume unreadable)")
+    for text in ("", "Error from server (Forbidden): no", {"kind": "Status", "code": 403}):
+        write("mixed/statefulsets.json", text)
+        contains(load(HERE / "mixed", 3), "statefulsets.json (--assume unreadable)")
     write("mixed/statefulsets.json", LISTS["pods"][:-20])
     contains(load(HERE / "mixed", 2), "statefulsets.json")
 

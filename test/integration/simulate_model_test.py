@@ -107,6 +107,9 @@ def absence_is_not_success():
     web = TWO + deployed("web", "ab")
     equal(failed(web, [update(resources={"requests": {"cpu": 9}})], expect="no-outage"), ["rollouts-finish"])
     equal(failed(web, DRAIN, expect="pdbs-hold"), ["pdbs-hold"])
+    equal(failed([*web, pdb("web", minAvailable=2)], DRAIN, expect="no-outage"), ["steps-finish"])
+    equal(failed([*TWO, workload("large", 9)], [], expect="workloads-survive"), ["workloads-survive"])
+    equal(decisive(replay(TWO + web[4:], DRAIN, expect="no-outage", code=3)), ["owners"])
     equal(failed([*web, workload("unfit", 1, nodeSelector={"no": "node"})], [], expect="no-outage"), ["no-outage"])
     equal(decisive(replay(web, DRAIN, expect="steps-finish", code=3)), ["pdbs"])
     equal(decisive(replay(web[2:], DRAIN, expect="no-outage", code=3)), ["nodes"])
@@ -124,6 +127,15 @@ def a_local_volume_does_not_move_to_a_new_node():
     result = replay(objects, [{"drain": {"name": "a", "then": "replace"}}])
     summarizes(result, readyNodes=1, pendingPods=1)
     equal([group["cause"] for group in result["causes"]], ["local-volume"])
+
+
+def a_volume_attaches_to_one_node_at_a_time():
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": 1}}}
+    objects = [*TWO, manifest("v1", "PersistentVolumeClaim", "data", spec=spec), workload("web", 1, volumes=CLAIM)]
+    added = {"addNodes": {"name": "new", "count": 1}}
+    summarizes(replay(objects, [added, {"drain": {"name": list("ab")}}]), readyPods=1)
+    result = replay(objects, [added, {"cordon": {"name": list("ab")}}, update(image="next")])
+    summarizes(result, unfinishedRollouts=1, pendingPods=1)
 
 
 def without_a_quorum_nothing_is_replaced():
@@ -187,6 +199,7 @@ main(
         absence_is_not_success,
         a_local_volume_does_not_move_to_a_new_node,
         without_a_quorum_nothing_is_replaced,
+        a_volume_attaches_to_one_node_at_a_time,
         an_hpa_follows_the_load,
         pools_grow_and_shrink_and_are_paid_for,
         the_autoscaler_avoids_a_failed_zone_and_keeps_pinned_pods,

@@ -10,6 +10,13 @@ spec:
       containers:
       - {name: web, image: web, resources: {requests: {cpu: 1500m}}}
 ---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: web, namespace: shop}
+spec:
+  maxUnavailable: 2
+  selector: {matchLabels: {app: web}}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: cart, namespace: shop}
