@@ -119,8 +119,8 @@ class WorkloadCures {
     Cure add_replica() const {
         Cure out = spread();
         if (shares_volume_) return out;
-        out.text = fmt::format("Run {} replica in another {}{}{}.",
-                               replicas_ > 1 ? "one more" : "a second", domain(),
+        out.text = fmt::format("Run {} replica {}{}{}.", replicas_ > 1 ? "one more" : "a second",
+                               has_zones_ ? "in another zone" : "on another node",
                                has_volumes_ ? " with a copy of the data" : "", and_pdb());
         if (owner_ == nullptr) return out;
         const int replicas = replicas_ + 1;
@@ -134,7 +134,8 @@ class WorkloadCures {
 
     Cure spread() const {
         if (shares_volume_) return {kShareVolume};
-        Cure out{fmt::format("Add a topologySpreadConstraint for {}s{}.", domain(), and_pdb())};
+        Cure out{fmt::format("Add a topologySpreadConstraint for {}s{}.",
+                             has_zones_ ? "zone" : "node", and_pdb())};
         if (owner_ == nullptr) return out;
         // Without one, it would survive a drain only by luck.
         if (pdbs_.empty()) out.steps = allow_one_disruption().steps;
@@ -208,7 +209,6 @@ class WorkloadCures {
         return json::array(applies ? 1 : 0, step);
     }
     const char* and_pdb() const { return pdbs_.empty() ? ", and add a PDB" : ""; }
-    const char* domain() const { return has_zones_ ? "zone" : "node"; }
 
     const Objects& objects_;
     api::ObjectPtr owner_;
@@ -253,7 +253,7 @@ Cure cure_for(Cause cause, const std::string& workload, const json::array& runs,
         case Cause::kPreempted:
             return {"Raise its priority, or add nodes."};
         case Cause::kNotCreated:
-            return {"Fix what the trial's warnings name, such as a quota."};
+            return {"Look for a quota or admission rule, or an unready pod of its StatefulSet."};
         case Cause::kOther:
             break;
     }

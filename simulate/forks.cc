@@ -78,7 +78,7 @@ base::Result<boost::json::array> run_forked(
             if (::prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || ::getppid() != parent) ::_exit(1);
             base::use_huge_pages_when_busy();
             auto result = task(fork.index);
-            const auto text = api::json_text(result ? boost::json::value(std::move(*result))
+            const auto text = api::json_text(result ? boost::json::value(*result)
                                                     : boost::json::value(result.error().message));
             ::_exit(base::write_all(fork.output, text, "result") ? 0 : 1);
         }

@@ -26,8 +26,8 @@ constexpr std::size_t kMaxPathBytes = 4096;
 constexpr std::size_t kTarBlock = 512;
 constexpr std::size_t kReadBytes = 1 << 20;
 
-base::Error damaged() {
-    return base::invalid_argument("is truncated or damaged");
+base::Error corrupt() {
+    return base::invalid_argument("is truncated or corrupt");
 }
 
 base::Error too_large() {
@@ -93,7 +93,7 @@ class Unpacker {
             int error = Z_OK;
             gzerror(file_, &error);
             if (error == Z_ERRNO) return base::errno_error(errno, "read");
-            if (error != Z_OK) return damaged();
+            if (error != Z_OK) return corrupt();
             if (got == 0) return false;
             bytes -= got;
             unpacked_ += got;
@@ -106,7 +106,7 @@ class Unpacker {
 
     base::Status read_exactly(std::size_t bytes, std::string* out) {
         TRY(const bool is_whole, read(bytes, out));
-        return is_whole ? base::Status() : damaged();
+        return is_whole ? base::Status() : corrupt();
     }
 
     base::Result<bool> admit(const std::string& name, std::size_t size) {
@@ -130,7 +130,7 @@ class Unpacker {
             const char type = header[156];
             const bool describes_next = type == 'L' || type == 'x';
             if (!is_tar_header(header) || !size || (describes_next && *size > kReadBytes))
-                return damaged();
+                return corrupt();
             std::string name = until_nul(header.substr(0, 100));
             if (until_nul(header.substr(257)) == "ustar" && header[345] != '\0')
                 name = until_nul(header.substr(345, 155)) + "/" + name;
@@ -163,15 +163,15 @@ class Unpacker {
             std::ranges::copy(slice(at, bytes), field);
             return boost::endian::load_little_u32(field);
         };
-        const auto unsupported = base::invalid_argument(
+        auto unsupported = base::invalid_argument(
             "uses ZIP64, encryption or a method other than deflate; unpack it first");
         const std::size_t end = zip.rfind("PK\5\6");
-        if (end == std::string_view::npos || end + 22 > zip.size()) return damaged();
+        if (end == std::string_view::npos || end + 22 > zip.size()) return corrupt();
         std::size_t next = number(end + 16, 4);
         if (next == UINT32_MAX || number(end + 10, 2) == UINT16_MAX) return unsupported;
         for (std::size_t left = number(end + 10, 2); left > 0; --left) {
             const std::size_t at = next;
-            if (slice(at, 4) != "PK\1\2") return damaged();
+            if (slice(at, 4) != "PK\1\2") return corrupt();
             next += 46 + number(at + 28, 2) + number(at + 30, 2) + number(at + 32, 2);
             std::string name = slice(at + 46, number(at + 28, 2));
             std::ranges::replace(name, '\\', '/');
@@ -191,7 +191,7 @@ class Unpacker {
                 content = net::gunzip(std::string(net::Gzip::kHeader) + *content +
                                           slice(at + 16, 4) + slice(at + 24, 4),
                                       size);
-            if (!content || net::Gzip::checksum(*content) != number(at + 16, 4)) return damaged();
+            if (!content || net::Gzip::checksum(*content) != number(at + 16, 4)) return corrupt();
             TRY_VOID(visitor_.read(name, std::move(*content)));
         }
         return {};

@@ -20,7 +20,7 @@ struct ArchiveVisitor {
 };
 
 // Visits the members of an archive, or else returns the file's content. "-" is standard input.
-// InvalidArgument if it is damaged or truncated, exceeds a limit of docs/simulate.md, or has a path
+// InvalidArgument if it is corrupt or truncated, exceeds a limit of docs/simulate.md, or has a path
 // that leaves the archive.
 base::Result<std::optional<std::string>> unpack(const std::string& path,
                                                 const ArchiveVisitor& visitor);

@@ -169,6 +169,9 @@ base::Status read_text(const std::string& file, std::string text, bool is_member
         json::value& document = (*documents)[i];
         const auto origin =
             documents->size() == 1 ? file : fmt::format("{}: document {}", file, i + 1);
+        if (!text_at(document, "/Items/0/selfLink").empty())
+            return base::invalid_argument(
+                origin + ": has an obsolete format; dump the cluster with a current kubectl");
         add_missing_type(file, &document);
         if (is_member && !holds_objects(document))
             input->caveats.note(kForeignFiles, file);

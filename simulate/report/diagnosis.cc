@@ -80,6 +80,11 @@ void Diagnosis::on_down(const Health::Workload& workload, const Pod& last) {
         return zones.size() == 1 && !zones.contains("") ? Cause::kOneZone : Cause::kOther;
     };
     outage_causes_[id].insert(cause());
+    // With all nodes down, no pod is evicted, so none will show that it lacks a node.
+    if (const auto nodes = mirror.objects().all<Node>(); nodes.size() == 1 && !is_up(nodes[0])) {
+        outage_causes_[id].insert(Cause::kNoRoom);
+        nodes_needed_[{pool_of(*nodes[0]), zone_of(*nodes[0])}] = 1;
+    }
 }
 
 bool Diagnosis::is_stranded(const Pod& pod) {

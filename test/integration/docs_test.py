@@ -52,6 +52,8 @@ def examples(page):
     """The commands in a page's code blocks, each preceded by the `export` lines that came before it."""
     exports = ""
     for language, block in re.findall(r"^ *```(\w*)\n(.*?)^ *```$", (SOURCE / page).read_text(), re.S | re.M):
+        if language == "text":
+            continue
         equal(language, "sh", f"{page}: the language of a code block")
         for line in block.splitlines():
             command = line.split(" #")[0].strip()
@@ -81,10 +83,14 @@ def the_readme_examples_run():
     atexit.register(run, COXCTL, "cluster", "down", "--dir", work / "build/cluster", check=False)
     output = {}
     for command, script in examples("README.md"):
-        output[command] = run("bash", "-ec", script, cwd=work, env=env)
+        verdict = " || test $? = 1" if "simulate check" in command else ""
+        output[command] = run("bash", "-ec", script + verdict, cwd=work, env=env)
     equal(output["kubectl get nodes"].count("hollow-node-"), 3)
     equal(output["coxctl list /registry/pods/ --cluster build/cluster"].count("/default/web-"), 5)
     contains((work / "build/report.html").read_text(), "evictedPods")
+    # Which zones and nodes it names depends on the scheduler's random ties.
+    for line in (SOURCE / "README.md").read_text().split("```text\n")[1].split("```")[0].splitlines():
+        contains("".join(output.values()), re.split(r" if |\d", line)[0])
 
 
 def new_host(number):

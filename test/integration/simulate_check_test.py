@@ -57,7 +57,7 @@ def a_cure_that_does_not_work_is_not_verified():
 
 
 def the_only_node_needs_a_second_and_a_stuck_pod_is_named():
-    equal(outcomes(check([node("a"), *deployed("web", "a")]))["no-room", "web"], "verified")
+    equal(outcomes(check([node("a", agentpool="managed"), *deployed("web", "a")]))["no-room", "web"], "verified")
     web = deployed("web", "acd")
     web[2]["metadata"]["finalizers"] = ["example.com/hold"]
     equal(outcomes(check(NODES + web)), {("terminating", "web"): "not simulated"})

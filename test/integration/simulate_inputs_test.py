@@ -10,7 +10,7 @@ from harness import COXSWAIN, Cluster, contains, equal, main, run
 from simulations import HERE, deployed, left_out, manifest, node, play, runs_of, simulate, summarizes, workload, write
 
 IDLE = write("idle.json", {"duration": "1m", "expect": "readyPods==1"})
-LOGS = "==== START logs for container c of pod default/web ====\n{not json\n==== END logs for container c of pod default/web ====\n"
+LOGS = "{not json\n".join(f"==== {end} logs for container c of pod default/web ====\n" for end in ("START", "END"))
 
 
 def listed(one):
