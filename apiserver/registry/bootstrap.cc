@@ -27,6 +27,7 @@ namespace core = api::core;
 namespace {
 
 constexpr const char* kClientAuthority = "client-ca-file";
+constexpr const char* kAutoUpdateKey = "rbac.authorization.kubernetes.io/autoupdate";
 
 base::Task<void> ensure(Registry& registry, const api::ResourceInfo* resource,
                         std::string namespace_name, std::shared_ptr<api::Message> object) {
@@ -60,7 +61,7 @@ void inherit_from_discovery(Registry& registry, api::Message* wanted) {
     const auto stored = find(registry, source);
     if (!stored || wanted->GetDescriptor() != Binding::descriptor()) return;
     source.CopyFrom(*stored->object());
-    if (api::annotation(source, "rbac.authorization.kubernetes.io/autoupdate") != "false") return;
+    if (api::annotation(source, kAutoUpdateKey) != "false") return;
     auto* binding = static_cast<Binding*>(wanted);
     *binding->mutable_subjects() = source.subjects();
     *binding->mutable_metadata()->mutable_labels() = source.metadata().labels();
@@ -70,10 +71,14 @@ void inherit_from_discovery(Registry& registry, api::Message* wanted) {
 // Roles and bindings as this version has them, also in a cluster that an earlier one began.
 base::Task<void> ensure_policy(Registry& registry) {
     const auto policy = bootstrap_policy();
+    // The first release wrote no annotations. Once the last object has one, the upgrade from it is
+    // complete, and an object without one was written by a user.
+    const auto last = find(registry, *policy.back());
+    const bool is_upgrade = !last || api::annotation(*last->object(), kAutoUpdateKey).empty();
     for (const auto& part : policy) {
         constexpr std::string_view kPart = "system:aggregate-to-";
         const std::string& name = api::meta_of(*part).name();
-        if (!name.starts_with(kPart)) continue;
+        if (!is_upgrade || !name.starts_with(kPart)) continue;
         api::rbac::ClusterRole collector;
         collector.mutable_metadata()->set_name(name.substr(kPart.size()));
         if (const auto stored = find(registry, collector))
@@ -89,11 +94,10 @@ base::Task<void> ensure_policy(Registry& registry) {
             CO_TRY_VOID(co_await ensure(registry, &resource, m.namespace_(), wanted));
             continue;
         }
-        if (!update_policy(api::clone(*stored->object()).get(), *wanted)) continue;
-        Registry::Transform update =
-            [wanted](const api::Message& current) -> base::Result<std::unique_ptr<api::Message>> {
+        if (!update_policy(api::clone(*stored->object()).get(), *wanted, is_upgrade)) continue;
+        Registry::Transform update = [wanted, is_upgrade](const api::Message& current) {
             auto out = api::clone(current);
-            update_policy(out.get(), *wanted);
+            update_policy(out.get(), *wanted, is_upgrade);
             api::mutable_meta(out.get())->clear_resourceversion();
             return out;
         };

@@ -22,10 +22,10 @@ std::vector<std::shared_ptr<api::Message>> bootstrap_policy();
 const std::vector<api::rbac::PolicyRule>& node_rules();
 
 // Brings a role or binding of an earlier start up to `wanted`, its form in bootstrap_policy(): adds
-// what is missing, and takes away what the first release granted too much. What somebody added
-// himself stays. False when nothing is to be changed: also where the annotation
-// rbac.authorization.kubernetes.io/autoupdate says "false".
-bool update_policy(api::Message* stored, const api::Message& wanted);
+// what is missing and, if `is_upgrade`, removes what the first release granted too widely. Additions
+// by users stay. False if nothing changes, also where the annotation
+// rbac.authorization.kubernetes.io/autoupdate is "false".
+bool update_policy(api::Message* stored, const api::Message& wanted, bool is_upgrade);
 // Rules that somebody added to `admin`, `edit` or `view` of the first release become rules of
 // `part`, a role that it collects: an aggregated role has none of its own.
 void keep_added_rules(const api::Message& stored, api::Message* part);

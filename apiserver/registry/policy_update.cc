@@ -156,9 +156,9 @@ bool update_binding(rbac::ClusterRoleBinding* binding, const rbac::ClusterRoleBi
 
 }  // namespace
 
-bool update_policy(api::Message* stored, const api::Message& wanted) {
+bool update_policy(api::Message* stored, const api::Message& wanted, bool is_upgrade) {
     if (api::annotation(*stored, kAutoUpdate) == "false") return false;
-    const bool first = is_of_first_release(*stored);
+    const bool first = is_upgrade && is_of_first_release(*stored);
     const auto& m = api::meta_of(wanted);
     bool changed = add_missing(m.labels(), api::mutable_meta(stored)->mutable_labels());
     changed =

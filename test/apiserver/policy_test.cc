@@ -74,12 +74,12 @@ TEST(Policy, RolesOfTheFirstReleaseLoseWhatTheyGrantedTooMuch) {
     auto admin = role(kFirstAdmin);
     EXPECT_TRUE(allows(admin, "delete", "namespaces"));
     const auto wanted = part("ClusterRole", "admin");
-    EXPECT_TRUE(update_policy(&admin, *wanted));
+    EXPECT_TRUE(update_policy(&admin, *wanted, true));
     EXPECT_FALSE(allows(admin, "delete", "namespaces"));
     EXPECT_TRUE(allows(admin, "delete", "pods"));
     EXPECT_TRUE(admin.has_aggregationrule());
     // That is all there is to do.
-    EXPECT_FALSE(update_policy(&admin, *wanted));
+    EXPECT_FALSE(update_policy(&admin, *wanted, true));
 
     // What somebody added himself is collected from now on.
     const auto collected = part("ClusterRole", "system:aggregate-to-admin");
@@ -96,7 +96,7 @@ TEST(Policy, NodesAreNoLongerBoundToTheirRole) {
         binding.add_subjects()->set_kind("Group");
         binding.mutable_subjects(binding.subjects_size() - 1)->set_name(group);
     }
-    EXPECT_TRUE(update_policy(&binding, *part("ClusterRoleBinding", "system:node")));
+    EXPECT_TRUE(update_policy(&binding, *part("ClusterRoleBinding", "system:node"), true));
     ASSERT_EQ(binding.subjects_size(), 1);
     EXPECT_EQ(binding.subjects(0).name(), "mine");
 }
@@ -105,7 +105,7 @@ TEST(Policy, WhoWantsToKeepARoleAsItIsSaysSo) {
     auto viewer = role(
         "metadata: {name: 'system:discovery', annotations: "
         "{rbac.authorization.kubernetes.io/autoupdate: 'false'}}");
-    EXPECT_FALSE(update_policy(&viewer, *part("ClusterRole", "system:discovery")));
+    EXPECT_FALSE(update_policy(&viewer, *part("ClusterRole", "system:discovery"), true));
     EXPECT_TRUE(viewer.rules().empty());
 }
 

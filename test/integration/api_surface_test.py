@@ -128,6 +128,17 @@ def a_restored_binding_keeps_anonymous_users_out():
     equal([one["name"] for one in get(bindings + "public-info-viewer")["subjects"]], ["system:authenticated"])
 
 
+def a_replaced_default_role_or_binding_is_not_taken_for_an_old_one():
+    binding, view = RBAC + "/clusterrolebindings/system:node", RBAC + "/clusterroles/view"
+    nodes = [{"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": "system:nodes"}]
+    api.expect(200, "PUT", binding, get(binding) | {"metadata": {"name": "system:node"}, "subjects": nodes})
+    rules = [{"apiGroups": ["a.test"], "resources": ["things"], "verbs": ["get"]}]
+    api.expect(200, "PUT", view, get(view) | {"metadata": {"name": "view"}, "rules": rules})
+    api.restart()
+    equal(get(binding).get("subjects"), nodes)
+    equal("a.test" in str(get(RBAC + "/clusterroles/system:aggregate-to-view")), False)
+
+
 main(
     [
         metadata_and_tables_have_every_version_and_format,
@@ -140,5 +151,6 @@ main(
         every_description_belongs_to_a_field_1_37,
         the_server_has_an_identity_lease_and_tracks_legacy_tokens,
         a_restored_binding_keeps_anonymous_users_out,
+        a_replaced_default_role_or_binding_is_not_taken_for_an_old_one,
     ]
 )
