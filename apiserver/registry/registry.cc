@@ -162,6 +162,7 @@ class PendingResult {
     }
 
     // at(), where a webhook converts: the way back from the storage version may change the object.
+    // As upstream, a failure leaves the write in place. A dry run's new object has revision 0.
     base::Task<api::ObjectPtr> converted_at(std::int64_t revision, Registry* registry,
                                             const api::ResourceInfo* asked) {
         const auto& m = api::meta_of(*object_);
@@ -170,7 +171,10 @@ class PendingResult {
                                               revision, std::move(value_));
         if (stored == nullptr) co_return undecodable_value(key);
         CO_TRY(const CachedPtr shown, co_await registry->converter().show(stored, *asked));
-        co_return shown->object();
+        if (revision != 0) co_return shown->object();
+        auto unsaved = api::clone(*shown->object());
+        api::mutable_meta(unsaved.get())->clear_resourceversion();
+        co_return api::ObjectPtr(std::move(unsaved));
     }
 
     api::ObjectPtr at(std::int64_t revision) {
@@ -387,7 +391,10 @@ base::Task<api::ObjectPtr> Registry::create_stored(const api::ResourceInfo& reso
         CO_TRY(const CachedPtr there,
                co_await read_store(resource, resource.storage_key(m->namespace_(), m->name())));
         if (there) co_return name_is_taken(asked, *m, there->object());
-        co_return api::ObjectPtr(std::move(shared));
+        if (!asked.converted_by_webhook) co_return api::ObjectPtr(std::move(shared));
+        CO_TRY(const std::string value, co_await encode(resource, shared));
+        PendingResult result(asked, context, shared, value);
+        co_return co_await result.converted_at(api::version_of(*shared), this, &asked);
     }
     for (int attempt = 0;; ++attempt) {
         CachedPtr found;
@@ -539,7 +546,10 @@ base::Task<api::ObjectPtr> Registry::update_stored(const api::ResourceInfo& reso
         PendingResult result(asked, context, std::move(changed->object), changed->value);
         const std::int64_t revision = current->revision();
         // A no-op update creates no revision and no event.
-        if (context.dry_run || (changed->same && !gone)) co_return result.at(revision);
+        if (context.dry_run || (changed->same && !gone)) {
+            if (!asked.converted_by_webhook) co_return result.at(revision);
+            co_return co_await result.converted_at(revision, this, &asked);
+        }
         if (gone) {
             freed.insert(changed->reserved.begin(), changed->reserved.end());
             CO_TRY(const bool erased, co_await erase(resource, key, revision, std::move(freed),

@@ -96,6 +96,23 @@ def changes_are_made_in_the_version_of_who_makes_them():
     equal((get("v1", "three")["status"], get("v1", "three")["spec"]), ({"up": True}, {"address": "c:4"}))
 
 
+def dry_runs_and_no_ops_return_what_a_read_would():
+    created = json.loads(apply(link("v2", "dry", host="d", port=1, weight=1), "--dry-run=server", "-o=json"))
+    equal((created["spec"], created["metadata"].get("resourceVersion")), ({"host": "d", "port": 1}, None))
+    for mode in ("server", "none"):
+        patched = c.kubectl_json("patch", "links.v2.net.example.com", "one", "--type=merge", "-p", '{"spec":{"weight":1}}', "--dry-run=" + mode)
+        equal(patched["spec"], {"host": "a", "port": 11})
+
+
+def a_write_stays_if_its_response_cannot_be_converted():
+    global trouble
+    trouble = lambda out: {"convertedObjects": []} if out[0]["apiVersion"].endswith("/v2") else {}
+    _, output = apply(link("v2", "kept", host="k", port=1), check=False)
+    trouble = None
+    contains(output, "returned 0 objects")
+    equal(get("v2", "kept")["spec"], {"host": "k", "port": 1})
+
+
 def fields_select_in_the_version_that_is_asked_for():
     path = "/apis/net.example.com/v2/links?fieldSelector=spec.host%3Db"
     listed = json.loads(c.kubectl("get", "--raw", path))
@@ -179,6 +196,8 @@ def what_nobody_converts_any_more_can_still_be_deleted():
 main([
     what_is_written_in_one_version_is_read_in_the_other,
     changes_are_made_in_the_version_of_who_makes_them,
+    dry_runs_and_no_ops_return_what_a_read_would,
+    a_write_stays_if_its_response_cannot_be_converted,
     fields_select_in_the_version_that_is_asked_for,
     many_are_converted_together_and_once,
     watches_show_the_version_that_they_are_of,
