@@ -125,6 +125,7 @@ base::Task<Authenticated> ApiServer::authenticate_service_account(
         const auto account = api::as<api::core::ServiceAccount>(
             find(api::resource_of<api::core::ServiceAccount>(), claims->namespace_name,
                  claims->account.name));
+        CHECK(account != nullptr, "account_of() found it, and nothing has suspended since");
         for (const auto& secret : account->secrets())
             if (secret.name() == claims->secret->name)
                 out.warning =

@@ -32,6 +32,7 @@ WriteContext RequestContext::write_context() {
     out.webhook_time = &webhook_time;
     out.webhook_calls = &webhook_calls;
     out.exchange = exchange.get();
+    out.is_patch = info.verb == "patch";
     out.term = api::LeaseTerm::parse(exchange->header(api::LeaseTerm::kHeader));
     return out;
 }
@@ -263,8 +264,10 @@ base::Result<DecodedBody> decode_body(RequestContext& context, std::string_view 
     if (format == Format::kYaml)
         std::sort(problems.begin() + std::ssize(context.body_problems), problems.end());
     if (custom) {
+        const auto others = std::exchange(problems, context.body_problems);
         api::find_duplicates(body, &problems);
-        std::ranges::stable_partition(problems, [](auto& p) { return !p.starts_with("unknown"); });
+        for (const auto& one : others)
+            if (std::ranges::count(problems, one) == 0) problems.push_back(one);
     }
     if (custom)
         if (auto read = api::read_custom(*context.resource, out.object.get(), &problems); !read)

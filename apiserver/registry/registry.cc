@@ -29,7 +29,6 @@
 #include "kinds/kind.h"
 #include "kinds/status_metadata.h"
 #include "kvstore/errors.h"
-#include "net/server.h"
 #include "schema/custom_resource.h"
 
 namespace apiserver {
@@ -451,8 +450,7 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
         m->clear_deletiontimestamp();
     CO_TRY_VOID(check_successor(asked, *m, api::meta_of(*old)));
     m->set_resourceversion(api::meta_of(*old).resourceversion());
-    if (context.exchange == nullptr || context.exchange->method() != "PATCH")
-        name_owners_once(m, context);
+    if (!context.is_patch) name_owners_once(m, context);
     ManagedFields sent = std::move(*m->mutable_managedfields());
     // First the defaults: what a client leaves out is no change.
     kinds::set_defaults(resource, out.object.get());

@@ -58,6 +58,8 @@ struct WriteContext {
     bool drops_managed_fields = false;
     // The API server itself writes. No credential gives this, whatever its user name.
     bool is_own = false;
+    // As upstream, repeated owner references in a patch are dropped only after admission.
+    bool is_patch = false;
 
     // Of what the API server writes by itself.
     static WriteContext own();

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <boost/algorithm/string/case_conv.hpp>
+#include <boost/algorithm/string/split.hpp>
 #include <boost/json.hpp>
 #include <map>
 #include <vector>
@@ -18,8 +19,7 @@ namespace {
 
 std::vector<std::string_view> split_at(char separator, std::string_view text) {
     std::vector<std::string_view> out;
-    for (std::size_t at = 0; at < text.size(); at += out.back().size() + 1)
-        out.push_back(text.substr(at, text.find(separator, at) - at));
+    boost::split(out, text, [separator](char c) { return c == separator; });
     return out;
 }
 
