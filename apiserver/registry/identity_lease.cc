@@ -88,14 +88,16 @@ base::Awaitable<void> keep_identity_lease(Registry* registry, const base::TaskGr
     constexpr base::Millis kRetry{1000};
     constexpr base::Millis kRenewEvery{10'000};
     Lease lease = make_lease(boost::asio::ip::host_name());
+    bool is_failing = false;
     for (base::Millis pause = kRetry; !tasks->stopping();) {
         if (const auto slept = co_await base::sleep_for(pause); !slept) co_return;
         if (!registry->caches().ready()) continue;
         pause = kRenewEvery;
         const std::int64_t now = api::to_time(api::wall_now()).seconds();
         lease.mutable_spec()->mutable_renewtime()->set_seconds(now);
-        if (const auto renewed = co_await renew_lease(registry, &lease); !renewed)
-            LOG_DEBUG("apiserver", "cannot renew the identity Lease: {}", renewed.error().message);
+        const auto renewed = co_await renew_lease(registry, &lease);
+        if (!std::exchange(is_failing, !renewed) && !renewed && !tasks->stopping())
+            LOG_WARN("apiserver", "cannot renew the identity Lease: {}", renewed.error().message);
         co_await delete_expired(registry, now);
     }
 }

@@ -3,11 +3,13 @@
 If KUBE_APISERVER is the path of upstream's binary, that runs instead, to confirm a test's expectations.
 """
 
+import base64
 import json
 import os
 import pathlib
 import ssl
 import sys
+import urllib.request
 
 from harness import COXSWAIN, SOURCE, contains, equal, run, scratch
 
@@ -96,6 +98,11 @@ class ConfiguredApi(LoneApi):
         binding = {"roleRef": {"kind": "ClusterRole", "name": name}, "subjects": [{"kind": "User", "name": user}]}
         self.expect(201, "POST", RBAC + "/clusterrolebindings", {"metadata": metadata, **binding})
         self.expect(200, "GET", RBAC + "/clusterrolebindings?limit=1")  # waits for the cache
+
+    def put_stored(self, key, value):
+        """Writes bytes directly to the datastore."""
+        put = {"key": base64.b64encode(key.encode()).decode(), "value": base64.b64encode(value).decode()}
+        urllib.request.urlopen(f"http://{self.store.client}/v3/kv/put", json.dumps(put).encode()).close()
 
     def metrics(self):
         return self.get("/metrics")["body"]

@@ -4,12 +4,10 @@
 With KUBE_APISERVER, it runs against upstream's server.
 """
 
-import base64
 import json
-import urllib.request
 
-from configured_api import ConfiguredApi
-from harness import equal, main
+from configured_api import NS, ConfiguredApi
+from harness import contains, equal, eventually, main
 
 api = ConfiguredApi("old")
 MARKER = "pdb.kubernetes.io/deprecated-v1beta1-empty-selector-match"
@@ -36,10 +34,9 @@ def stored(version, kind, plural, fields, prefix=None):
     """Stores it as Go would, and returns it in v1. That must be the same after an update."""
     namespace = "" if kind in ("ResourceSlice", "ValidatingWebhookConfiguration") else "default"
     metadata = {1: "a", 3: namespace, 4: "", 5: "7c1f0a52-0000-4000-8000-000000000001", 8: {1: 1577836800}}
-    key = f"/registry/{prefix or plural}/{namespace}/a".replace("//", "/").encode()
+    key = f"/registry/{prefix or plural}/{namespace}/a".replace("//", "/")
     value = b"k8s\0" + protobuf({1: {1: version, 2: kind}, 2: {1: metadata, **fields}})
-    put = json.dumps({"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()})
-    urllib.request.urlopen(f"http://{api.store.client}/v3/kv/put", put.encode()).close()
+    api.put_stored(key, value)
     group = "/api" if version == "v1" else "/apis/" + version.split("/")[0]
     path = f"{group}/v1{namespace and '/namespaces/default'}/{plural}/a"
     read = api.expect(200, "GET", path)
@@ -106,6 +103,14 @@ def devices_and_their_claims_keep_their_fields():
     equal(read["spec"]["spec"]["devices"]["requests"], requests)
 
 
+def a_failure_to_renew_the_identity_lease_is_logged():
+    leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
+    [lease] = eventually("it exists", lambda: api.expect(200, "GET", leases)["items"])
+    api.put_stored("/registry/leases/kube-system/" + lease["metadata"]["name"], b"corrupt")
+    api.restart()
+    eventually("it is logged", lambda: "cannot renew the identity Lease" in api.log())
+
+
 main(
     [
         a_service_gets_its_families,
@@ -115,5 +120,6 @@ main(
         an_endpoint_keeps_its_zone_and_hints,
         a_webhook_gets_the_defaults_of_its_version,
         devices_and_their_claims_keep_their_fields,
+        a_failure_to_renew_the_identity_lease_is_logged,
     ]
 )
