@@ -8,6 +8,7 @@
 
 #include "api/codec/wire.h"
 #include "api/proto/certificates_v1.pb.h"
+#include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/rbac_v1.pb.h"
@@ -128,22 +129,30 @@ bool NodeAuthorizer::any_pod(const std::string& node, std::optional<std::string_
     return found != all.end();
 }
 
-// The volume that is bound to what a pod mounts; null when there is none.
-api::Ptr<core::PersistentVolume> NodeAuthorizer::volume_of(const core::Pod& pod,
-                                                           const core::Volume& mounted) const {
-    const std::string& ns = pod.metadata().namespace_();
-    const std::string name = claim_of(pod, mounted);
-    const auto& claims = api::resource_of<core::PersistentVolumeClaim>();
-    const auto claim =
-        name.empty() ? nullptr : caches_.of(claims).find(claims.storage_key(ns, name));
-    if (!claim) return nullptr;
-    const auto& volumes = api::resource_of<core::PersistentVolume>();
-    const auto found = caches_.of(volumes).find(volumes.storage_key(
-        "", api::as<core::PersistentVolumeClaim>(*claim->object()).spec().volumename()));
-    if (!found) return nullptr;
-    const auto volume = api::as<core::PersistentVolume>(found->object());
-    const auto& ref = volume->spec().claimref();
-    return ref.namespace_() == ns && ref.name() == name ? volume : nullptr;
+auto NodeAuthorizer::VolumeSecrets::uses_of(const Cached& volume) -> std::vector<Use> {
+    const auto decoded = api::as<core::PersistentVolume>(volume.object());
+    const auto& claim = decoded->spec().claimref();
+    std::vector<Use> out;
+    if (claim.name().empty()) return out;
+    for (const auto& [ns, name] : api::references_of(decoded->spec()).secrets)
+        out.push_back(
+            {claim.namespace_(), claim.name(), ns.empty() ? claim.namespace_() : ns, name});
+    return out;
+}
+
+void NodeAuthorizer::VolumeSecrets::add(const CachedPtr& volume) {
+    for (auto& use : uses_of(*volume))
+        uses_.insert(std::move(use));
+}
+
+void NodeAuthorizer::VolumeSecrets::remove(const CachedPtr& volume) {
+    for (const auto& use : uses_of(*volume))
+        uses_.extract(use);  // only one, because several PVs may name a PVC
+}
+
+bool NodeAuthorizer::VolumeSecrets::contains(const Use& use) {
+    refresh();
+    return uses_.contains(use);
 }
 
 // Whether one of the node's pods uses the object that is asked for.
@@ -183,15 +192,10 @@ bool NodeAuthorizer::uses(const std::string& node, const AccessRequest& object) 
         return true;
     // A secret may also be needed to mount a volume.
     return by_pod(std::nullopt, [&](const core::Pod& pod) {
-        return std::any_of(pod.spec().volumes().begin(), pod.spec().volumes().end(),
-                           [&](const auto& mounted) {
-                               const auto volume = volume_of(pod, mounted);
-                               if (!volume) return false;
-                               const auto secrets = api::references_of(volume->spec()).secrets;
-                               return secrets.contains({object.namespace_name, name}) ||
-                                      (pod.metadata().namespace_() == object.namespace_name &&
-                                       secrets.contains({"", name}));
-                           });
+        return std::ranges::any_of(pod.spec().volumes(), [&](const auto& mounted) {
+            return volume_secrets_.contains(
+                {pod.metadata().namespace_(), claim_of(pod, mounted), object.namespace_name, name});
+        });
     });
 }
 
@@ -280,8 +284,12 @@ AccessDecision NodeAuthorizer::pod_certificates(const std::string& node,
 
 AccessDecision NodeAuthorizer::nodes(const std::string& node, const AccessRequest& request) const {
     const bool own = request.name == node;
-    if (request.subresource == "status" && is_one_of(request.verb, {"update", "patch"}))
-        return own ? allowed() : denied(fmt::format("node '{}' cannot modify other nodes", node));
+    if (request.subresource == "status" && is_one_of(request.verb, {"update", "patch"})) {
+        // A write to the status of a missing Node gets NotFound.
+        const auto& all = api::resource_of<core::Node>();
+        if (own || !caches_.of(all).find(all.storage_key("", request.name))) return allowed();
+        return denied(fmt::format("node '{}' cannot modify other nodes", node));
+    }
     if (!request.subresource.empty()) return denied("");
     if (request.verb == "create") return allowed();
     if (is_one_of(request.verb, {"update", "patch"}))

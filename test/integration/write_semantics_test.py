@@ -309,6 +309,32 @@ def a_webhook_kubeconfig_can_have_a_password():
         equal(api.whoami(bearer("t"))["username"], "Basic YTpi")
 
 
+def as_node(status, *request):
+    return api.expect(status, *request, Impersonate_User="system:node:w", Impersonate_Group="system:nodes")
+
+
+def a_node_reads_the_secret_of_a_pv_that_names_its_pvc():
+    api.configure("--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction")
+    volume = {"name": "v", "persistentVolumeClaim": {"claimName": "data"}}
+    spec = {"containers": [CONTAINER], "nodeName": "w", "volumes": [volume], "serviceAccountName": "robot"}
+    api.expect(201, "POST", PODS, named("mounts", spec=spec))
+    as_node(403, "GET", NS + "/secrets/stage")
+    csi = {"driver": "d", "volumeHandle": "h", "nodeStageSecretRef": {"namespace": "default", "name": "stage"}}
+    spec = {"csi": csi, "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1"}}
+    spec["claimRef"] = {"namespace": "default", "name": "data"}
+    for name in "ab":
+        api.expect(201, "POST", "/api/v1/persistentvolumes", named(name, spec=spec))
+    for name in "ab":
+        eventually("it is allowed", lambda: as_node(404, "GET", NS + "/secrets/stage"))
+        api.expect(200, "PATCH", "/api/v1/persistentvolumes/" + name, {"spec": {"claimRef": None}})
+    eventually("it is forbidden", lambda: as_node(403, "GET", NS + "/secrets/stage"))
+
+
+def a_node_cannot_write_the_status_of_another():
+    as_node(403, "PUT", "/api/v1/nodes/n/status", named("n"))
+    as_node(404, "PUT", "/api/v1/nodes/missing/status", named("missing"))
+
+
 main(
     [
         only_v1_webhook_responses_are_checked,
@@ -335,5 +361,7 @@ main(
         static_names_and_unconditional_updates_are_rejected_1_37,
         only_device_selectors_have_cel_bind,
         a_webhook_kubeconfig_can_have_a_password,
+        a_node_reads_the_secret_of_a_pv_that_names_its_pvc,
+        a_node_cannot_write_the_status_of_another,
     ]
 )
