@@ -79,7 +79,7 @@ std::shared_ptr<Trail> Trail::begin(Log& log, net::Exchange& exchange, const Req
     fill(&trail->event_, "userAgent", exchange.header("user-agent").substr(0, kLongestHeader));
     if (info.is_resource) trail->event_["objectRef"] = object_reference(info);
     if (log.is_blocking()) trail->delivery_ = std::make_shared<Delivery>();
-    trail->is_authenticated_ = !user.name.empty();
+    trail->is_authenticated_ = !user.name.empty() || !user.groups.empty();
     if (trail->is_authenticated_) trail->write("RequestReceived");
     trail->logs_start_ = is_long_running(info) || !trail->is_authenticated_;
     exchange.on_start([trail, id](int status, net::Headers* headers) {

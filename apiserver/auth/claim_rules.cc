@@ -191,7 +191,8 @@ base::Result<User> ClaimRules::map_claims(const Value& claims) const {
     const auto& mappings = config_.claimmappings();
     User user;
     TRY(user.name, claim_string(evaluate(mappings.username(), claims), "username"));
-    if (user.name.empty()) return unauthenticated("the username is empty");
+    if (user.name.empty() && mappings.username().claim().empty())
+        return unauthenticated("the username is empty");
     user.name.insert(0, mappings.username().prefix());
     if (mappings.username().claim() == "email" &&
         !claims.map()->find("email_verified").value_or(true).is_true())

@@ -73,8 +73,8 @@ base::Result<User> accept_identity(User user) {
     for (const auto& [key, values] : user.extra)
         for (const auto& value : values)
             all += value;
-    if (user.name.empty() || all.find_first_of(std::string_view("\r\n\0", 3)) != all.npos)
-        return unauthenticated("the user has no name, or its identity contains a line break");
+    if (all.find_first_of(std::string_view("\r\n\0", 3)) != all.npos)
+        return unauthenticated("the user's identity contains a line break");
     user.add_authenticated_group();
     return user;
 }
@@ -92,6 +92,7 @@ base::Result<Authenticated> read_token_status(const api::authentication::TokenRe
     out.audiences = common_audiences(granted, wanted);
     if (out.audiences.empty() && !wanted.empty()) return unauthenticated(kWrongAudience);
     const auto& info = status.user();
+    if (info.username().empty()) return unauthenticated("the user has no name");
     User user{info.username(), info.uid(), {info.groups().begin(), info.groups().end()}};
     for (const auto& [key, values] : info.extra())
         user.extra[key].assign(values.items().begin(), values.items().end());

@@ -165,6 +165,13 @@ def expressions_map_and_validate_claims():
     )
 
 
+def only_a_claim_may_give_an_empty_username():
+    by_expression = partners.authenticator(claimMappings={"username": {"expression": "claims.sub"}})
+    api.configure(config_flag(staff.authenticator(), by_expression))
+    equal(api.whoami(bearer(staff.sign(sub=""))), {"groups": ["system:authenticated"]})
+    equal(name_of(partners.sign(sub="")), 401)
+
+
 def the_file_is_reloaded_unless_it_is_invalid():
     api.configure(config_flag(staff.authenticator("old:")))
     ann, bob = staff.token("ann"), partners.token("bob")
@@ -244,6 +251,7 @@ main(
         invalid_tokens_are_rejected,
         email_and_required_claims_are_checked,
         expressions_map_and_validate_claims,
+        only_a_claim_may_give_an_empty_username,
         the_file_is_reloaded_unless_it_is_invalid,
         keys_rotate_and_survive_an_outage,
         unknown_keys_cause_one_fetch_a_second,
