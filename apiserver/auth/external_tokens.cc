@@ -144,6 +144,25 @@ base::Status ExternalTokens::start(const Egress& egress) {
     });
 }
 
+base::Status ExternalTokens::prepare_keys(const AuthenticationConfig& config) {
+    base::Status out;
+    auto earlier = std::exchange(pending_, {});
+    for (const ClaimRules& rules : config.issuers) {
+        const files::Issuer& issuer = rules.issuer();
+        const auto old = issuers_.find(issuer.url());
+        if (old != issuers_.end() && old->second->keys->serves(issuer)) continue;
+        auto& keys = pending_[issuer.url()] = earlier[issuer.url()];
+        if (!keys || !keys->serves(issuer))
+            keys = std::make_shared<IssuerKeys>(loop_, issuer,
+                                                egress_.named(issuer.egressselectortype()));
+        if (generation_ == 0) continue;  // an outage of an issuer must not prevent a start
+        if (keys->is_due()) tasks_.spawn("OIDC keys", refresh_in_background(keys));
+        if (const auto fetched = keys->status(); !fetched)
+            out = fetched.error().with_context("issuer " + issuer.url());
+    }
+    return out;
+}
+
 base::Status ExternalTokens::apply(AuthenticationConfig config) {
     const auto text = [](const auto& section) { return section ? api::to_json(*section) : ""; };
     if (generation_ > 0 && text(config.anonymous) != text(anonymous_))
@@ -153,17 +172,14 @@ base::Status ExternalTokens::apply(AuthenticationConfig config) {
             !type.empty() && !egress_.names.contains(type))
             return base::invalid_argument(
                 "issuer.egressSelectorType: --egress-selector-config-file does not define " + type);
+    TRY_VOID(prepare_keys(config));
     const auto previous = std::exchange(issuers_, {});
     for (ClaimRules& rules : config.issuers) {
-        const files::Issuer issuer = rules.issuer();
-        const auto old = previous.find(issuer.url());
-        auto keys = old != previous.end() && old->second->keys->serves(issuer)
-                        ? old->second->keys
-                        : std::make_shared<IssuerKeys>(loop_, issuer,
-                                                       egress_.named(issuer.egressselectortype()));
-        issuers_[issuer.url()] =
-            std::make_shared<Issuer>(Issuer{std::move(rules), std::move(keys)});
+        const std::string url = rules.issuer().url();
+        auto keys = pending_.contains(url) ? pending_.at(url) : previous.at(url)->keys;
+        issuers_[url] = std::make_shared<Issuer>(Issuer{std::move(rules), std::move(keys)});
     }
+    pending_.clear();
     algorithms_ = std::move(config.algorithms);
     anonymous_ = std::move(config.anonymous);
     verified_.clear();
@@ -184,6 +200,8 @@ void ExternalTokens::close() {
     if (webhook_) webhook_->close();
     for (const auto& [url, issuer] : issuers_)
         issuer->keys->close();
+    for (const auto& [url, keys] : pending_)
+        keys->close();
 }
 
 bool ExternalTokens::allows_anonymous(std::string_view path) const {

@@ -14,6 +14,8 @@
 
 namespace apiserver {
 
+class IssuerKeys;
+
 class ExternalTokens {
   public:
     // The arguments outlive it. `own` has the API's audiences. See ReloadedFile for `reports`.
@@ -42,6 +44,8 @@ class ExternalTokens {
     static constexpr std::size_t kCacheBytes = 4 << 20;
 
     base::Status apply(AuthenticationConfig config);
+    // Sets `pending_`. Fails until the keys of all new issuers have been fetched.
+    base::Status prepare_keys(const AuthenticationConfig& config);
     void refresh_keys();
     // NotFound unless the token names a configured issuer.
     base::Task<User> verify_jwt(std::string token, Waiter waiter);
@@ -53,6 +57,8 @@ class ExternalTokens {
     const TokenSettings& own_;
     Egress egress_;
     std::map<std::string, std::shared_ptr<const Issuer>> issuers_;  // by URL
+    // By URL: the new issuers of a configuration that waits for their keys.
+    std::map<std::string, std::shared_ptr<IssuerKeys>> pending_;
     std::vector<std::string> algorithms_;
     std::optional<files::Anonymous> anonymous_;
     std::uint64_t generation_ = 0;  // of the configuration

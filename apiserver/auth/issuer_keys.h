@@ -36,6 +36,11 @@ class IssuerKeys {
     }
     // Whether it is time for a periodic refresh(), which drops the keys that were withdrawn.
     bool is_due() const { return base::steady_now() >= due_; }
+    // The result of the last fetch. Aborted until the first one has ended.
+    base::Status status() const {
+        if (fetched_ == base::SteadyTime()) return base::Error(base::Code::kAborted, "fetching");
+        return last_error_.empty() ? base::Status() : base::unavailable(last_error_);
+    }
     // Fails the fetch in progress.
     void close();
 

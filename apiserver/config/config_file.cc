@@ -67,9 +67,15 @@ void ReloadedFile::poll() {
     const auto file = base::read_file(path_);
     const std::string text = file ? *file : "";
     // A file that is half written may be valid, so it must be the same twice in a row.
-    if (std::exchange(last_read_, text) != text || last_tried_ == text) return;
-    last_tried_ = text;
-    report(file ? apply_(text) : base::Status(file.error()));
+    if (std::exchange(last_read_, text) != text) return;
+    const auto ended_with = [this](base::Code code) {
+        return !last_result_ && last_result_.error().code == code;
+    };
+    const bool is_same = std::exchange(last_tried_, text) == text;
+    const bool is_reported = is_same && ended_with(base::Code::kUnavailable);
+    if (is_same && !is_reported && !ended_with(base::Code::kAborted)) return;
+    last_result_ = file ? apply_(text) : base::Status(file.error());
+    if (last_result_ || (!is_reported && !ended_with(base::Code::kAborted))) report(last_result_);
 }
 
 void ReloadedFile::report(const base::Status& applied) const {

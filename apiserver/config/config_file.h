@@ -34,7 +34,8 @@ api::cel::Program compile_config_expression(const std::string& text,
 // A configuration file that is applied again whenever it changes. Used on one loop.
 class ReloadedFile {
   public:
-    // Must change nothing if it fails.
+    // Must change nothing if it fails. It is called again every second after Unavailable, and after
+    // Aborted, which means that it is still in progress.
     using Apply = std::function<base::Status(const std::string& text)>;
 
     // Every API loop follows the file, but only one `reports` reloads in the log and the metrics.
@@ -55,6 +56,7 @@ class ReloadedFile {
     Apply apply_;
     std::string last_read_;
     std::string last_tried_;
+    base::Status last_result_;
     base::Timer timer_;
 };
 

@@ -172,6 +172,19 @@ def only_a_claim_may_give_an_empty_username():
     equal(name_of(partners.sign(sub="")), 401)
 
 
+def a_reload_waits_for_a_new_issuer():
+    api.configure(config_flag(staff.authenticator()))
+    partners.stop()
+    try:
+        config_flag(partners.authenticator())
+        eventually("the change is rejected", lambda: 'successful{flag="--authentication-config"} 0' in api.metrics())
+        equal(name_of(staff.sign()), "ann")
+    finally:
+        partners.start()
+    eventually("the new issuer works", lambda: name_of(partners.sign()) == "ann")
+    equal(name_of(staff.sign()), 401)
+
+
 def the_file_is_reloaded_unless_it_is_invalid():
     api.configure(config_flag(staff.authenticator("old:")))
     ann, bob = staff.token("ann"), partners.token("bob")
@@ -252,6 +265,7 @@ main(
         email_and_required_claims_are_checked,
         expressions_map_and_validate_claims,
         only_a_claim_may_give_an_empty_username,
+        a_reload_waits_for_a_new_issuer,
         the_file_is_reloaded_unless_it_is_invalid,
         keys_rotate_and_survive_an_outage,
         unknown_keys_cause_one_fetch_a_second,
