@@ -334,9 +334,17 @@ api::ObjectPtr Cached::object() const {
     if (auto held = object_.lock()) return held;
     const Cached* const source = views_ != nullptr ? views_->source.get() : nullptr;
     lock.unlock();
-    api::ObjectPtr made =
-        source != nullptr ? kinds::rules_of(resource_).shown(resource_, source->object(), revision_)
-                          : decode();
+    api::ObjectPtr made;
+    if (source == nullptr) {
+        made = decode();
+    } else {
+        // Our JSON starts with the kind. Another writer's may need pruning, however recent it is.
+        std::string buffer;
+        const bool is_ours =
+            resource_.has_own_message() || bytes_.unpack(&buffer).starts_with(R"({"kind":)");
+        made =
+            kinds::rules_of(resource_).shown(resource_, source->object(), is_ours ? revision_ : 0);
+    }
     CHECK(made != nullptr, "{} was valid when it was cached", key_);
     lock.lock();
     object_ = made;

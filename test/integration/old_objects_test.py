@@ -111,6 +111,30 @@ def a_failure_to_renew_the_identity_lease_is_logged():
     eventually("it is logged", lambda: "cannot renew the identity Lease" in api.log())
 
 
+def stored_crd(plural, field, **spec):
+    """Stores a v1beta1 CRD whose schema has the field `a`, and returns its path."""
+    name = plural + ".a.test"
+    spec |= {
+        "group": "a.test",
+        "version": "v1",
+        "scope": "Cluster",
+        "names": {"plural": plural, "kind": plural.title()},
+    }
+    spec["validation"] = {"openAPIV3Schema": {"type": "object", "properties": {"a": field}}}
+    crd = {"apiVersion": "apiextensions.k8s.io/v1beta1", "kind": "CustomResourceDefinition", "spec": spec}
+    crd["metadata"] = {"name": name, "uid": plural}
+    api.put_stored("/registry/apiextensions.k8s.io/customresourcedefinitions/" + name, json.dumps(crd).encode())
+    eventually("it is served", lambda: api.answers("/apis/a.test/v1/" + plural))
+    return "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/" + name
+
+
+def a_custom_resource_of_another_writer_is_pruned():
+    stored_crd("pruned", {"type": "string"}, preserveUnknownFields=False)
+    thing = {"apiVersion": "a.test/v1", "kind": "Pruned", "metadata": {"name": "x"}, "a": "1", "b": "2"}
+    api.put_stored("/registry/a.test/pruned/x", json.dumps(thing).encode())
+    equal(set(api.expect(200, "GET", "/apis/a.test/v1/pruned/x")), set(thing) - {"b"})
+
+
 main(
     [
         a_service_gets_its_families,
@@ -121,5 +145,6 @@ main(
         a_webhook_gets_the_defaults_of_its_version,
         devices_and_their_claims_keep_their_fields,
         a_failure_to_renew_the_identity_lease_is_logged,
+        a_custom_resource_of_another_writer_is_pruned,
     ]
 )
