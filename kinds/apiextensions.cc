@@ -9,6 +9,7 @@
 #include "kinds/groups.h"
 #include "kinds/ratchet.h"
 #include "schema/structural/definition.h"
+#include "schema/structural/definition_checks.h"
 
 namespace kinds {
 
@@ -41,13 +42,27 @@ void check_new_definition(const Definition& definition, const Place& at) {
     if (is_readable(definition)) api::structural::validate(definition, nullptr, at.errors());
 }
 
+// Only a CRD from v1beta1 that uses neither pruning nor extensions may be non-structural.
+bool needs_structure(const Definition& definition) {
+    const auto has_extension = [](const auto& s) {
+        return s.xkubernetesvalidations_size() > 0 || s.has_xkuberneteslisttype() ||
+               s.xkuberneteslistmapkeys_size() > 0 || s.has_xkubernetespreserveunknownfields() ||
+               s.xkubernetesembeddedresource() || s.xkubernetesintorstring();
+    };
+    return !definition.spec().preserveunknownfields() ||
+           std::ranges::any_of(definition.spec().versions(), [&](const auto& one) {
+               return api::structural::any_schema(one.schema().openapiv3schema(), has_extension);
+           });
+}
+
 void check_definition_update(const Definition& now, const Definition& old, const Place& at) {
     if (!is_readable(now)) return;
     FieldErrors found;
     api::structural::validate(now, &old, &found);
     if (found.empty()) return;
     FieldErrors before;
-    api::structural::validate(old, nullptr, &before);
+    if (needs_structure(old) || !needs_structure(now))
+        api::structural::validate(old, nullptr, &before);
     note_new(std::move(found), before, at.errors());
 }
 

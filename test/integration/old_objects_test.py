@@ -135,6 +135,15 @@ def a_custom_resource_of_another_writer_is_pruned():
     equal(set(api.expect(200, "GET", "/apis/a.test/v1/pruned/x")), set(thing) - {"b"})
 
 
+def a_non_structural_crd_gains_neither_rules_nor_pruning():
+    path = stored_crd("loose", {})
+    crd = api.expect(200, "PATCH", path, {"metadata": {"labels": {"a": "b"}}})
+    versions = crd["spec"]["versions"]
+    versions[0]["schema"]["openAPIV3Schema"]["x-kubernetes-validations"] = [{"rule": "true"}]
+    for change in ({"versions": versions}, {"preserveUnknownFields": False}):
+        contains(api.expect(422, "PATCH", path, {"spec": change})["message"], "properties[a].type")
+
+
 main(
     [
         a_service_gets_its_families,
@@ -146,5 +155,6 @@ main(
         devices_and_their_claims_keep_their_fields,
         a_failure_to_renew_the_identity_lease_is_logged,
         a_custom_resource_of_another_writer_is_pruned,
+        a_non_structural_crd_gains_neither_rules_nor_pruning,
     ]
 )
