@@ -18,10 +18,9 @@ namespace {
 using api::apps::DaemonSet;
 constexpr const char* kTemplateGeneration = "deprecated.daemonset.template.generation";
 
-// As a default, it belongs to the manager that creates the DaemonSet.
+// As a default, it belongs to the last manager that omitted it.
 void default_template_generation(DaemonSet* set) {
-    if (set->metadata().resourceversion().empty())
-        set->mutable_metadata()->mutable_annotations()->insert({kTemplateGeneration, "0"});
+    set->mutable_metadata()->mutable_annotations()->insert({kTemplateGeneration, "0"});
 }
 
 void prepare_daemon_set(DaemonSet* set) {

@@ -335,6 +335,13 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
     return out;
 }
 
+void drop_scale_times(api::Message* object) {
+    ManagedFields* entries = api::mutable_meta(object)->mutable_managedfields();
+    for (auto& entry : *entries)
+        if (entry.subresource() == "scale") entry.clear_time();
+    apply::sort(entries);
+}
+
 bool take_times(const api::Message& old, api::Message* object) {
     const ManagedFields& had = api::meta_of(old).managedfields();
     ManagedFields* now = api::mutable_meta(object)->mutable_managedfields();

@@ -49,4 +49,7 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(const api::Resou
 // that somebody applied the same again is no change.
 bool take_times(const api::Message& old, api::Message* object);
 
+// As upstream, the entries of the scale subresource have no time.
+void drop_scale_times(api::Message* object);
+
 }  // namespace apiserver

@@ -455,6 +455,7 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
     // First the defaults: what a client leaves out is no change.
     kinds::set_defaults(resource, out.object.get());
     own_changed(asked, context, subresource, *old, std::move(sent), out.object.get());
+    if (subresource == "scale") drop_scale_times(out.object.get());
     const AdmittedWrite told{
         &asked, subresource, "UPDATE", name, api::meta_of(*old).namespace_(), out.object, old};
     CO_TRY_VOID(co_await admission_->admit(resource, told, context));
@@ -473,20 +474,22 @@ base::Task<Registry::Changed> Registry::change(const api::ResourceInfo& resource
         warn(kinds::rules_of(resource).warnings(*out.object, old.get()), context);
         right = co_await admission_->confirm(resource, told, context);
     }
-    if (right) right = co_await set_value(resource, current, context.applied, &out);
+    // An update that omits a DaemonSet's template generation seems to change it.
+    const bool may_be_same = context.applied || resource.kind == "DaemonSet";
+    if (right) right = co_await set_value(resource, current, may_be_same, &out);
     if (right) co_return out;
     co_await admission_->release(std::move(out.reserved), old);
     co_return right.error();
 }
 
 base::Task<void> Registry::set_value(const api::ResourceInfo& resource, CachedPtr current,
-                                     bool applied, Changed* out) {
+                                     bool may_be_same, Changed* out) {
     api::mutable_meta(out->object.get())->clear_resourceversion();
     CO_TRY(const api::ObjectPtr stored, co_await converter_->to_stored(out->object, resource));
     const auto& rules = kinds::rules_of(resource);
     out->value = rules.encode(resource, *stored);
     out->same = out->value.size() == current->size() && out->value == current->bytes();
-    if (out->same || !applied) co_return base::Status();
+    if (out->same || !may_be_same) co_return base::Status();
     const auto old = current->object();
     const auto timed = api::clone(*stored);
     if (take_times(*old, timed.get()) && rules.encode(resource, *timed) == current->bytes()) {

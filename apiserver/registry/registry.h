@@ -133,10 +133,10 @@ class Registry {
     base::Task<Changed> change(const api::ResourceInfo& resource, const api::ResourceInfo& asked,
                                CachedPtr current, const std::string& subresource,
                                const Transform& transform, const WriteContext& context);
-    // Sets `value` and `same`. Of an applied object it takes the times of managedFields back, where
+    // Sets `value` and `same`. With `may_be_same`, it restores the times of managedFields if
     // nothing else has changed.
-    base::Task<void> set_value(const api::ResourceInfo& resource, CachedPtr current, bool applied,
-                               Changed* out);
+    base::Task<void> set_value(const api::ResourceInfo& resource, CachedPtr current,
+                               bool may_be_same, Changed* out);
     base::Task<api::ObjectPtr> update_stored(const api::ResourceInfo& resource,
                                              const api::ResourceInfo& asked,
                                              std::string namespace_name, std::string name,

@@ -335,6 +335,18 @@ def a_node_cannot_write_the_status_of_another():
     as_node(404, "PUT", "/api/v1/nodes/missing/status", named("missing"))
 
 
+def managed_fields_of_scales_and_template_generations():
+    template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [CONTAINER]}}
+    body = named("d", spec={"selector": {"matchLabels": {"a": "b"}}, "template": template})
+    apps = "/apis/apps/v1/namespaces/default"
+    api.expect(201, "POST", apps + "/deployments", body)
+    api.expect(200, "PATCH", apps + "/deployments/d/scale", {"spec": {"replicas": 2}})
+    entries = api.expect(200, "GET", apps + "/deployments/d")["metadata"]["managedFields"]
+    equal([(one.get("subresource"), "time" in one) for one in entries], [("scale", False), (None, True)])
+    entries = api.expect(200, "PUT", apps + "/daemonsets/d?fieldManager=other", body)["metadata"]["managedFields"]
+    equal([one["manager"] for one in entries if "template.generation" in str(one)], ["other"])
+
+
 main(
     [
         only_v1_webhook_responses_are_checked,
@@ -363,5 +375,6 @@ main(
         a_webhook_kubeconfig_can_have_a_password,
         a_node_reads_the_secret_of_a_pv_that_names_its_pvc,
         a_node_cannot_write_the_status_of_another,
+        managed_fields_of_scales_and_template_generations,
     ]
 )
