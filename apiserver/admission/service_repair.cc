@@ -9,12 +9,21 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/planted_cluster.h"
+#include "base/virtual_time.h"
 
 namespace apiserver {
 namespace {
 
 const api::ResourceInfo& services() {
     return api::resource_of<api::core::Service>();
+}
+
+// Whether a Service has a cluster IP without an IPAddress. It reads only the caches.
+bool lacks_ip_address(Registry& registry) {
+    const auto& addresses = registry.caches().of(api::resource_of<api::networking::IPAddress>());
+    return std::ranges::any_of(registry.admission().services().users(), [&](const auto& entry) {
+        return !entry.first.starts_with(kNodePortPrefix) && !addresses.find(entry.first);
+    });
 }
 
 }  // namespace
@@ -107,14 +116,18 @@ base::Task<void> ServiceRepair::repair(base::SteadyTime now) {
 
 base::Awaitable<void> repair_services(Registry& registry, const base::TaskGroup& tasks) {
     ServiceRepair repair(registry);
+    base::SteadyTime due{};
     while (!tasks.stopping()) {
-        base::Millis pause{100};
-        if (registry.caches().ready()) {
+        const bool is_ready = registry.caches().ready();
+        base::Millis pause{is_ready ? 5'000 : 100};
+        if (is_ready && (base::steady_now() >= due || lacks_ip_address(registry))) {
             const auto done = co_await repair.repair(base::steady_now());
             if (!done)
                 LOG_DEBUG("apiserver", "cannot repair cluster IPs and node ports: {}",
                           done.error().message);
-            pause = base::Millis(done ? 30'000 : 5'000);
+            const base::Millis interval(done ? 30'000 : 5'000);
+            due = base::steady_now() + interval;
+            if (base::in_virtual_time()) pause = interval;  // idle wake-ups slow a simulation
         }
         if (tasks.stopping()) co_return;
         if (auto slept = co_await base::sleep_for(pause); !slept) co_return;

@@ -144,6 +144,13 @@ def a_non_structural_crd_gains_neither_rules_nor_pruning():
         contains(api.expect(422, "PATCH", path, {"spec": change})["message"], "properties[a].type")
 
 
+def a_deleted_ip_address_is_soon_restored():
+    api.restart()
+    path = "/apis/networking.k8s.io/v1/ipaddresses/10.96.7.7"
+    eventually("it is deleted", lambda: api.expect(200, "DELETE", path))
+    eventually("it is back", lambda: api.answers(path), seconds=20)
+
+
 main(
     [
         a_service_gets_its_families,
@@ -156,5 +163,6 @@ main(
         a_failure_to_renew_the_identity_lease_is_logged,
         a_custom_resource_of_another_writer_is_pruned,
         a_non_structural_crd_gains_neither_rules_nor_pruning,
+        a_deleted_ip_address_is_soon_restored,
     ]
 )
