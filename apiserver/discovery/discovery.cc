@@ -8,6 +8,7 @@
 
 #include "api/codec/yaml.h"
 #include "api/status.h"
+#include "apiserver/discovery/local_api_services.h"
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/server.h"
 #include "schema/custom_resource.h"
@@ -47,33 +48,9 @@ void add_remote(ApiServices& services, GroupVersions* all) {
 
 // Clients resolve an ambiguous resource name to the first group that has it.
 void sort_groups(ApiServices& services, GroupVersions* all) {
-    constexpr int kOfCrds = 1000;
-    std::map<std::string_view, int> priority{
-        {"", 18000},
-        {"apiregistration.k8s.io", 20001},
-        {"apps", 17800},
-        {"events.k8s.io", 17750},
-        {"authentication.k8s.io", 17700},
-        {"authorization.k8s.io", 17600},
-        {"autoscaling", 17500},
-        {"batch", 17400},
-        {"certificates.k8s.io", 17300},
-        {"networking.k8s.io", 17200},
-        {"policy", 17100},
-        {"rbac.authorization.k8s.io", 17000},
-        {"storage.k8s.io", 16800},
-        {"admissionregistration.k8s.io", 16700},
-        {"apiextensions.k8s.io", 16700},
-        {"scheduling.k8s.io", 16600},
-        {"coordination.k8s.io", 16500},
-        {"node.k8s.io", 16300},
-        {"discovery.k8s.io", 16200},
-        {"resource.k8s.io", 16200},
-        {"flowcontrol.apiserver.k8s.io", 16100},
-        {"storagemigration.k8s.io", 15800},
-    };
+    std::map<std::string_view, int> priority;
     for (const auto& gv : *all)
-        if (gv.remote == nullptr) priority.emplace(gv.group, kOfCrds);
+        if (gv.remote == nullptr) priority.emplace(gv.group, group_priority(gv.group));
     for (const auto& remote : services.versions())
         priority[remote.group] = std::max(priority[remote.group], remote.group_priority);
     std::ranges::stable_sort(*all, {}, [&](const GroupVersion& gv) {

@@ -36,7 +36,8 @@ constexpr const char* kHooksOfCaches[] = {"start-apiserver-admission-initializer
 constexpr const char* kHooksOfBootstrap[] = {
     "start-system-namespaces-controller",           "rbac/bootstrap-roles",
     "scheduling/bootstrap-system-priority-classes", "bootstrap-controller",
-    "priority-and-fairness-config-producer",        "start-cluster-authentication-info-controller"};
+    "priority-and-fairness-config-producer",        "start-cluster-authentication-info-controller",
+    "kube-apiserver-autoregistration"};
 
 base::Registry& health_slis() {
     static auto* registry = new base::Registry;
@@ -147,6 +148,7 @@ std::vector<ApiServer::HealthCheck> ApiServer::health_checks(bool readiness) con
         out.emplace_back(std::string("poststarthook/") + hook, loaded);
     for (const char* hook : kHooksOfBootstrap)
         out.emplace_back(std::string("poststarthook/") + hook, bootstrapped);
+    out.emplace_back("autoregister-completion", bootstrapped);
     if (readiness) {
         out.emplace_back("informer-sync",
                          [this] { return std::string(caches_.ready() ? "" : "not synced"); });

@@ -11,6 +11,8 @@
 #include "api/util.h"
 #include "apiserver/admission/service_address.h"
 #include "apiserver/auth/authorizer.h"
+#include "apiserver/custom/definitions.h"
+#include "apiserver/discovery/local_api_services.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/pass_on.h"
@@ -35,6 +37,8 @@ constexpr base::Millis kAnswerWithin{5'000};
 constexpr int kAttempts = 3;
 // As long as a request may take that neither watches nor is a stream.
 constexpr base::Millis kRequestTimeout{60'000};
+// The work queue's key for all local APIServices. It is not a valid name.
+constexpr const char* kLocalServices = "/local";
 
 const api::ResourceInfo& resource() {
     return api::resource_of<APIService>();
@@ -97,7 +101,8 @@ ApiServices::~ApiServices() = default;
 
 void ApiServices::lead(std::vector<ApiServices*> followers) {
     followers_ = std::move(followers);
-    for (const auto* watched : {&api::resource_of<Service>(), &api::resource_of<EndpointSlice>()})
+    for (const auto* watched : {&api::resource_of<Service>(), &api::resource_of<EndpointSlice>(),
+                                &api::resource_of<CustomResourceDefinition>()})
         watches_.push_back(std::make_unique<Watch>(*this, registry_.caches().of(*watched)));
     is_leading_ = true;
     start();
@@ -126,6 +131,12 @@ void ApiServices::enqueue_all() {
 }
 
 void ApiServices::on_change(const Cached& object) {
+    if (object.resource().kind == "CustomResourceDefinition") {
+        // A pass reads all CRDs, so with many of them it waits for further changes.
+        const std::size_t crds = registry_.caches().of(object.resource()).objects().size();
+        if (!base::in_virtual_time()) queue().add_after(kLocalServices, base::Millis(crds / 20));
+        return;
+    }
     std::string key = object.key().substr(object.resource().storage_prefix.size() + 1);
     if (&object.resource() == &cache_.resource()) {
         ++generation_;
@@ -209,6 +220,7 @@ void ApiServices::publish(const std::string& name,
 }
 
 base::Task<void> ApiServices::reconcile(std::string name) {
+    if (name == kLocalServices) co_return co_await sync_local_api_services(&registry_);
     const auto cached = cache_.find(resource().storage_key("", name));
     const auto service = cached ? api::as<APIService>(cached->object()) : nullptr;
     auto now = service ? know(*service) : std::nullopt;

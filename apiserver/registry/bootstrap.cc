@@ -12,12 +12,14 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
+#include "apiserver/discovery/local_api_services.h"
 #include "apiserver/flow/defaults.h"
 #include "apiserver/proxy/front_proxy.h"
 #include "apiserver/registry/policy.h"
 #include "apiserver/server.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/virtual_time.h"
 #include "kinds/scheduling.h"
 
 namespace apiserver {
@@ -260,6 +262,11 @@ base::Task<void> bootstrap_cluster(ApiServer& server) {
     if (ensured = co_await ensure_token_tracking(server.registry()); !ensured)
         LOG_WARN("apiserver", "cannot create the ConfigMap {}: {}", api::kTokenTrackingConfigMap,
                  ensured.error().message);
+    // No client of a simulation reads them.
+    if (!base::in_virtual_time())
+        if (ensured = co_await sync_local_api_services(&server.registry()); !ensured)
+            LOG_WARN("apiserver", "cannot update the local APIServices: {}",
+                     ensured.error().message);
     co_return co_await unless_rejected("the endpoints of the Service kubernetes",
                                        server.endpoints().publish());
 }

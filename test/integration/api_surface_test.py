@@ -139,6 +139,17 @@ def a_replaced_default_role_or_binding_is_not_taken_for_an_old_one():
     equal("a.test" in str(get(RBAC + "/clusterroles/system:aggregate-to-view")), False)
 
 
+def built_in_groups_and_crds_have_api_services():
+    services = "/apis/apiregistration.k8s.io/v1/apiservices/"
+    equal(get(services + "v1.")["spec"], {"version": "v1", "groupPriorityMinimum": 18000, "versionPriority": 1})
+    define("local.test")
+    eventually(
+        "it is available", lambda: get(services + "v1.local.test")["status"]["conditions"][0]["reason"] == "Local"
+    )
+    api.expect(200, "DELETE", CRDS + "/things.local.test")
+    eventually("it is gone", lambda: api.expect(404, "GET", services + "v1.local.test"))
+
+
 main(
     [
         metadata_and_tables_have_every_version_and_format,
@@ -152,5 +163,6 @@ main(
         the_server_has_an_identity_lease_and_tracks_legacy_tokens,
         a_restored_binding_keeps_anonymous_users_out,
         a_replaced_default_role_or_binding_is_not_taken_for_an_old_one,
+        built_in_groups_and_crds_have_api_services,
     ]
 )
