@@ -198,10 +198,10 @@ json::object aggregated(const GroupVersions& all, bool legacy) {
         for (const auto* r : gv.resources)
             resources.push_back(aggregated_resource(*r));
         const bool is_current = gv.remote == nullptr || gv.remote->is_current;
-        groups[it->second].as_object()["versions"].as_array().push_back(
-            json::object{{"version", text(gv.version)},
-                         {"resources", std::move(resources)},
-                         {"freshness", is_current ? "Current" : "Stale"}});
+        json::object version{{"version", text(gv.version)}};
+        if (!resources.empty()) version["resources"] = std::move(resources);
+        version["freshness"] = is_current ? "Current" : "Stale";
+        groups[it->second].as_object()["versions"].as_array().push_back(std::move(version));
     }
     return {{"kind", "APIGroupDiscoveryList"},
             {"apiVersion", "apidiscovery.k8s.io/v2"},
@@ -316,10 +316,13 @@ base::Task<bool> serve_discovery(ApiServer& server, std::shared_ptr<RequestConte
     if (path == "/") {
         json::array paths{"/api",     "/api/v1",     "/apis",       "/healthz", "/livez",
                           "/metrics", "/openapi/v2", "/openapi/v3", "/readyz",  "/version"};
-        for (const auto& gv : all)
-            if (!gv.group.empty())
-                paths.emplace_back("/apis/" + std::string(gv.group) + "/" +
-                                   std::string(gv.version));
+        std::string_view last;
+        for (const auto& gv : all) {
+            if (gv.group.empty()) continue;
+            const std::string group = "/apis/" + std::string(gv.group);
+            if (std::exchange(last, gv.group) != gv.group) paths.emplace_back(group);
+            paths.emplace_back(group + "/" + std::string(gv.version));
+        }
         json::object index{{"paths", std::move(paths)}};
         respond_json(*context, 200, json::serialize(index));
         co_return true;

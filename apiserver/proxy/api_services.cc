@@ -35,6 +35,8 @@ constexpr base::Millis kLookEvery{30'000};
 constexpr base::Millis kLookAgain{3'000};
 constexpr base::Millis kAnswerWithin{5'000};
 constexpr int kAttempts = 3;
+constexpr const char* kAggregatedType =
+    "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 // As long as a request may take that neither watches nor is a stream.
 constexpr base::Millis kRequestTimeout{60'000};
 // The work queue's key for all local APIServices. It is not a valid name.
@@ -259,14 +261,20 @@ base::Task<void> ApiServices::ask(api::Ptr<APIService> service, RemoteDiscovery*
             if (answer.error().code == base::Code::kDeadlineExceeded) break;
             continue;
         }
-        if (answer->status < 200 || answer->status >= 300) {
+        const bool is_ok = answer->status >= 200 && answer->status < 300;
+        auto resources =
+            read_resources(answer->text(), service->spec().group(), service->spec().version());
+        // As upstream, aggregated discovery counts even if the probe is rejected.
+        if (!is_ok) resources = base::unavailable("rejected");
+        if (!resources)
+            if (const auto all = co_await fetch(service, "/apis", aggregator()))
+                resources = read_aggregated_resources(all->text(), *service);
+        if (resources) out->resources = std::move(*resources);
+        out->is_current = resources.has_value();
+        if (!is_ok) {
             why = fmt::format("bad status from {}: {}", url, answer->status);
             continue;
         }
-        auto resources =
-            read_resources(answer->text(), service->spec().group(), service->spec().version());
-        if (resources) out->resources = std::move(*resources);
-        out->is_current = resources.has_value();
         // Without one there is only less to read for people.
         if (auto openapi = co_await ask_for_openapi(service)) out->openapi = std::move(*openapi);
         if (const auto v2 = co_await fetch(service, "/openapi/v2", aggregator()))
@@ -339,7 +347,7 @@ base::Task<net::Response> ApiServices::fetch(api::Ptr<APIService> service, std::
     CO_TRY(const auto client, client_of(*service));
     net::Request request;
     request.target = std::move(path);
-    request.headers.add("accept", "application/json");
+    request.headers.add("accept", request.target == "/apis" ? kAggregatedType : "application/json");
     add_user(user, &request.headers);
     co_return co_await client->send(std::move(request), kAnswerWithin);
 }

@@ -48,6 +48,23 @@ void copy_list(const json::object& from, const char* key, json::object* to) {
         (*to)[key] = *found;
 }
 
+// The known fields of a resource or subresource. A wrong type would break every client's discovery.
+json::object checked_entry(const json::object& from) {
+    json::object out;
+    for (const char* key : {"resource", "subresource", "scope", "singularResource"})
+        if (from.contains(key)) out[key] = text_of(from, key);
+    for (const char* key : {"verbs", "shortNames", "categories"})
+        copy_list(from, key, &out);
+    const auto* kind = from.if_contains("responseKind");
+    out["responseKind"] = response_kind(kind ? kind->as_object() : json::object(), "", "");
+    if (const auto* parts = from.if_contains("subresources")) {
+        auto& checked = out["subresources"].emplace_array();
+        for (const auto& part : parts->as_array())
+            checked.push_back(checked_entry(part.as_object()));
+    }
+    return out;
+}
+
 }  // namespace
 
 std::optional<Availability> judge(const APIService& of, const api::core::Service* service,
@@ -138,6 +155,25 @@ base::Result<json::array> read_resources(std::string_view list, std::string_view
         return base::invalid_argument(std::string("not an APIResourceList: ") + e.what());
     }
     return out;
+}
+
+base::Result<json::array> read_aggregated_resources(std::string_view list, const APIService& of) {
+    try {
+        const json::value root = json::parse(list);
+        for (const auto& group : root.at("items").as_array()) {
+            if (group.at("metadata").at("name").as_string() != of.spec().group()) continue;
+            for (const auto& version : group.at("versions").as_array()) {
+                if (version.at("version").as_string() != of.spec().version()) continue;
+                json::array out;
+                for (const auto& resource : version.at("resources").as_array())
+                    out.push_back(checked_entry(resource.as_object()));
+                return out;
+            }
+        }
+    } catch (const std::exception& e) {
+        return base::invalid_argument(std::string("not an APIGroupDiscoveryList: ") + e.what());
+    }
+    return base::invalid_argument("the group version is not listed");
 }
 
 }  // namespace apiserver

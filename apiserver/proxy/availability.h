@@ -38,5 +38,8 @@ int port_of(const APIService& service);
 // none.
 base::Result<boost::json::array> read_resources(std::string_view list, std::string_view group,
                                                 std::string_view version);
+// The same from an APIGroupDiscoveryList. InvalidArgument also if it lacks the version.
+base::Result<boost::json::array> read_aggregated_resources(std::string_view list,
+                                                           const APIService& of);
 
 }  // namespace apiserver

@@ -12,6 +12,7 @@ from harness import Cluster, contains, equal, eventually, main, run
 from https_server import Json, serve
 
 AUTHN = "authentication.k8s.io"
+AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 MAPS = NS + "/configmaps"
 received = collections.defaultdict(list)  # by path
 failures = collections.Counter()  # by path: how many of the next requests fail
@@ -24,6 +25,9 @@ class Hooks(Json):
 
     def do_GET(self):
         """An aggregated API server that returns who called it."""
+        if self.path == "/apis" and self.headers["accept"] == AGGREGATED:
+            versions = [{"version": "v1", "resources": [{"resource": "echoes", "verbs": ["get"]}]}]
+            return self.say({"items": [{"metadata": {"name": "echo.test"}, "versions": versions}]})
         self.say({"headers": {k.lower(): v for k, v in self.headers.items()}, "peer": self.connection.getpeercert()})
 
     def do_POST(self):
@@ -154,6 +158,8 @@ def a_front_proxy_names_the_user():
     seen = eventually("it is available", lambda: api.expect(200, "GET", "/apis/echo.test/v1/x", **headers))
     equal(seen["peer"]["subject"], [[["commonName", "proxy"]]])
     equal((seen["headers"]["x-remote-user"], seen["headers"].get("x-login")), ("admin", None))
+    contains(str(api.expect(200, "GET", "/apis", Accept=AGGREGATED)), "echoes")
+    contains(api.expect(200, "GET", "/")["paths"], "/apis/echo.test")
     api.expect(200, "DELETE", services + "/v1.echo.test")
 
 
