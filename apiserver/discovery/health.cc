@@ -1,9 +1,11 @@
 // Health, version and metrics.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <boost/json.hpp>
+#include <set>
 
 #include "apiserver/discovery/metrics_page.h"
 #include "apiserver/discovery/store_probe.h"
@@ -81,16 +83,16 @@ base::Awaitable<void> respond_checks(ApiServer& server, std::shared_ptr<RequestC
     // A restart does not repair a KMS plugin.
     if (which == "livez")
         std::erase_if(checks, [](const auto& c) { return c.first == "kms-providers"; });
-    std::vector<std::string> excluded;
+    std::set<std::string> excluded;
     std::string cluster;
     for (const auto& [key, value] : context.info.query) {
-        if (key == "exclude") excluded.push_back(value);
+        if (key == "exclude") excluded.insert(value);
         if (key == "cluster") cluster = value;
     }
     api::HealthReport report(which, &health_slis());
     for (const auto& [name, check] : checks) {
         if (!only.empty() && name != only) continue;
-        if (std::find(excluded.begin(), excluded.end(), name) != excluded.end()) {
+        if (excluded.erase(name) > 0) {
             report.exclude(name);
             continue;
         }
@@ -99,7 +101,14 @@ base::Awaitable<void> respond_checks(ApiServer& server, std::shared_ptr<RequestC
             wrong = co_await store_trouble(server, cluster);
         report.add(name, wrong.empty());
     }
-    respond_page(context, report.page(context.info.flag("verbose")));
+    auto page = report.page(context.info.flag("verbose"));
+    // Before the verdict, on a page that lists the checks.
+    if (!excluded.empty() && only.empty() && page.body.starts_with('['))
+        page.body.insert(
+            page.body.rfind(which),
+            fmt::format("warn: some health checks cannot be excluded: no matches for {:?}\n",
+                        fmt::join(excluded, ",")));
+    respond_page(context, std::move(page));
 }
 
 // For load balancers, which ask several times a second and take whoever does not answer at once for

@@ -150,6 +150,11 @@ def built_in_groups_and_crds_have_api_services():
     eventually("it is gone", lambda: api.expect(404, "GET", services + "v1.local.test"))
 
 
+def excluding_an_unknown_health_check_is_reported():
+    page = api.get("/livez?verbose&exclude=b&exclude=ping&exclude=a")["body"]
+    contains(page, 'no matches for "a","b"\nlivez check passed')
+
+
 main(
     [
         metadata_and_tables_have_every_version_and_format,
@@ -164,5 +169,6 @@ main(
         a_restored_binding_keeps_anonymous_users_out,
         a_replaced_default_role_or_binding_is_not_taken_for_an_old_one,
         built_in_groups_and_crds_have_api_services,
+        excluding_an_unknown_health_check_is_reported,
     ]
 )
