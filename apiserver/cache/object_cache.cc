@@ -52,11 +52,30 @@ base::Status ObjectCache::check_loaded() const {
 
 base::Status ObjectCache::check_decodable(std::string_view key) const {
     TRY_VOID(check_loaded());
-    const auto it = content_.undecodable.lower_bound(key);
-    if (it == content_.undecodable.end() ||
-        (key.ends_with('/') ? !it->starts_with(key) : *it != key))
-        return {};
-    return undecodable_value(*it);
+    auto it = content_.undecodable.lower_bound(key);
+    const auto matches = [&] {
+        return it != content_.undecodable.end() && it->first.starts_with(key);
+    };
+    if (!matches() || (!key.ends_with('/') && it->first != key)) return {};
+    const base::Error first = undecodable_value(it->first, it->second);
+    if (!key.ends_with('/')) return first;
+    auto status = api::to_status(first);
+    status.set_reason("StorageReadError");
+    status.set_message("failed to read one or more " + resource_.qualified() +
+                       " from the storage: " + status.details().causes(0).message());
+    status.clear_details();
+    constexpr int kMaxCauses = 100;
+    for (; matches() && status.details().causes_size() < kMaxCauses; ++it) {
+        auto* cause = status.mutable_details()->add_causes();
+        cause->set_reason("UnexpectedServerResponse");
+        cause->set_field(it->first);
+        cause->set_message(it->second);
+    }
+    return api::from_status(std::move(status));
+}
+
+void ObjectCache::load_undecodable(std::string key) {
+    content_.undecodable[std::move(key)] = why_undecodable("");
 }
 
 void ObjectCache::recalled(std::int64_t since) {
@@ -142,7 +161,7 @@ CacheEventPtr ObjectCache::apply(const kvstore::Event& event) {
                                     std::string(record->value), &packer_);
         if (!made->object) {
             // The object still exists, so watchers must not see a deletion.
-            content_.undecodable.insert(event.key);
+            content_.undecodable[event.key] = why_undecodable(record->value);
             return nullptr;
         }
         if (made->revision <= progress() && content_.undecodable.erase(event.key) > 0) {

@@ -54,7 +54,7 @@ class ObjectCache {
         // The bound pods, by the hash of their node's name and by key. Comparing the names would
         // cost a cache miss at each step of a lookup.
         absl::btree_map<std::pair<std::size_t, std::string_view>, CachedPtr> by_node;
-        std::set<std::string, std::less<>> undecodable;
+        std::map<std::string, const char*, std::less<>> undecodable;  // why_undecodable(), by key
         RecentEvents recent;
         std::size_t bytes = 0;  // of `objects`, as stored
         bool is_loading = false;
@@ -107,7 +107,7 @@ class ObjectCache {
     api::Packer* packer() { return &packer_; }
     void load(const CachedPtr& object);
     void set_loading(bool is_loading) { content_.is_loading = is_loading; }
-    void load_undecodable(std::string key) { content_.undecodable.insert(std::move(key)); }
+    void load_undecodable(std::string key);
     void loaded(std::int64_t revision) { content_.recent.begin(revision); }
     // After loaded(): what had happened before, in order, and then the revision up to which that is
     // unknown.

@@ -187,11 +187,19 @@ bool is_encrypted(std::string_view bytes) {
     return bytes.starts_with("k8s:enc:");
 }
 
-base::Error undecodable_value(std::string_view key) {
+const char* why_undecodable(std::string_view bytes) {
+    if (!is_encrypted(bytes)) return "object not decodable";
+    if (!bytes.ends_with(kFailedDecryption)) return "data from the storage is not transformable";
+    return "data from the storage is not transformable revision=0: cipher: message authentication "
+           "failed";
+}
+
+base::Error undecodable_value(std::string_view key, const char* why) {
     return api::internal(fmt::format(
+        "StorageError: corrupt object: {1}: "
         "the value stored at {0} is corrupt, or encrypted with a key that is not available; if it "
         "is corrupt, an administrator can remove it with `coxctl del {0}`",
-        key));
+        key, why));
 }
 
 base::Error missing_key(std::string_view key, std::string_view bytes) {

@@ -25,8 +25,12 @@ bool is_encrypted(std::string_view bytes);
 inline constexpr std::string_view kRejectedPlaintext = "k8s:enc:rejected-plaintext";
 // The error (Unimplemented) for such a value. It names the missing provider or key.
 base::Error missing_key(std::string_view key, std::string_view bytes);
-// The InternalError for a read that meets a value that decode_stored() rejects.
-base::Error undecodable_value(std::string_view key);
+// Follows an encrypted value that the key which it names has failed to decrypt.
+inline constexpr std::string_view kFailedDecryption = "\nfailed-decryption";
+// Why decode_stored() rejects the value, in the words that clients look for. A string literal.
+const char* why_undecodable(std::string_view bytes);
+// The InternalError for a read that meets such a value.
+base::Error undecodable_value(std::string_view key, const char* why = why_undecodable(""));
 
 // Go's encoder also writes fields that hold their zero value, metadata.selfLink among them, so
 // its objects differ from equal ones of ours. Constant time.

@@ -17,8 +17,9 @@ namespace pb = etcdserverpb;
 namespace {
 
 // What readers get instead of a value that cannot be decrypted.
-std::string unreadable(std::string_view value) {
-    return std::string(is_encrypted(value) ? value : kRejectedPlaintext);
+std::string unreadable(std::string_view value, const base::Error& error) {
+    if (!is_encrypted(value)) return std::string(kRejectedPlaintext);
+    return std::string(value).append(error.code == base::Code::kDataLoss ? kFailedDecryption : "");
 }
 
 void require_revision(const std::string& key, std::int64_t revision, pb::TxnRequest* txn) {
@@ -90,7 +91,8 @@ class DecryptingWatcher final : public kvstore::Watcher {
         if (!event->is_delete) {
             auto decrypted = co_await transformer_.decrypt(event->key, value);
             if (!decrypted && !with_previous_) missed_[event->key] = event;
-            value = decrypted ? std::move(decrypted->plaintext) : unreadable(value);
+            value =
+                decrypted ? std::move(decrypted->plaintext) : unreadable(value, decrypted.error());
         }
         record.value = value;
         out->record = record.encode();
@@ -218,7 +220,8 @@ base::Task<void> EncryptingStore::decrypt_values(pb::RangeResponse* response) {
         const bool is_final = decrypted || decrypted.error().code == base::Code::kNotFound ||
                               decrypted.error().code == base::Code::kDataLoss;
         if (!is_final) co_return decrypted.error().with_context("cannot decrypt " + kv.key());
-        kv.set_value(decrypted ? std::move(decrypted->plaintext) : unreadable(kv.value()));
+        kv.set_value(decrypted ? std::move(decrypted->plaintext)
+                               : unreadable(kv.value(), decrypted.error()));
     }
     co_return base::Status();
 }

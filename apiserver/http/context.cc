@@ -299,7 +299,11 @@ base::Result<api::DeleteOptions> decode_delete_options(RequestContext& context,
             context.info.query.emplace_back("dryRun", value);
         }
         // The body replaces the query.
-        std::erase_if(context.info.query, [](const auto& one) { return one.first == kOrphan; });
+        std::erase_if(context.info.query, [](const auto& one) {
+            return one.first == kOrphan || one.first == kUnsafeDelete;
+        });
+        if (options.ignorestorereaderrorwithclusterbreakingpotential())
+            context.info.query.emplace_back(kUnsafeDelete, "true");
         if (options.has_orphandependents())
             context.info.query.emplace_back(kOrphan, options.orphandependents() ? "true" : "false");
     }
@@ -325,6 +329,11 @@ base::Result<api::DeleteOptions> decode_delete_options(RequestContext& context,
         out.propagation_policy != "Background" && out.propagation_policy != "Foreground")
         errors.push_back(api::FieldError::not_supported(
             kPolicy, out.propagation_policy, {"Foreground", "Background", "Orphan", "nil"}));
+    if (context.info.flag(kUnsafeDelete) &&
+        (context.info.verb != "delete" || !out.propagation_policy.empty() ||
+         out.grace_period_seconds || !out.uid.empty() || !out.resource_version.empty()))
+        errors.push_back(api::FieldError::invalid_raw(
+            kUnsafeDelete, "true", "needs a single object, and no other option than dryRun"));
     if (!errors.empty())
         return api::invalid(api::TypeMeta{"meta.k8s.io/v1", "DeleteOptions"}, "", errors);
     return out;

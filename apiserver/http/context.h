@@ -78,5 +78,7 @@ base::Status judge_unknown(RequestContext& context, const api::JsonProblems& pro
 // From the body and the query, which may say the same things.
 base::Result<api::DeleteOptions> decode_delete_options(RequestContext& context,
                                                        std::string_view body);
+// The delete option for corrupt objects. decode_delete_options() moves it to the query.
+inline constexpr const char* kUnsafeDelete = "ignoreStoreReadErrorWithClusterBreakingPotential";
 
 }  // namespace apiserver

@@ -12,6 +12,7 @@
 #include "api/codec/reader.h"
 #include "api/field_errors.h"
 #include "api/status.h"
+#include "apiserver/audit/trail.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/http/routes.h"
@@ -303,6 +304,31 @@ bool tells_deleted(const api::ResourceInfo& resource) {
     return resource.group.empty() && kCore.contains(resource.plural);
 }
 
+void respond_deleted(RequestContext& context, const std::string& uid) {
+    const auto& resource = *context.resource;
+    api::meta::Status status;
+    status.set_status("Success");
+    auto* details = status.mutable_details();
+    details->set_name(context.info.name);
+    if (!resource.group.empty()) details->set_group(std::string(resource.group));
+    details->set_kind(std::string(resource.plural));
+    if (!uid.empty()) details->set_uid(uid);
+    respond_object(context, 200, status, {"v1", "Status"});
+}
+
+base::Task<void> delete_corrupt(ApiServer& server, std::shared_ptr<RequestContext> context) {
+    const auto& info = context->info;
+    if (context->trail)
+        context->trail->annotate("apiserver.k8s.io/unsafe-delete-ignore-read-error", "");
+    AccessRequest request = access_request(info);
+    request.verb = "unsafe-delete-ignore-read-errors";
+    CO_TRY_VOID(co_await server.authorizer().check(context->user, request));
+    CO_TRY_VOID(co_await server.registry().remove_corrupt(*context->resource, info.namespace_,
+                                                          info.name, context->write_context()));
+    respond_deleted(*context, "");
+    co_return base::Status();
+}
+
 }  // namespace
 
 base::Task<void> handle_delete(ApiServer& server, std::shared_ptr<RequestContext> context) {
@@ -311,6 +337,7 @@ base::Task<void> handle_delete(ApiServer& server, std::shared_ptr<RequestContext
     CO_TRY(std::string body, co_await read_write(context));
     RemoveOptions options;
     CO_TRY(options.options, decode_delete_options(*context, body));
+    if (info.flag(kUnsafeDelete)) co_return co_await delete_corrupt(server, context);
     options.dry_run = info.param("dryRun") == "All";
     CO_TRY(auto removed,
            co_await server.registry().remove(resource, info.namespace_, info.name,
@@ -322,14 +349,7 @@ base::Task<void> handle_delete(ApiServer& server, std::shared_ptr<RequestContext
         respond_object(*context, accepted ? 202 : 200, *removed.object, type_of(resource));
         co_return base::Status();
     }
-    api::meta::Status status;
-    status.set_status("Success");
-    auto* details = status.mutable_details();
-    details->set_name(info.name);
-    if (!resource.group.empty()) details->set_group(std::string(resource.group));
-    details->set_kind(std::string(resource.plural));
-    details->set_uid(api::meta_of(*removed.object).uid());
-    respond_object(*context, 200, status, {"v1", "Status"});
+    respond_deleted(*context, api::meta_of(*removed.object).uid());
     co_return base::Status();
 }
 

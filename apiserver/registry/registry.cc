@@ -110,9 +110,10 @@ base::Status check_successor(const api::ResourceInfo& asked, const api::meta::Ob
 base::Result<CachedPtr> object_in(pb::RangeResponse* range, const ObjectCache& cache) {
     if (range->kvs().empty()) return CachedPtr();
     auto* kv = range->mutable_kvs(0);
+    const char* why = why_undecodable(kv->value());
     auto found = Cached::make(cache.resource(), kv->key(), kv->mod_revision(),
                               std::move(*kv->mutable_value()));
-    if (found == nullptr) return undecodable_value(kv->key());
+    if (found == nullptr) return undecodable_value(kv->key(), why);
     return found;
 }
 

@@ -114,6 +114,10 @@ class Registry {
 
     base::Task<Removed> remove(const api::ResourceInfo& resource, std::string namespace_name,
                                std::string name, RemoveOptions options, WriteContext context);
+    // Deletes a value that cannot be decoded or decrypted, without admission or finalizers.
+    // Conflict if it can be read. A failure of a KMS plugin is returned, and deletes nothing.
+    base::Task<void> remove_corrupt(const api::ResourceInfo& resource, std::string namespace_name,
+                                    std::string name, WriteContext context);
 
   private:
     // The same in the stored version. `asked` is what was asked for: errors name it.

@@ -110,4 +110,26 @@ base::Task<Removed> Registry::remove_stored(const api::ResourceInfo& resource,
     co_return api::conflict(asked.qualified(), name);
 }
 
+base::Task<void> Registry::remove_corrupt(const api::ResourceInfo& resource,
+                                          std::string namespace_name, std::string name,
+                                          WriteContext context) {
+    const std::string key = resource.storage_key(namespace_name, name);
+    etcdserverpb::RangeRequest request;
+    request.set_key(key);
+    CO_TRY(const auto stored, co_await store_.range(std::move(request)));
+    if (stored.kvs().empty()) co_return api::not_found(resource.qualified(), name);
+    const std::int64_t revision = stored.kvs(0).mod_revision();
+    auto found =
+        Cached::make(caches_.of(resource).resource(), key, revision, stored.kvs(0).value());
+    if (found)
+        co_return api::conflict(resource.qualified(), name,
+                                "the object is decodable, so delete it in the normal way");
+    if (context.dry_run) co_return base::Status();
+    CO_TRY(const bool erased,
+           co_await erase(resource, key, revision, Reserved(), context.term, &found));
+    if (!erased) co_return api::conflict(resource.qualified(), name);
+    LOG_WARN("apiserver", "{} deleted the unreadable value at {}", context.user.name, key);
+    co_return base::Status();
+}
+
 }  // namespace apiserver

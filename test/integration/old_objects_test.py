@@ -151,6 +151,24 @@ def a_deleted_ip_address_is_soon_restored():
     eventually("it is back", lambda: api.answers(path), seconds=20)
 
 
+def only_a_corrupt_object_can_be_deleted_unsafely_1_37():
+    option = "ignoreStoreReadErrorWithClusterBreakingPotential"
+    secrets, key, unsafe = NS + "/secrets", "/registry/secrets/default/s", {option: True}
+    api.expect(201, "POST", secrets, {"metadata": {"name": "s", "finalizers": ["a.test/f"]}})
+    api.expect(409, "DELETE", secrets + "/s", unsafe)
+    api.put_stored(key, b"corrupt")
+    status = api.expect(500, "GET", secrets)
+    equal((status["reason"], status["details"]["causes"][0]["field"]), ("StorageReadError", key))
+    api.grant("ann", "delete", "secrets")
+    api.expect(403, "DELETE", secrets + "/s", unsafe, Impersonate_User="ann")
+    api.expect(422, "DELETE", secrets, unsafe)
+    api.expect(422, "DELETE", secrets + "/s", unsafe | {"preconditions": {"uid": "u"}})
+    api.expect(200, "DELETE", secrets + "/s", unsafe | {"dryRun": ["All"]})
+    api.expect(500, "DELETE", secrets + "/s")
+    api.expect(200, "DELETE", f"{secrets}/s?{option}=true")
+    equal(api.expect(200, "GET", secrets)["items"], [])
+
+
 main(
     [
         a_service_gets_its_families,
@@ -164,5 +182,6 @@ main(
         a_custom_resource_of_another_writer_is_pruned,
         a_non_structural_crd_gains_neither_rules_nor_pruning,
         a_deleted_ip_address_is_soon_restored,
+        only_a_corrupt_object_can_be_deleted_unsafely_1_37,
     ]
 )
