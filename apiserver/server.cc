@@ -119,6 +119,10 @@ base::Result<std::uint16_t> ApiServer::start(std::vector<ApiServer*> workers) {
     }
     net::ServerHandlers handlers;
     handlers.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
+        if (!options_.hsts.empty())
+            exchange->on_start([this](int, net::Headers* headers) {
+                headers->set("strict-transport-security", options_.hsts);
+            });
         const std::string& others = options_.other_paths;
         if (!others.empty() && exchange->target().starts_with(others))
             return serve_outside_api(std::move(exchange));

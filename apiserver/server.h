@@ -54,6 +54,7 @@ class FlowControl;
 
 struct ApiServerOptions {
     net::ServerOptions http;
+    std::string hsts;  // the Strict-Transport-Security header, if any
     // Content of a token file (Authenticator::load_tokens); empty: no tokens.
     std::string tokens_csv;
     // Without keys, service accounts have no tokens.

@@ -35,6 +35,14 @@ struct TlsLimits {
     // By IANA's names, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256; none of a version: those that
     // OpenSSL has by default.
     std::vector<std::string> cipher_suites;
+    // Key exchange groups by OpenSSL's names. Empty: its defaults.
+    std::vector<std::string> groups;
+};
+
+struct SniCertificate {
+    PemSource certificate;
+    PemSource key;
+    std::vector<std::string> names;  // such as "*.example.com"; empty: those in the certificate
 };
 
 struct ServerTls {
@@ -50,6 +58,8 @@ struct ServerTls {
     std::vector<std::string> denied_names;
     // With kRequest: the CAs of authenticating proxies. They do not make a certificate `verified`.
     PemSource front_proxy_ca;
+    // These replace `certificate` for their names. An exact name wins, and then the first entry.
+    std::vector<SniCertificate> sni;
 };
 
 struct ClientTls {

@@ -1,8 +1,10 @@
 // What connections share of TLS: certificates, who is believed, and what is spoken.
 
+#include "base/ascii.h"
 #include "net/tls_session.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -120,6 +122,9 @@ void build_chain_once(SSL_CTX* ctx) {
 
 base::Status use_limits(SSL_CTX* ctx, const TlsLimits& limits) {
     SSL_CTX_set_min_proto_version(ctx, limits.only_tls13 ? TLS1_3_VERSION : TLS1_2_VERSION);
+    if (const std::string groups = fmt::format("{}", fmt::join(limits.groups, ":"));
+        !groups.empty() && SSL_CTX_set1_groups_list(ctx, groups.c_str()) != 1)
+        return tls_error("cannot use the key exchange groups " + groups);
     std::string of_tls12, of_tls13;
     for (const std::string& name : limits.cipher_suites) {
         // Go still has these, and lists that were written for it name them.
@@ -164,6 +169,12 @@ int choose_alpn(SSL*, const unsigned char** out, unsigned char* out_size, const 
 base::Result<std::shared_ptr<TlsContext>> TlsContext::for_server(ServerTls options) {
     std::shared_ptr<TlsContext> out(new TlsContext());
     out->server_ = true;
+    for (const SniCertificate& one : options.sni) {
+        ServerTls named;
+        named.certificate = one.certificate;
+        named.key = one.key;
+        TRY(out->sni_.emplace_back(), for_server(std::move(named)));
+    }
     out->server_tls_ = std::move(options);
     TRY_VOID(out->load());
     return out;
@@ -222,6 +233,7 @@ base::Status TlsContext::load_server(SSL_CTX* ctx) {
     TRY(const std::int64_t end, use_certificate(ctx, server_tls_.certificate, server_tls_.key));
     TRY_VOID(use_end(server_tls_.certificate, end));
     SSL_CTX_set_alpn_select_cb(ctx, choose_alpn, nullptr);
+    if (!sni_.empty()) SSL_CTX_set_cert_cb(ctx, choose_certificate, this);
     if (server_tls_.client_auth == ClientAuth::kNone) return {};
     if (server_tls_.client_ca.empty() && server_tls_.front_proxy_ca.empty())
         return base::invalid_argument("verifying client certificates requires a CA");
@@ -240,6 +252,36 @@ base::Status TlsContext::load_server(SSL_CTX* ctx) {
     SSL_CTX_set_verify(ctx, mode, nullptr);
     SSL_CTX_set_cert_verify_callback(ctx, verify_client, this);
     return {};
+}
+
+SSL_CTX* TlsContext::sni_context(const std::string& name) const {
+    for (std::size_t i = 0; i < sni_.size(); ++i) {
+        auto names = server_tls_.sni[i].names;
+        if (names.empty()) {
+            const PeerIdentity own = identity_of(SSL_CTX_get0_certificate(sni_[i]->context_));
+            names = own.dns_names;
+            names.push_back(own.common_name);
+        }
+        for (const std::string& one : names)
+            if (base::to_lower(one) == name) return sni_[i]->context_;
+    }
+    return nullptr;
+}
+
+// Replaces only the certificate, so that clients are verified alike under all names.
+int TlsContext::choose_certificate(SSL* ssl, void* self) {
+    const char* sent = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+    if (sent == nullptr) return 1;
+    const auto& context = *static_cast<const TlsContext*>(self);
+    std::string name = base::to_lower(sent);
+    SSL_CTX* found = context.sni_context(name);
+    if (found == nullptr) found = context.sni_context(name.replace(0, name.find('.'), "*"));
+    if (found == nullptr) return 1;
+    STACK_OF(X509)* chain = nullptr;
+    SSL_CTX_get0_chain_certs(found, &chain);
+    SSL_certs_clear(ssl);
+    return SSL_use_cert_and_key(ssl, SSL_CTX_get0_certificate(found),
+                                SSL_CTX_get0_privatekey(found), chain, 1);
 }
 
 // OpenSSL knows only the paths of the distribution that built it.
@@ -408,6 +450,8 @@ std::string TlsContext::stamp() const {
 }
 
 bool TlsContext::reload_if_changed() {
+    for (const auto& one : sni_)
+        one->reload_if_changed();
     warn_of_end();
     const std::string now = stamp();
     if (now == stamp_) return false;

@@ -78,6 +78,9 @@ class TlsContext {
     base::Status use_end(const PemSource& source, std::int64_t end);
     void warn_of_end();
     std::string stamp() const;
+    static int choose_certificate(SSL* ssl, void* self);
+    // The context in `sni_` that lists exactly this name, or null.
+    SSL_CTX* sni_context(const std::string& name) const;
     static int verify_client(X509_STORE_CTX* chain, void* self);
     bool verify_chain(X509_STORE_CTX* chain) const;
     bool admits(X509_STORE_CTX* chain) const;
@@ -85,6 +88,7 @@ class TlsContext {
     SSL_CTX* context_ = nullptr;
     bool server_ = false;
     ServerTls server_tls_;
+    std::vector<std::shared_ptr<TlsContext>> sni_;  // one for each of server_tls_.sni
     ClientTls client_tls_;
     std::string alpn_wire_;
     std::string stamp_;

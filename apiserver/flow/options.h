@@ -14,6 +14,7 @@ struct Options {
     std::int64_t max_mutating_requests_inflight = 200;
     base::Millis request_timeout{60'000};
     base::Millis slow_request_threshold{500};  // 0: slow requests are not logged
+    int min_watch_seconds = 1800;              // for watches without a timeout; 0: the maximum
     double goaway_chance = 0;
     std::size_t memory_limit_bytes = 0;  // 0: MemoryBudget::default_limit()
 };

@@ -22,7 +22,6 @@ namespace apiserver {
 
 namespace {
 
-constexpr std::int64_t kMinWatchSeconds = 1800;
 // More than anybody waits for, and no more than a timer can count.
 constexpr std::int64_t kMaxWatchSeconds = 365 * 24 * 3600;
 base::Result<CacheWatch::Options> watch_options(const RequestContext& context,
@@ -100,11 +99,11 @@ base::Task<void> handle_watch(ApiServer& server, std::shared_ptr<RequestContext>
     options.convert = server.registry().converter().for_watch(*context->resource);
     CO_TRY(std::int64_t seconds,
            parse_number(context->info.param("timeoutSeconds"), "timeoutSeconds"));
-    seconds = std::min(seconds, kMaxWatchSeconds);
     // Spread, so that clients that began together do not come back together.
-    if (seconds == 0)
-        seconds =
-            kMinWatchSeconds + static_cast<std::int64_t>(base::entropy64() % kMinWatchSeconds);
+    if (const std::int64_t least = server.options().flow.min_watch_seconds; seconds == 0)
+        seconds = least == 0 ? kMaxWatchSeconds
+                             : least + (static_cast<std::int64_t>(base::entropy64() >> 1) % least);
+    seconds = std::min(seconds, kMaxWatchSeconds);
     // "" means the newest state there is, "0" any.
     if (context->info.param("resourceVersion").empty()) {
         CO_TRY_VOID(co_await server.caches().wait_fresh());

@@ -7,10 +7,11 @@ With KUBE_APISERVER, it runs against upstream's server. The tests whose names en
 import base64
 import hashlib
 import json
+import pathlib
 import socket
 
-from configured_api import NS, RBAC, ConfiguredApi
-from harness import SOURCE, contains, equal, eventually, main
+from configured_api import NS, RBAC, ConfiguredApi, certificate
+from harness import SOURCE, contains, equal, eventually, main, run
 
 api = ConfiguredApi("surface")
 MAPS = NS + "/configmaps"
@@ -155,6 +156,34 @@ def excluding_an_unknown_health_check_is_reported():
     contains(page, 'no matches for "a","b"\nlivez check passed')
 
 
+def handshake(*options):
+    return run("openssl", "s_client", "-connect", f"127.0.0.1:{api.port}", *options, stdin="", check=False)[1]
+
+
+def presents(file, *options):
+    return pathlib.Path(file).read_text() in handshake(*options)
+
+
+def certificates_are_chosen_by_name_and_reloaded():
+    wild, exact = certificate("wild"), certificate("a.b.test")
+    flag = "--tls-sni-cert-key={},{}"
+    api.configure(flag.format(*wild) + ":*.b.test,c.test", flag.format(*exact))
+    for name, file in {"A.b.test": exact[0], "x.b.test": wild[0], "c.test": wild[0], "x.y.b.test": api.ca}.items():
+        equal([presents(file, "-servername", name, version) for version in ("-tls1_2", "-tls1_3")], [True] * 2, name)
+    certificate("wild")
+    eventually("it is reloaded", lambda: presents(wild[0], "-servername", "c.test"))
+    api.rejects("--tls-sni-cert-key", "--tls-sni-cert-key=a")
+
+
+def hsts_curves_and_watch_timeouts_are_configurable_1_37():
+    hsts = "--strict-transport-security-directives"
+    api.configure(hsts + "=max-age=1,preload", "--tls-curve-preferences=23,24", "--min-request-timeout=1")
+    equal(api.send("GET", MAPS + "?watch=1", {}, None)[1]["Strict-Transport-Security"], "max-age=1; preload")
+    equal([presents(api.ca, "-tls1_3", "-groups", group) for group in ("P-384", "X25519")], [True, False])
+    api.rejects(hsts, hsts + "=forever")
+    api.rejects("curve", "--tls-curve-preferences=7")
+
+
 main(
     [
         metadata_and_tables_have_every_version_and_format,
@@ -170,5 +199,7 @@ main(
         a_replaced_default_role_or_binding_is_not_taken_for_an_old_one,
         built_in_groups_and_crds_have_api_services,
         excluding_an_unknown_health_check_is_reported,
+        certificates_are_chosen_by_name_and_reloaded,
+        hsts_curves_and_watch_timeouts_are_configurable_1_37,
     ]
 )

@@ -148,7 +148,7 @@ def values_are_translated_as_upstream_parses_them():
 
 def what_is_missing_is_never_ignored():
     for flag in (
-        "tls-sni-cert-key=a,b",
+        "tracing-config-file=a",
         "audit-log-mode=blocking-strict",
         "etcd-prefix=/other",
         "etcd-prefix=",

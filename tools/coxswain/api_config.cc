@@ -2,6 +2,7 @@
 
 #include "api/quantity.h"
 #include "apiserver/flow/memory_budget.h"
+#include "schema/cel/regex.h"
 #include "tools/coxswain/flag.h"
 #include "tools/coxswain/flag_values.h"
 
@@ -60,6 +61,50 @@ void list_flag(CLI::App& app, const std::string& name, std::vector<std::string>&
     app.add_option_function<std::vector<std::string>>("--" + name, read, help)
         ->envname(variable_of(name))
         ->delimiter(',');
+}
+
+net::SniCertificate parse_sni(const std::string& text) {
+    const auto split = [](const std::string& list) {
+        auto items = CLI::detail::split(list, ',');
+        for (auto& item : items)
+            CLI::detail::trim(item);
+        return items;
+    };
+    const std::size_t colon = text.find(':');
+    const auto files = split(text.substr(0, colon));
+    if (files.size() != 2 || text.ends_with(':'))
+        throw CLI::ValidationError("--tls-sni-cert-key: expected CERT,KEY or CERT,KEY:NAME,NAME");
+    net::SniCertificate out;
+    out.certificate.file = files[0];
+    out.key.file = files[1];
+    if (colon != text.npos) out.names = split(text.substr(colon + 1));
+    for (const std::string& name : out.names)
+        if (name.find(':') != name.npos || name.find_first_not_of("0123456789.") == name.npos)
+            throw CLI::ValidationError("--tls-sni-cert-key: \"" + name + "\" is not a DNS name");
+    return out;
+}
+
+void add_api_tls_flags(CLI::App& app, ApiConfig& c) {
+    flag(app, "tls-cert-file", c.serving_certificate,
+         "Serving certificate (PEM) of the Kubernetes API. Default: --cert-file.");
+    flag(app, "tls-private-key-file", c.serving_key, "Private key (PEM) for --tls-cert-file.");
+    const auto read_sni = [&c](const std::vector<std::string>& all) {
+        c.sni.resize(all.size());
+        std::ranges::transform(all, c.sni.begin(), parse_sni);
+    };
+    app.add_option_function<std::vector<std::string>>(
+           "--tls-sni-cert-key", read_sni,
+           "Serving certificate for certain DNS names, as CERT,KEY:NAME,NAME. Without names, it serves its own. Repeat the flag for several.")
+        ->envname(variable_of("tls-sni-cert-key"));
+    const std::map<std::string, std::string> groups{
+        {"23", "P-256"}, {"24", "P-384"}, {"25", "P-521"}, {"29", "X25519"},
+        {"4587", "SecP256r1MLKEM768"}, {"4588", "X25519MLKEM768"}, {"4589", "SecP384r1MLKEM1024"}};
+    flag(app, "tls-curve-preferences", c.tls_groups,
+         "Key exchange groups that the Kubernetes API allows, by IANA number, such as 29 for X25519. Default: OpenSSL's list.")
+        ->delimiter(',')
+        ->transform(CLI::CheckedTransformer(groups).description(""));
+    list_flag(app, "strict-transport-security-directives", c.hsts_directives,
+              "Directives of the HSTS header, such as max-age=31536000,includeSubDomains,preload.");
 }
 
 void add_front_proxy_flags(CLI::App& app, apiserver::FrontProxyOptions& c) {
@@ -232,9 +277,7 @@ void add_flags(CLI::App& app, ApiConfig& c) {
          "otherwise one less than the number of cores, at most 16. Cores are counted within the "
          "CPU affinity and the cgroup's CPU quota.")
         ->check(CLI::Range(0, 256));
-    flag(app, "tls-cert-file", c.serving_certificate,
-         "Serving certificate (PEM) of the Kubernetes API. Default: --cert-file.");
-    flag(app, "tls-private-key-file", c.serving_key, "Private key (PEM) for --tls-cert-file.");
+    add_api_tls_flags(app, c);
     add_access_flags(app, c);
     add_audit_flags(app, c.audit);
     add_encryption_flags(app, c.encryption);
@@ -313,6 +356,9 @@ void add_flow_flags(CLI::App& app, apiserver::flow::Options& flow) {
     duration_flag(app, "request-timeout", flow.request_timeout,
                   "Longest duration of a request, except for watches, exec, logs and proxies.",
                   "1m");
+    flag(app, "min-request-timeout", flow.min_watch_seconds,
+         "A watch without a timeout ends after one to two times this many seconds. 0 means a year.")
+        ->check(CLI::NonNegativeNumber);
     duration_flag(app, "slow-request-threshold", flow.slow_request_threshold,
                   "Requests that take longer are logged with their time by phase. 0 disables that.",
                   "500ms");
@@ -333,6 +379,10 @@ base::Status check(const ApiConfig& c, bool insecure) {
     TRY_VOID(base::parse_duration("--etcd-compaction-interval", c.compaction_interval));
     TRY_VOID(check_address(c.listen_api, "--listen-api", insecure));
     TRY_VOID(check_file_if_said(c.token_file, "--token-auth-file"));
+    for (const std::string& one : c.hsts_directives)
+        if (!api::Regex::compile(R"(^ *(max-age=\d+|includeSubDomains|preload) *$)")->matches(one))
+            return base::invalid_argument(
+                "--strict-transport-security-directives: expected max-age=SECONDS, includeSubDomains or preload, not " + one);
     TRY_VOID(check_token_flags(c));
     TRY_VOID(check_certificate_flags(c));
     TRY_VOID(check_kubelet_flags(c));

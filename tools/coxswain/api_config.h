@@ -11,6 +11,7 @@
 #include "apiserver/encryption/options.h"
 #include "apiserver/flow/options.h"
 #include "base/result.h"
+#include "net/tls.h"
 
 namespace CLI {
 class App;
@@ -31,6 +32,9 @@ struct ApiConfig {
     std::string etcd_ca;
     std::string etcd_certificate;
     std::string etcd_key;
+    std::vector<net::SniCertificate> sni;
+    std::vector<std::string> tls_groups;
+    std::vector<std::string> hsts_directives;
     apiserver::AuthenticationOptions authentication;
     apiserver::AuthorizationOptions authorization;
     apiserver::AdmissionOptions admission;

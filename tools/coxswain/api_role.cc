@@ -1,6 +1,7 @@
 #include "tools/coxswain/api_role.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -91,6 +92,8 @@ net::ServerTls serving_tls(const Config& config) {
     std::erase_if(out.client_ca, [](const auto& source) { return source.empty(); });
     if (out.client_ca.empty() && config.api.authentication.front_proxy.ca_file.empty())
         out.client_auth = net::ClientAuth::kNone;
+    out.sni = config.api.sni;
+    out.limits.groups = config.api.tls_groups;
     if (!config.api.serving_certificate.empty()) {
         out.certificate.file = config.api.serving_certificate;
         out.key.file = config.api.serving_key;
@@ -121,6 +124,7 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     if (!config.insecure) options.http.tls = serving_tls(config);
     if (options.http.tls && options.http.tls->certificate.empty())
         return base::invalid_argument("--tls-cert-file or --cert-file is required");
+    options.hsts = fmt::format("{}", fmt::join(config.api.hsts_directives, "; "));
     options.insecure = config.insecure;
     options.kubelets = kubelet_options(config);
     TRY(options.egress, apiserver::Egress::read(config.api.egress_file));

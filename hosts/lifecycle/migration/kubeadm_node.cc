@@ -15,6 +15,7 @@
 #include "hosts/host_files.h"
 #include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/own_address.h"
+#include "hosts/upstream_flags/table.h"
 #include "hosts/upstream_flags/translate.h"
 #include "net/tls_session.h"
 
@@ -137,10 +138,15 @@ void add_setting(const std::string& key, const hosts::upstream_flags::Translated
     for (const auto& value : setting.values) {
         values += (values.empty() ? "" : ", ") + api::json_quote(value);
         if (key == "bind-address") is_own = value != "127.0.0.1" && !is_everywhere(value);
-        if (!setting.is_file || value.empty()) continue;
-        node->files.push_back(value);
-        if (::access(value.c_str(), R_OK) != 0)
-            node->blockers.push_back(base::errno_error(errno, "--" + key + ": " + value).message);
+        std::vector<std::string_view> files;
+        if (setting.is_file && !value.empty()) files = {value};
+        if (key == "tls-sni-cert-key")
+            files = hosts::upstream_flags::split_fields(
+                std::string_view(value).substr(0, value.find(':')), ',');
+        for (const auto one : files)
+            if (const auto& file = node->files.emplace_back(one); ::access(file.c_str(), R_OK) != 0)
+                node->blockers.push_back(
+                    base::errno_error(errno, "--" + key + ": " + file).message);
     }
     const std::string line =
         key + ": " + (setting.values.size() == 1 ? values : "[" + values + "]");

@@ -76,6 +76,11 @@ func serverFlags(o *options.ServerRunOptions) flagValues {
 	maps.DeleteFunc(flags, func(name string, values []string) bool {
 		return slices.Equal(values, defaults[name]) || slices.Equal(values, unbound[name])
 	})
+	// This flag prints its values in another form than it parses.
+	delete(flags, "tls-sni-cert-key")
+	for _, one := range o.SecureServing.SNICertKeys {
+		flags["tls-sni-cert-key"] = append(flags["tls-sni-cert-key"], one.String())
+	}
 	capabilities.Setup(o.AllowPrivileged, 0)
 	flags.set("allow-privileged", capabilities.Get().AllowPrivileged)
 	flags.set("enable-bootstrap-token-auth", o.Authentication.BootstrapToken.Enable)
