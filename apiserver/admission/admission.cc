@@ -32,7 +32,7 @@ constexpr std::string_view kMissing[] = {
     "AlwaysDeny",
 
     "ImagePolicyWebhook", "LimitPodHardAntiAffinityTopology", "NamespaceAutoProvision",
-    "PodNodeSelector",    "PodTolerationRestriction"};
+    "PodNodeSelector"};
 
 }  // namespace
 
@@ -135,6 +135,9 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
             return base::invalid_argument(
                 "--enable-admission-plugins: EventRateLimit requires limits in "
                 "--admission-control-config-file");
+        if (name == "PodTolerationRestriction" && !config->tolerations_status)
+            return config->tolerations_status.error().with_context(
+                "--admission-control-config-file: plugin " + name);
         if (is_unimplemented_plugin(name))
             return base::invalid_argument(
                 fmt::format("--enable-admission-plugins: {} is not implemented", name));

@@ -10,6 +10,7 @@
 #include "apiserver/config/files.pb.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "kinds/core/pod_spec.h"
 
 namespace apiserver {
 namespace {
@@ -81,6 +82,18 @@ base::Status read_limited_resources(const std::string& text, AdmissionConfig* ou
     return first_error(errors);
 }
 
+base::Status read_toleration_config(const std::string& text, AdmissionConfig* out) {
+    auto file = std::make_shared<files::TolerationConfiguration>();
+    TRY_VOID(parse_config(text,
+                          {{"podtolerationrestriction.admission.k8s.io/v1alpha1", "Configuration"}},
+                          file.get()));
+    kinds::FieldErrors errors;
+    kinds::check_tolerations(file->default_(), Place("default", &errors));
+    kinds::check_tolerations(file->whitelist(), Place("whitelist", &errors));
+    out->tolerations = std::move(file);
+    return first_error(errors);
+}
+
 base::Status read_webhook_users(const std::string& text, api::KubeconfigUsers* out) {
     files::WebhookAdmissionConfiguration file;
     auto types = config_versions("WebhookAdmission");
@@ -107,6 +120,10 @@ base::Status read_plugin_config(const files::Plugin& plugin, AdmissionConfig* ou
     }
     if (name == "PodSecurity") return read_pod_security(text, &out->pod_security);
     if (name == "EventRateLimit") return read_event_limits(text, out);
+    if (name == "PodTolerationRestriction") {
+        out->tolerations_status = read_toleration_config(text, out);
+        return {};
+    }
     if (name == "ResourceQuota") return read_limited_resources(text, out);
     if (name == "MutatingAdmissionWebhook")
         return read_webhook_users(text, &out->mutating_webhook_users);

@@ -16,7 +16,8 @@ namespace apiserver {
 class EventRateLimiter;
 namespace files {
 class ResourceQuotaConfiguration;
-}
+class TolerationConfiguration;
+}  // namespace files
 
 struct PodSecurityConfig {
     // For namespaces without the corresponding labels.
@@ -37,6 +38,9 @@ struct AdmissionConfig {
     // Null unless they are configured.
     std::shared_ptr<EventRateLimiter> event_limiter;
     std::shared_ptr<const files::ResourceQuotaConfiguration> quota;
+    std::shared_ptr<const files::TolerationConfiguration> tolerations;
+    // An error counts only if the plugin is enabled, because earlier releases ignored its entry.
+    base::Status tolerations_status;
 
     // Errors name the flag, the plugin and the field.
     static base::Result<std::shared_ptr<const AdmissionConfig>> read(

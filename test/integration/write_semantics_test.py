@@ -15,7 +15,7 @@ import socketserver
 import threading
 import time
 
-from configured_api import NS, ConfiguredApi, bearer, kubeconfig
+from configured_api import NS, ConfiguredApi, bearer, config, kubeconfig, write
 from harness import contains, equal, eventually, main
 from https_server import Json, serve
 
@@ -347,6 +347,26 @@ def managed_fields_of_scales_and_template_generations():
     equal([one["manager"] for one in entries if "template.generation" in str(one)], ["other"])
 
 
+def tolerations_are_defaulted_and_restricted():
+    def create(status, *tolerations, **container):
+        pod = named("t", spec={"containers": [CONTAINER | container], "tolerations": tolerations})
+        return api.expect(status, "POST", PODS + "?dryRun=All", pod).get("spec", {}).get("tolerations")
+
+    a, b = ({"key": key, "operator": "Exists"} for key in "ab")
+    settings = config("Configuration", "podtolerationrestriction.admission.k8s.io/v1alpha1", default=[a], whitelist=[a])
+    plugin = {"name": "PodTolerationRestriction", "configuration": settings}
+    file = write("admission.json", config("AdmissionConfiguration", plugins=[plugin]))
+    api.configure("--enable-admission-plugins=PodTolerationRestriction", "--admission-control-config-file=" + file)
+    equal(create(201, {"key": "a", "value": "1"}), [a])
+    create(500, b)
+    create(500, {"operator": "Exists"})
+    prefix = "scheduler.alpha.kubernetes.io/"
+    annotations = {prefix + "defaultTolerations": json.dumps([b]), prefix + "tolerationsWhitelist": ""}
+    api.expect(200, "PATCH", NS, {"metadata": {"annotations": annotations}})
+    eventually("the namespace decides", lambda: create(201) == [b])
+    equal(create(201, resources={"requests": {"cpu": "1"}})[1]["key"], "node.kubernetes.io/memory-pressure")
+
+
 main(
     [
         only_v1_webhook_responses_are_checked,
@@ -376,5 +396,6 @@ main(
         a_node_reads_the_secret_of_a_pv_that_names_its_pvc,
         a_node_cannot_write_the_status_of_another,
         managed_fields_of_scales_and_template_generations,
+        tolerations_are_defaulted_and_restricted,
     ]
 )

@@ -26,6 +26,7 @@ import (
 	"k8s.io/kubernetes/pkg/controlplane"
 	authorizationutil "k8s.io/kubernetes/pkg/registry/authorization/util"
 	"k8s.io/kubernetes/pkg/serviceaccount"
+	"k8s.io/kubernetes/plugin/pkg/admission/podtolerationrestriction"
 	"k8s.io/kubernetes/plugin/pkg/admission/priority"
 	"k8s.io/kubernetes/test/utils/kubeconfig"
 )
@@ -64,6 +65,8 @@ func (s *server) applyGoConfig(o *options.ServerRunOptions, modify func(*control
 	switch plugin := generic.AdmissionControl.(type) {
 	case *priority.Plugin:
 		s.flags["disable-admission-plugins"] = slices.DeleteFunc(s.flags["disable-admission-plugins"], func(name string) bool { return name == "Priority" })
+	case *podtolerationrestriction.Plugin:
+		s.flags.set("enable-admission-plugins", "PodTolerationRestriction")
 	case admission.ValidationInterface:
 		s.validator = plugin
 	}
