@@ -184,6 +184,17 @@ def hsts_curves_and_watch_timeouts_are_configurable_1_37():
     api.rejects("curve", "--tls-curve-preferences=7")
 
 
+def a_406_is_in_json_only_for_a_rejected_conversion():
+    define("refuses.test")
+    protobuf = "application/vnd.kubernetes.protobuf"
+    for path, accept, wanted in (
+        ("/apis/refuses.test/v1/things", protobuf, protobuf),
+        (NS, f"{protobuf};as=PartialObjectMetadataList{META}v1", "application/json"),
+    ):
+        status, headers, _ = api.send("GET", path, {"Accept": accept}, None)
+        equal((status, headers["Content-Type"]), (406, wanted))
+
+
 main(
     [
         metadata_and_tables_have_every_version_and_format,
@@ -201,5 +212,6 @@ main(
         excluding_an_unknown_health_check_is_reported,
         certificates_are_chosen_by_name_and_reloaded,
         hsts_curves_and_watch_timeouts_are_configurable_1_37,
+        a_406_is_in_json_only_for_a_rejected_conversion,
     ]
 )

@@ -169,6 +169,13 @@ def only_a_corrupt_object_can_be_deleted_unsafely_1_37():
     equal(api.expect(200, "GET", secrets)["items"], [])
 
 
+def a_controller_revision_needs_a_json_object_1_37():
+    path = "/apis/apps/v1/namespaces/default/controllerrevisions"
+    for data, status in (("{", 422), ("[]", 422), (" {}", 201)):
+        body = b"k8s\0" + protobuf({1: {1: "apps/v1", 2: "ControllerRevision"}, 2: {1: {1: "a"}, 2: {1: data}}})
+        equal(api.send("POST", path, {"Content-Type": "application/vnd.kubernetes.protobuf"}, body)[0], status, data)
+
+
 main(
     [
         a_service_gets_its_families,
@@ -183,5 +190,6 @@ main(
         a_non_structural_crd_gains_neither_rules_nor_pruning,
         a_deleted_ip_address_is_soon_restored,
         only_a_corrupt_object_can_be_deleted_unsafely_1_37,
+        a_controller_revision_needs_a_json_object_1_37,
     ]
 )

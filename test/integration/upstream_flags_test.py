@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import ssl
 import sys
 
 import installers
@@ -237,6 +238,14 @@ def k3s_with_a_ca_per_signer():
         equal([run("openssl", "x509", "-checkend", s, stdin=client, check=False)[0] for s in (3600, 7300)], [0, 1])
 
 
+def a_long_certificate_is_valid_for_exactly_its_duration():
+    api, controllers, scheduler = installers.K3S
+    with server("long", (api, controllers + " --controllers=-csrapproving --cluster-signing-duration=8h", scheduler)):
+        dates = run("openssl", "x509", "-noout", "-dates", stdin=issue("kube-apiserver-client-kubelet", "client auth"))
+        start, end = (ssl.cert_time_to_seconds(line.split("=")[1]) for line in dates.splitlines())
+        equal(round((end - start) / 60), 8 * 60)
+
+
 write_files()
 main(
     [
@@ -250,5 +259,6 @@ main(
         talos_with_its_tls_versions,
         kops_with_a_low_pod_gc_threshold,
         k3s_with_a_ca_per_signer,
+        a_long_certificate_is_valid_for_exactly_its_duration,
     ]
 )

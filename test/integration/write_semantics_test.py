@@ -367,6 +367,25 @@ def tolerations_are_defaulted_and_restricted():
     equal(create(201, resources={"requests": {"cpu": "1"}})[1]["key"], "node.kubernetes.io/memory-pressure")
 
 
+def a_rejected_audience_names_the_missing_pvc_1_37():
+    api.configure("--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction")
+    pod = {"apiVersion": "v1", "kind": "Pod", "name": "mounts"}
+    pod["uid"] = api.expect(200, "GET", PODS + "/mounts")["metadata"]["uid"]
+    request = {"spec": {"audiences": ["vault"], "boundObjectRef": pod}}
+    message = as_node(403, "POST", NS + "/serviceaccounts/robot/token", request)["message"]
+    contains(message, 'error validating audience "vault": persistentvolumeclaim "data" not found')
+
+
+def a_rejected_resize_has_a_cause_1_37():
+    small, large = ({"containers": [CONTAINER | {"resources": {"requests": {"cpu": cpu}}}]} for cpu in "13")
+    for name, cause in (("linux", "NodeCapacity"), ("windows", "UnsupportedPlatform")):
+        metadata = {"name": name, "labels": {"kubernetes.io/os": name}}
+        api.expect(201, "POST", "/api/v1/nodes", {"metadata": metadata, "status": {"allocatable": {"cpu": "2"}}})
+        api.expect(201, "POST", PODS, named(name, spec=small | {"nodeName": name}))
+        status = api.expect(403, "PATCH", f"{PODS}/{name}/resize", {"spec": large})
+        equal(status["details"]["causes"], [{"reason": cause}])
+
+
 main(
     [
         only_v1_webhook_responses_are_checked,
@@ -397,5 +416,7 @@ main(
         a_node_cannot_write_the_status_of_another,
         managed_fields_of_scales_and_template_generations,
         tolerations_are_defaulted_and_restricted,
+        a_rejected_audience_names_the_missing_pvc_1_37,
+        a_rejected_resize_has_a_cause_1_37,
     ]
 )
