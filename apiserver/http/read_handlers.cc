@@ -13,22 +13,26 @@ namespace apiserver {
 
 namespace {
 
+base::Error wrong_form(const std::string& message) {
+    api::meta::Status status;
+    status.set_status("Failure");
+    status.set_code(406);
+    status.set_reason("NotAcceptable");
+    status.set_message(message);
+    return api::from_status(std::move(status));
+}
+
 // Lists have a form of metadata of their own. The type is told as Go calls it.
 base::Status check_list_form(const RequestContext& context) {
     if (context.accepted.as != "PartialObjectMetadata") return {};
     const auto& resource = *context.resource;
     const auto group = resource.group.substr(0, resource.group.find('.'));
-    api::meta::Status status;
-    status.set_status("Failure");
-    status.set_code(406);
-    status.set_reason("NotAcceptable");
-    status.set_message(
+    return wrong_form(
         "you requested PartialObjectMetadata, but the requested object is a list (*" +
         (kinds::rules_of(resource).facts().unstructured
              ? "unstructured.UnstructuredList"
              : fmt::format("{}.{}", group.empty() ? "core" : group, resource.list_kind())) +
         ")");
-    return api::from_status(std::move(status));
 }
 
 }  // namespace
@@ -41,6 +45,8 @@ base::Task<void> handle_get(ApiServer& server, std::shared_ptr<RequestContext> c
     CO_TRY(const CachedPtr object,
            co_await get_object(server.registry(), context->resource, info.namespace_, info.name,
                                std::string(info.param("resourceVersion"))));
+    if (context->accepted.as == "PartialObjectMetadataList")
+        co_return wrong_form("you requested PartialObjectMetadataList for a single object");
     if (context->accepted.as.empty())
         respond_cached(*context, *object);
     else
