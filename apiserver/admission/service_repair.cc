@@ -9,7 +9,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/planted_cluster.h"
-#include "base/virtual_time.h"
 
 namespace apiserver {
 namespace {
@@ -119,15 +118,13 @@ base::Awaitable<void> repair_services(Registry& registry, const base::TaskGroup&
     base::SteadyTime due{};
     while (!tasks.stopping()) {
         const bool is_ready = registry.caches().ready();
-        base::Millis pause{is_ready ? 5'000 : 100};
+        const base::Millis pause{is_ready ? 5'000 : 100};
         if (is_ready && (base::steady_now() >= due || lacks_ip_address(registry))) {
             const auto done = co_await repair.repair(base::steady_now());
             if (!done)
                 LOG_DEBUG("apiserver", "cannot repair cluster IPs and node ports: {}",
                           done.error().message);
-            const base::Millis interval(done ? 30'000 : 5'000);
-            due = base::steady_now() + interval;
-            if (base::in_virtual_time()) pause = interval;  // idle wake-ups slow a simulation
+            due = base::steady_now() + base::Millis(done ? 30'000 : 5'000);
         }
         if (tasks.stopping()) co_return;
         if (auto slept = co_await base::sleep_for(pause); !slept) co_return;

@@ -136,7 +136,7 @@ void ApiServices::on_change(const Cached& object) {
     if (object.resource().kind == "CustomResourceDefinition") {
         // A pass reads all CRDs, so with many of them it waits for further changes.
         const std::size_t crds = registry_.caches().of(object.resource()).objects().size();
-        if (!base::in_virtual_time()) queue().add_after(kLocalServices, base::Millis(crds / 20));
+        queue().add_after(kLocalServices, base::Millis(crds / 20));
         return;
     }
     std::string key = object.key().substr(object.resource().storage_prefix.size() + 1);

@@ -19,7 +19,6 @@
 #include "apiserver/server.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "base/virtual_time.h"
 #include "kinds/scheduling.h"
 
 namespace apiserver {
@@ -262,11 +261,8 @@ base::Task<void> bootstrap_cluster(ApiServer& server) {
     if (ensured = co_await ensure_token_tracking(server.registry()); !ensured)
         LOG_WARN("apiserver", "cannot create the ConfigMap {}: {}", api::kTokenTrackingConfigMap,
                  ensured.error().message);
-    // No client of a simulation reads them.
-    if (!base::in_virtual_time())
-        if (ensured = co_await sync_local_api_services(&server.registry()); !ensured)
-            LOG_WARN("apiserver", "cannot update the local APIServices: {}",
-                     ensured.error().message);
+    if (ensured = co_await sync_local_api_services(&server.registry()); !ensured)
+        LOG_WARN("apiserver", "cannot update the local APIServices: {}", ensured.error().message);
     co_return co_await unless_rejected("the endpoints of the Service kubernetes",
                                        server.endpoints().publish());
 }
