@@ -99,6 +99,7 @@ base::Awaitable<void> NodeAutoscaler::run() {
             find_unneeded();
             planned_revision = world_.store().revision();
             recheck = base::steady_now() + kRecheckTimeout;
+            co_await taint_unneeded();
         }
         scale_down();
     }
@@ -215,6 +216,28 @@ void NodeAutoscaler::find_unneeded() {
     for (const auto& [is_new, pods, name] : candidates)
         if (is_unneeded(*mirror.node(name), &budgets))
             unneeded_since_[name] = is_new ? base::steady_now() : before.at(name);
+}
+
+base::Awaitable<void> NodeAutoscaler::taint_unneeded() {
+    constexpr const char* kKey = "DeletionCandidateOfClusterAutoscaler";
+    const auto nodes = world_.mirror().objects().all<Node>();
+    for (const NodePtr& node : nodes) {
+        const auto& taints = node->spec().taints();
+        const auto found = std::ranges::find(taints, kKey, &api::core::Taint::key);
+        if ((found != taints.end()) == unneeded_since_.contains(node->metadata().name())) continue;
+        const auto next = api::copy(*node);
+        auto* list = next->mutable_spec()->mutable_taints();
+        if (found != taints.end()) {
+            list->erase(list->begin() + (found - taints.begin()));
+        } else {
+            auto* taint = list->Add();
+            taint->set_key(kKey);
+            taint->set_effect("PreferNoSchedule");
+        }
+        // After a conflict, the next scan tries again.
+        (void)co_await world_.admin().update<Node>(next);
+        if (world_.tasks().stopping()) co_return;
+    }
 }
 
 void NodeAutoscaler::scale_down() {

@@ -33,6 +33,8 @@ class NodeAutoscaler {
     base::Awaitable<void> boot(std::list<Order>::iterator order);
     bool is_unneeded(const Node& node, std::map<std::string, int>* budgets);
     void find_unneeded();
+    // So that evicted pods avoid the nodes that go next.
+    base::Awaitable<void> taint_unneeded();
     void scale_down();
     base::Awaitable<void> remove(std::string node);
 

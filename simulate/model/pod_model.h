@@ -26,6 +26,10 @@ class PodModel {
     // that the template has changed since.
     void admit(Pod* pod) const;
     tools::PodBehavior behavior_of(const Pod& pod) const;
+    // Whether the scenario or its own pods show how long it takes to start.
+    bool knows_start(const std::string& workload) const {
+        return settings_.start_time || start_times_.contains(workload);
+    }
 
   private:
     using Start = tools::PodBehavior::Start;

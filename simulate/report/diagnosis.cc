@@ -115,11 +115,16 @@ bool Diagnosis::lacks_volume(const std::string& id) {
 }
 
 void Diagnosis::doubt_timing() {
-    for (const auto& [id, workload] : health_.workloads())
-        if (const auto& pods = world_.mirror().pods_of(id);
-            !workload.went_down && workload.evicted >= std::max(workload.ready_at_start, 1) &&
-            !pods.empty() && pdbs_of(*pods.begin()->second, world_.mirror().objects()).empty())
+    for (const auto& [id, workload] : health_.workloads()) {
+        const auto& pods = world_.mirror().pods_of(id);
+        if (workload.went_down || pods.empty() ||
+            workload.evicted < std::max(workload.ready_at_start, 1))
+            continue;
+        const bool has_margin = world_.pod_model().knows_start(id) &&
+                                workload.fewest_ready > std::max(2, workload.ready_at_start / 2);
+        if (!has_margin && pdbs_of(*pods.begin()->second, world_.mirror().objects()).empty())
             world_.caveats().doubt(Doubt::kTiming, id);
+    }
 }
 
 void Diagnosis::look() {
