@@ -132,7 +132,7 @@ base::Task<void> CronJobs::reconcile(std::string key) {
     }
     auto next = api::copy(*cron);
     *next->mutable_status() = std::move(status);
-    if (!api::equivalent(*next, *cron)) {
+    if (!api::equivalent(next->status(), cron->status())) {
         CO_TRY(auto written, co_await client_->update_status<CronJob>(std::move(next)));
         written_.note(written);
     }

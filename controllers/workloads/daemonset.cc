@@ -222,7 +222,7 @@ base::Task<void> DaemonSets::report(DaemonView view, int collisions, bool manage
     // The status counts only the oldest pod of each node, but a surge waits for the newest.
     if (const auto wait = time_until_available(view.pods, min_ready, view.now))
         queue().add_after(api::key_of(*view.set), *wait);
-    if (api::equivalent(*next, *view.set)) co_return base::Status();
+    if (api::equivalent(next->status(), view.set->status())) co_return base::Status();
     CO_TRY(auto written, co_await client_->update_status<DaemonSet>(std::move(next)));
     written_.note(written);
     co_return base::Status();

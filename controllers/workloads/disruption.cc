@@ -207,7 +207,7 @@ class Disruption final : public api::Controller {
 
     base::Task<void> write(api::Ptr<PodDisruptionBudget> budget,
                            std::shared_ptr<PodDisruptionBudget> next) {
-        if (api::equivalent(*next, *budget)) co_return base::Status();
+        if (api::equivalent(next->status(), budget->status())) co_return base::Status();
         CO_TRY_VOID(co_await client_->update_status<PodDisruptionBudget>(std::move(next)));
         co_return base::Status();
     }

@@ -205,9 +205,9 @@ base::Task<void> Jobs::report(std::string key, JobView view, JobTally tally, Job
 
 // Answers the job as it is then. Nothing is written that says nothing new.
 base::Task<JobPtr> Jobs::write(JobPtr job, api::batch::JobStatus status) {
+    if (api::equivalent(status, job->status())) co_return job;
     auto next = api::copy(*job);
     *next->mutable_status() = std::move(status);
-    if (api::equivalent(*next, *job)) co_return job;
     CO_TRY(auto written, co_await client_->update_status<Job>(std::move(next)));
     written_.note(written);
     metrics_.status_written(*job, *written);

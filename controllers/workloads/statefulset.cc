@@ -283,7 +283,7 @@ base::Task<void> StatefulSets::report(StatefulView view, int collisions) {
     status->set_observedgeneration(view.set->metadata().generation());
     status->set_collisioncount(collisions);
     complete_update(view, status);
-    if (api::equivalent(*next, *view.set)) co_return base::Status();
+    if (api::equivalent(next->status(), view.set->status())) co_return base::Status();
     CO_TRY(auto written, co_await client_->update_status<StatefulSet>(std::move(next)));
     written_.note(written);
     co_return base::Status();
