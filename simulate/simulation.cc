@@ -92,7 +92,9 @@ Simulation::Simulation(const Scenario& setup, const Dump& dump)
       recorder_(world_.mirror(), world_.caveats()),
       health_(world_.mirror(), dump),
       stand_ins_(world_),
-      pools_(world_, setup.nodes) {}
+      pools_(world_, setup.nodes) {
+    discard_finished_jobs(&world_);
+}
 
 Simulation::~Simulation() {
     world_.stop();

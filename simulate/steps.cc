@@ -73,6 +73,25 @@ base::Task<void> submit(World* world, const TraceAction* trace, const Arrival* a
 
 }  // namespace
 
+void discard_finished_jobs(World* world) {
+    world->mirror().on<api::batch::Job>([world](const api::batch::Job& job, bool exists) {
+        if (!exists || api::annotation(job, kFromTrace).empty() ||
+            job.spec().has_ttlsecondsafterfinished() ||
+            (!find_condition(job, "Complete") && !find_condition(job, "Failed")))
+            return;
+        const auto& m = job.metadata();
+        std::vector<std::string> keys;
+        for (const auto& [key, pod] : world->mirror().pods_of(id_of(job)))
+            keys.push_back(
+                api::resource_of<Pod>().storage_key(m.namespace_(), pod->metadata().name()));
+        keys.push_back(api::resource_of<api::batch::Job>().storage_key(m.namespace_(), m.name()));
+        world->time().schedule(base::steady_now(), [world, keys] {
+            for (const std::string& key : keys)
+                if (world->store().find(key)) world->store().erase(key);
+        });
+    });
+}
+
 StepRunner::StepRunner(World& world, std::span<const Step> steps, OnBlocked on_blocked)
     : world_(world),
       steps_(steps),

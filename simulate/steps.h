@@ -10,6 +10,10 @@
 
 namespace simulate {
 
+// From now on, removes each finished Job of a trace from the store, with its pods, unless it has a
+// TTL. This only bounds memory, so it skips the finalizers and the garbage collector.
+void discard_finished_jobs(World* world);
+
 class StepRunner {
   public:
     // Called for each pod that a drain could not evict, when it gives up or the run ends.

@@ -198,9 +198,10 @@ json::value Arrival::job() const {
     json::object out;
     out["metadata"].emplace_object()[name.empty() ? "generateName" : "name"] =
         name.empty() ? fmt::format("job-{}-", line) : name;
+    out["metadata"].as_object()["annotations"].emplace_object()[kFromTrace] = "true";
     out["spec"] = {{"parallelism", pods},
                    {"completions", pods},
-                   {"ttlSecondsAfterFinished", 0},
+
                    {"template", std::move(pod)}};
     return out;
 }

@@ -11,8 +11,11 @@
 
 namespace simulate {
 
+// An annotation of the Jobs of a trace.
+inline constexpr const char* kFromTrace = "simulate.coxswain.io/trace";
+
 struct Arrival {
-    // The Job, without a namespace. It is deleted when it has finished.
+    // The Job, without a namespace.
     boost::json::value job() const;
 
     int line = 0;
