@@ -293,7 +293,13 @@ class Check {
 
 base::Result<json::object> run_check(const Scenario& setup, const Dump& dump,
                                      const CheckOptions& options, const Progress& progress) {
-    return Check(setup, dump, options, progress).run();
+    // Pools only grow, so that the nodes that a trial names still exist when it begins.
+    Scenario growing = setup;
+    for (NodePool& pool : growing.nodes) {
+        if (!pool.adopts) pool.count = pool.count.value_or(pool.min);
+        pool.min = pool.max.value_or(0);
+    }
+    return Check(growing, dump, options, progress).run();
 }
 
 }  // namespace simulate

@@ -60,6 +60,13 @@ Health::Health(Mirror& mirror, const Dump& dump) : mirror_(mirror), dump_(dump) 
         --workload.missing_in_dump;
         if (!controllers::is_ready(*pod)) ++workload.unready_in_dump;
     }
+    // A pod that is adopted or released leaves its workload.
+    mirror.on_any([this](const api::ObjectPtr& before, const api::ObjectPtr& after) {
+        const auto* old = dynamic_cast<const Pod*>(before.get());
+        if (old != nullptr && after != nullptr &&
+            workload_of(*old) != workload_of(api::as<Pod>(*after)))
+            on_pod(*old, false);
+    });
     mirror.on<Pod>(std::bind_front(&Health::on_pod, this));
     const auto owner = [this](const auto& object, bool exists) { this->on_owner(object, exists); };
     mirror.on<Deployment>(owner);

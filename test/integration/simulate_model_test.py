@@ -79,6 +79,11 @@ def a_dump_without_steps_stays_as_it_is_or_the_report_says_where_not():
     equal(left_out(result), {"Deployment default/web (2/2 ready in the dump, then 3/3)"})
 
 
+def a_released_pod_stops_counting_for_its_owner():
+    release = {"patch": {"kind": "Pod", "name": "web-0", "with": {"metadata": {"labels": {"app": "debug"}}}}}
+    summarizes(replay(TWO + deployed("web", "a"), [release]), downWorkloads=1, readyPods=2)
+
+
 def a_node_under_pressure_takes_no_pods():
     full = node("b")
     full["status"]["conditions"].append(condition("DiskPressure"))
@@ -194,6 +199,7 @@ main(
         times_come_from_history_probes_and_hooks,
         failing_pods_stay_so_until_their_template_changes,
         a_dump_without_steps_stays_as_it_is_or_the_report_says_where_not,
+        a_released_pod_stops_counting_for_its_owner,
         a_node_under_pressure_takes_no_pods,
         an_operators_pod_is_copied_and_casts_doubt_only_if_it_is_disturbed,
         absence_is_not_success,
