@@ -4,4 +4,4 @@
 - {"delete":"ConfigMap","policy":"Orphan","seed":810}
 - {"apply":{"kind":"Secret","metadata":{"name":"b"}},"wait":3,"seed":811}
 - {"patch":"ConfigMap","owner":"ConfigMap","wait":3,"seed":52}
-- {"delete":"any","seed":747}
+- {"delete":"CustomResourceDefinition","seed":747}
