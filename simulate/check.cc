@@ -15,7 +15,7 @@
 namespace simulate {
 namespace {
 
-// A cure may need another: a second replica needs room, and then a PDB.
+// A cure may need another: a second replica needs room.
 constexpr int kCureRounds = 3;
 
 // One workload with one cause, over all trials of a round.

@@ -124,7 +124,7 @@ void World::start(std::vector<tools::stages::Stage> stages, scheduler::Configura
     time_.run_for(kSettleTime);
     scheduling_ = std::move(scheduling);
     run(start_control_plane()).value();
-    // It has served the dump, so if it has no ready nodes, it does not depend on any.
+    // The control plane has served the dump. If it seems to be down already, it runs elsewhere.
     if (!ControlPlane::of(mirror_).is_available()) return;
     mirror_.on<Node>([this](const Node& node, bool) {
         if (is_control_plane(node) || node.metadata().labels().contains(kEtcdRole))

@@ -1,6 +1,6 @@
 #pragma once
 // World: the production API server, controllers, scheduler and hollow nodes on one loop in virtual
-// time. Each has the identity and the permissions that it has in a cluster. A thread has at most
+// time. Each has the identity that it has in a cluster. A thread has at most
 // one World. Its constructor, start(), run() and stop() advance time, so no handler may call
 // them.
 //
@@ -41,7 +41,7 @@ class World {
     bool has_control_plane() const { return !down_since_; }
     base::VirtualTime::Duration control_plane_downtime() const;
     tools::PodBehavior behavior_of(const Pod& pod) const;
-    // Creates an object without managedFields, which only an object that is applied needs.
+    // With admission, but without authorization and managedFields.
     base::Task<api::ObjectPtr> create(std::unique_ptr<api::Message> object, apiserver::User user);
     // "POOL-N". No name is used twice, since a local volume would attach to the new node.
     std::string new_node_name(const std::string& pool);

@@ -12,12 +12,14 @@
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/policy_v1.pb.h"
+#include "controllers/workloads/rollout.h"
 #include "scheduler/objects.h"
 
 namespace simulate {
 
 using api::core::Node;
 using api::core::Pod;
+using controllers::kTemplateHash;
 using scheduler::Objects;
 using NodePtr = api::Ptr<Node>;
 using PodPtr = api::Ptr<Pod>;
@@ -25,7 +27,6 @@ using Pdb = api::policy::PodDisruptionBudget;
 
 inline constexpr const char* kZoneLabel = "topology.kubernetes.io/zone";
 inline constexpr const char* kHostLabel = "kubernetes.io/hostname";
-inline constexpr const char* kTemplateHash = "pod-template-hash";
 // On a pod whose controller does not run in the simulation: that controller, as "Kind name".
 inline constexpr const char* kAbsentOwner = "simulate.coxswain.io/owner";
 

@@ -7,6 +7,7 @@
 
 #include "api/util.h"
 #include "controllers/pod_util.h"
+#include "controllers/workloads/revisions.h"
 #include "hollow/hollow_pods.h"
 
 namespace simulate {
@@ -95,7 +96,7 @@ bool is_failing(const Pod& pod, const Dump& dump) {
 // Equal for the pods of one template.
 std::string revision_of(const Pod& pod) {
     return fmt::format("{} {}{} ", workload_of(pod), api::label(pod, kTemplateHash),
-                       api::label(pod, "controller-revision-hash"));
+                       api::label(pod, controllers::kRevisionHash));
 }
 
 Seconds median(std::vector<Seconds> times) {
@@ -199,7 +200,7 @@ void PodModel::learn_admission(const std::string& workload, const std::vector<Po
     // An outdated pod differs from the template for another reason than admission.
     if (const auto set = dump.objects.get<api::apps::StatefulSet>(ObjectId::parse(workload).key);
         set != nullptr && id_of(*set) == workload && !set->status().updaterevision().empty() &&
-        set->status().updaterevision() != api::label(*newest, "controller-revision-hash"))
+        set->status().updaterevision() != api::label(*newest, controllers::kRevisionHash))
         return;
     for (const auto& label : newest->metadata().labels()) {
         const auto has_it = [&](const PodPtr& pod) {

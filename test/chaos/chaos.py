@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The availability matrix: faults on hosts made of namespaces, under load through the floating address. docs/internals/failure-testing.md says how to read it."""
+
 import argparse
 import collections
 import json
@@ -22,12 +23,21 @@ CANNOT = 77  # exit code where there can be no namespaces
 
 def parse():
     flags = argparse.ArgumentParser(prog="tools/dev chaos", description=__doc__)
-    flags.add_argument("--seed", type=int, default=random.randrange(1 << 30), help="the order of faults and how long they last")
+    flags.add_argument(
+        "--seed", type=int, default=random.randrange(1 << 30), help="the order of faults and how long they last"
+    )
     flags.add_argument("--rounds", type=int, default=1, help="how often each fault happens")
-    flags.add_argument("--minutes", type=float, default=0, help="soak: a light load and faults for so long, during which memory must stay flat")
+    flags.add_argument(
+        "--minutes",
+        type=float,
+        default=0,
+        help="soak: a light load and faults for so long, during which memory must stay flat",
+    )
     flags.add_argument("--faults", default="", help="FAULT, ROLE or ROLE:FAULT, with commas between them; default: all")
     flags.add_argument("--clients", type=int, help="default: 8, or 2 with --minutes")
-    flags.add_argument("--out", type=pathlib.Path, default=SOURCE / "build/chaos", help="what the clients saw, logs, timeline.svg")
+    flags.add_argument(
+        "--out", type=pathlib.Path, default=SOURCE / "build/chaos", help="what the clients saw, logs, timeline.svg"
+    )
     flags.add_argument("--list", action="store_true", help="what can happen to whom")
     options = flags.parse_args()
     options.clients = options.clients or (2 if options.minutes else 8)
@@ -37,6 +47,7 @@ def parse():
 def chosen(words):
     """(role, fault) of everything that --faults names."""
     import faults
+
     everything = [(role, name) for name, fault in faults.ALL.items() for role in fault.roles]
     if not words:
         return everything
@@ -52,6 +63,7 @@ def chosen(words):
 def plan(options):
     """Faults in an order, each with its seconds, all from the seed."""
     import faults
+
     chance, begin, done, cannot = random.Random(options.seed), time.monotonic(), 0, faults.cannot()
     for name, why in cannot.items():
         print(f"# left out: {name}, since {why}", flush=True)
@@ -71,8 +83,19 @@ class Load:
     def __init__(self, cluster, options):
         for old in options.out.glob("*.jsonl"):
             old.unlink()
-        command = [sys.executable, pathlib.Path(__file__).with_name("load.py"), "--kubeconfig", cluster.kubeconfig, "--out", options.out, "--seed", options.seed,
-                   "--clients", options.clients, *(["--soak"] if options.minutes else [])]
+        command = [
+            sys.executable,
+            pathlib.Path(__file__).with_name("load.py"),
+            "--kubeconfig",
+            cluster.kubeconfig,
+            "--out",
+            options.out,
+            "--seed",
+            options.seed,
+            "--clients",
+            options.clients,
+            *(["--soak"] if options.minutes else []),
+        ]
         self.host = cluster.clients
         self.process = self.host.start(*command, stdout=subprocess.PIPE, text=True)
         if self.process.stdout.readline() != "running\n":
@@ -87,6 +110,7 @@ def suffer(cluster, options, soak):
     """One fault after the other, a row each; and what is wrong with where the floating address was. Ctrl-C ends it: what there is will be judged."""
     import faults
     from report import Row
+
     rows, wrong = [], []
 
     def row(role, fault, host, run):
@@ -104,7 +128,10 @@ def suffer(cluster, options, soak):
             if soak and soak.spares(host, name):
                 time.sleep(SETTLE)
                 continue
-            print(f"# {time.monotonic() - rows[0].began:6.1f} s  {role}{f' ({host.name})' if host else ''}: {name}, {seconds:.1f} s", flush=True)
+            print(
+                f"# {time.monotonic() - rows[0].began:6.1f} s  {role}{f' ({host.name})' if host else ''}: {name}, {seconds:.1f} s",
+                flush=True,
+            )
             row(role, name, host.name if host else "", lambda: faults.ALL[name].run(cluster, host, seconds))
             if role == "balancer" and name in faults.MOVES_ADDRESS and cluster.balancer() is host:
                 wrong.append(f"{name}: the address is still on {host.name}")
@@ -115,22 +142,36 @@ def suffer(cluster, options, soak):
 
 def final_contents(cluster):
     """Each master's own; its store's hash has to be the others'."""
+
     def agree():
         revision = min(m.store()["revision"] for m in cluster.masters)
-        return len({m["hash"] for m in json.loads(cluster.masters[0].coxctl("hash", "--rev", revision, "-o", "json"))["members"]}) == 1
+        return (
+            len(
+                {
+                    m["hash"]
+                    for m in json.loads(cluster.masters[0].coxctl("hash", "--rev", revision, "-o", "json"))["members"]
+                }
+            )
+            == 1
+        )
+
     wrong = []
     try:
         eventually("the members' hashes are equal", agree)
     except Failure as e:
         wrong.append(str(e))
     path = "/api/v1/namespaces/chaos/configmaps"
-    return {m.name: {o["metadata"]["name"]: o.get("data", {}).get("v") for o in m.api.ask("GET", path)[1]["items"]} for m in cluster.masters}, wrong
+    return {
+        m.name: {o["metadata"]["name"]: o.get("data", {}).get("v") for o in m.api.ask("GET", path)[1]["items"]}
+        for m in cluster.masters
+    }, wrong
 
 
 def main():
     options = parse()
     if options.list:
         import faults
+
         for name, fault in faults.ALL.items():
             print(f"{name:<16} {fault.about}: {', '.join(fault.roles)}")
         return 0
@@ -148,9 +189,13 @@ def measure(options):
     from judgement import Judgement
     from report import table, timeline
     from soak import Soak
+
     began = time.monotonic()
     cluster = Cluster()
-    print(f"# a cluster on {len(hosts.Host.all)} hosts after {time.monotonic() - began:.1f} s; seed {options.seed}", flush=True)
+    print(
+        f"# a cluster on {len(hosts.Host.all)} hosts after {time.monotonic() - began:.1f} s; seed {options.seed}",
+        flush=True,
+    )
     soak = Soak(cluster) if options.minutes else None
     load = Load(cluster, options)
     rows, stayed = suffer(cluster, options, soak)
@@ -165,7 +210,12 @@ def measure(options):
     for error, count in collections.Counter(e for row in rows for e in row.errors).most_common(10):
         print(f"# {count} times: {error[:160]}")
     (options.out / "timeline.svg").write_text(timeline(rows, judgement))
-    for what, found in {"contents of the masters": wrong, "floating address": stayed, **judgement.all(), **memory}.items():
+    for what, found in {
+        "contents of the masters": wrong,
+        "floating address": stayed,
+        **judgement.all(),
+        **memory,
+    }.items():
         print(f"{'WRONG' if found else 'good '}  {what}" + "".join(f"\n       {line}" for line in found[:10]))
         wrong = wrong or found
     return 1 if wrong else 0
