@@ -215,6 +215,11 @@ base::Result<json::object> Simulation::run(const Scenario& scenario, const Progr
     diagnosis_->report(&run);
     if (expects("downWorkloads") || expects("maxDownSeconds") || expects("affectedWorkloads"))
         diagnosis_->doubt_timing();
+    // The metric does not count a rollout that began before the dump.
+    for (const auto& deployment : mirror().objects().all<api::apps::Deployment>())
+        if (expects("unfinishedRollouts") && !health_.is_rolling(id_of(*deployment)) &&
+            deployment->status().updatedreplicas() < deployment->status().replicas())
+            caveats().doubt(Doubt::kDrift, id_of(*deployment) + " (in a rollout)");
     run["leftOut"] = caveats().report(health_.disturbed(), setup_.assumed);
     auto subjects = recorder_.subjects();
     for (const auto& [id, workload] : health_.workloads())

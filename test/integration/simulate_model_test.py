@@ -118,6 +118,9 @@ def absence_is_not_success():
     equal(failed([*web, workload("unfit", 1, nodeSelector={"no": "node"})], [], expect="no-outage"), ["no-outage"])
     equal(decisive(replay(web, DRAIN, expect="steps-finish", code=3)), ["pdbs"])
     equal(decisive(replay(web[2:], DRAIN, expect="no-outage", code=3)), ["nodes"])
+    stuck = deployed("web", "ab")
+    stuck[0]["spec"]["template"]["spec"]["nodeSelector"] = {"no": "node"}
+    equal(decisive(replay(TWO + stuck, [], expect="rollouts-finish", code=3)), ["drift"])
     lacking = running(workload("web", 2, volumes=CLAIM, priorityClassName="gold", runtimeClassName="safe"), "ab")
     equal(decisive(replay(TWO + lacking, DRAIN, expect="no-pending-pods", code=3)), ["volumes"])
 
