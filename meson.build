@@ -150,7 +150,6 @@ if with_programs
     'the programs read the memory layout of protobuf 3.21, but @0@ was found; use --force-fallback-for=protobuf'.format(dep_protobuf.version()))
   dep_json = dependency('boost', version: '>=1.81', modules: ['json'], static: is_static, include_type: 'system')
   dep_crypt = cpp.find_library('crypt', has_headers: 'crypt.h')
-  dep_lz4 = dependency('liblz4', include_type: 'system')
   dep_re2 = dependency('re2', include_type: 'system', default_options: others)
   # libyaml follows the same rules as the Go parser that Kubernetes uses.
   dep_libyaml = dependency('yaml-0.1', include_type: 'system', default_options: others)

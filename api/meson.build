@@ -2,7 +2,7 @@
 subdir('proto')
 
 sources = files(
-  'csi_migration.cc', 'ip.cc', 'packed_bytes.cc', 'pod.cc', 'volume_binding.cc',
+  'csi_migration.cc', 'ip.cc', 'pod.cc', 'section.cc', 'sections.cc', 'shared_spec.cc', 'volume_binding.cc',
   'address_range.cc', 'beta_versions.cc', 'bootstrap_token.cc', 'budget.cc', 'cron_schedule.cc', 'field_errors.cc',
   'human_duration.cc', 'lease_term.cc', 'names.cc', 'node_affinity.cc', 'object.cc',
   'quantity.cc', 'references.cc', 'scheme.cc', 'selector.cc', 'service_account.cc', 'status.cc', 'util.cc', 'codec/canonical.cc', 'codec/decode.cc',
@@ -11,10 +11,10 @@ sources = files(
 api_lib = static_library('api', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   'codec/json_equal.cc',
   cpp_pch: 'pch/objects_pch.h',
-  dependencies: [base_dep, api_proto_dep, dep_json, dep_libyaml, dep_lz4])
+  dependencies: [base_dep, api_proto_dep, dep_json, dep_libyaml])
 json_equal_args = []
 foreach type : ['5value', '5array', '6object']
   json_equal_args += '-Wl,--wrap=_ZNK5boost4json' + type + '5equalERKS1_'
 endforeach
 api_dep = declare_dependency(link_with: api_lib, link_args: json_equal_args,
-  dependencies: [base_dep, api_proto_dep, dep_json, dep_libyaml, dep_lz4])
+  dependencies: [base_dep, api_proto_dep, dep_json, dep_libyaml])

@@ -148,7 +148,8 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
                                       std::move(body), std::move(subresource));
         auto request = access_for("patch", resource, ns, name, subresource);
         auto call = [this, ns = std::move(ns), name = std::move(name), type, body = std::move(body),
-                     sub = std::move(subresource)](const auto* r, const WriteContext& write) {
+                     sub = std::move(subresource)](const auto* r, WriteContext write) {
+            write.ignores_spec = ignores_spec(type, body);
             auto change = patch_with(*r, type, body, nullptr);
             return server_.registry().update(*r, ns, name, sub, std::move(change), write);
         };

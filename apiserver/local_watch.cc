@@ -145,14 +145,8 @@ class LocalWatch final : public api::WatchStream {
 
 api::ObjectPtr decode_filtered(const Cached& object, const api::FieldFilter* filter) {
     if (filter == nullptr) return object.object();
-    if (!object.is_protobuf()) return filter->filter_decoded(*object.object());
-    std::string buffer;
-    const auto bytes = filter->filter_object(object.wire(&buffer));
-    if (!bytes) return filter->filter_decoded(*object.object());
-    std::unique_ptr<api::Message> out(object.resource().prototype().New());
-    api::decode_own_bytes(*bytes, out.get());
-    api::mutable_meta(out.get())->set_resourceversion(std::to_string(object.revision()));
-    return out;
+    auto out = filter->decode(object.resource().prototype(), object.message());
+    return out ? out : object.object();  // one that is nested too deeply for protobuf
 }
 
 std::shared_ptr<api::WatchStream> make_local_watch(base::Loop& api_loop,

@@ -29,7 +29,8 @@ sources = files(
   'flow/load_handler.cc', 'flow/matching.cc', 'flow/memory_budget.cc', 'flow/memory_guard.cc', 'flow/priorities.cc', 'flow/request_log.cc',
   'flow/seats.cc', 'flow/shedding.cc', 'flow/ticket.cc', 'flow/usage.cc', 'http/list_response.cc',
   'http/list_sender.cc', 'http/shared_pieces.cc', 'operations/scan.cc',
-  'registry/decoded_size.cc', 'registry/policy_update.cc', 'registry/registry.cc', 'registry/remove.cc', 'registry/versions.cc')
+  'registry/decoded_size.cc', 'registry/policy_update.cc', 'registry/registry.cc', 'registry/remove.cc', 'registry/versions.cc',
+  'registry/draft.cc', 'registry/write.cc')
 sources += encryption_sources
 sources += files(
   'admission/always_pull_images.cc', 'admission/config.cc', 'admission/event_rate_limit.cc', 'admission/node_ports.cc', 'audit/webhook_backend.cc',

@@ -1,12 +1,13 @@
 #include "client/field_filter.h"
 
 #include <google/protobuf/descriptor.h>
-#include <google/protobuf/io/coded_stream.h>
 
 #include <algorithm>
-#include <limits>
 
+#include "api/codec/field_access.h"
 #include "api/codec/wire.h"
+#include "api/shared_spec.h"
+#include "api/util.h"
 #include "base/bytes.h"
 
 namespace api {
@@ -17,32 +18,6 @@ constexpr const char* kPartialMark = "partial";
 constexpr int kListItemsField = 2;
 // A nested message's length is known only after it is written, so it gets a padded varint.
 constexpr std::size_t kLengthBytes = 5;
-
-enum WireType { kVarint = 0, kFixed64 = 1, kLengthDelimited = 2, kFixed32 = 5 };
-
-// Takes a field's value off the front of `in`. `payload` is empty for a varint.
-bool take_wire_value(std::uint64_t tag, std::string_view* in, std::string_view* payload) {
-    std::uint64_t size = 0;
-    switch (tag & 7) {
-        case kVarint:
-            return base::take_varint(in, &size);
-        case kFixed64:
-            size = 8;
-            break;
-        case kFixed32:
-            size = 4;
-            break;
-        case kLengthDelimited:
-            if (!base::take_varint(in, &size)) return false;
-            break;
-        default:
-            return false;
-    }
-    if (size > in->size()) return false;
-    *payload = in->substr(0, size);
-    in->remove_prefix(size);
-    return true;
-}
 
 }  // namespace
 
@@ -86,21 +61,18 @@ bool FieldFilter::copy_fields(const Rule& rule, std::string_view in, std::string
     const char* uncopied = in.data();  // where the present run of unchanged fields starts
     while (!in.empty()) {
         const char* start = in.data();
-        std::uint64_t tag = 0;
-        std::string_view payload;
-        if (!base::take_varint(&in, &tag) || !take_wire_value(tag, &in, &payload)) return false;
-        const auto field = std::ranges::find_if(rule.fields, [&](const Rule& one) {
-            return static_cast<std::uint64_t>(one.number) == tag >> 3;
-        });
+        wire::Field found;
+        if (!wire::take_field(&in, &found)) return false;
+        const auto field = std::ranges::find(rule.fields, found.number, &Rule::number);
         if (field == rule.fields.end()) continue;
         out->append(uncopied, static_cast<std::size_t>(start - uncopied));
         uncopied = in.data();
         if (field->remove) continue;
-        if ((tag & 7) != kLengthDelimited) return false;
-        base::append_varint(out, tag);
+        if (!found.is_delimited) return false;
+        base::append_varint(out, static_cast<std::uint64_t>(found.number) << 3 | 2);
         const std::size_t length_at = out->size();
         out->append(kLengthBytes, '\0');
-        if (!copy_fields(*field, payload, out)) return false;
+        if (!copy_fields(*field, found.bytes, out)) return false;
         std::size_t length = out->size() - length_at - kLengthBytes;
         for (std::size_t i = 0; i < kLengthBytes; ++i, length >>= 7)
             (*out)[length_at + i] =
@@ -126,22 +98,15 @@ base::Result<std::string> FieldFilter::filter_list(std::string_view list) const 
     return filter(list_, list);
 }
 
-ObjectPtr FieldFilter::filter_decoded(const Message& object) const {
-    const std::string whole = object.SerializePartialAsString();
-    const auto filtered = filter_object(whole);
-    std::unique_ptr<Message> out(object.New());
+ObjectPtr FieldFilter::decode(const Message& prototype, std::string_view object) const {
+    const auto filtered = filter_object(object);
     // Unknown fields may contain groups, which the filter does not read.
-    decode_own_bytes(filtered ? *filtered : whole, out.get());
-    return out;
+    return decode_shared(prototype, filtered ? *filtered : object);
 }
 
-void decode_own_bytes(std::string_view bytes, Message* out) {
-    google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
-                                              static_cast<int>(bytes.size()));
-    // The depth was limited when the object was first decoded.
-    in.SetRecursionLimit(std::numeric_limits<int>::max() / 2);
-    const bool parsed = out->MergePartialFromCodedStream(&in);
-    CHECK(parsed, "cannot decode a serialized {}", out->GetTypeName());
+ObjectPtr FieldFilter::filter_decoded(const Message& object) const {
+    ObjectPtr out = decode(codec::prototype_of(*object.GetDescriptor()), stable_bytes(object));
+    return out ? out : clone(object);
 }
 
 base::Status check_complete(const Message& object) {

@@ -24,6 +24,8 @@ class FieldFilter {
     // Both take the bytes of a message, without an envelope. InvalidArgument if they are malformed.
     base::Result<std::string> filter_object(std::string_view object) const;
     base::Result<std::string> filter_list(std::string_view list) const;
+    // Filters and decodes an object. Null if it is malformed.
+    ObjectPtr decode(const Message& prototype, std::string_view object) const;
     // A filtered copy of an object of the filter's type.
     ObjectPtr filter_decoded(const Message& object) const;
 
@@ -43,9 +45,6 @@ class FieldFilter {
     Rule object_;
     Rule list_;
 };
-
-// Decodes into `out` what this process has serialized. CHECKs that it can.
-void decode_own_bytes(std::string_view bytes, Message* out);
 
 // InvalidArgument if a FieldFilter has marked `object` as partial.
 base::Status check_complete(const Message& object);

@@ -5,11 +5,11 @@
 
 #include <charconv>
 
-#include "api/arena.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/codec/server_json.h"
 #include "api/proto/custom.pb.h"
+#include "api/shared_spec.h"
 #include "api/status.h"
 #include "base/activity.h"
 #include "base/clock.h"
@@ -86,13 +86,12 @@ std::string encode(const ResourceInfo& r, const Message& object) {
 }
 
 base::Status read_into(Message* out, std::string_view body, std::string_view message_name,
-                       const FieldFilter* filter, bool is_list) {
+                       const FieldFilter* filter) {
     if (!has_protobuf(message_name)) return from_server_json(body, out);
     TRY(Envelope envelope, decode_envelope(body));
     // What the filter cannot read is decoded whole, or rejected below.
     const auto filtered = filter == nullptr ? base::Result<std::string>(std::string())
-                          : is_list         ? filter->filter_list(envelope.raw)
-                                            : filter->filter_object(envelope.raw);
+                                            : filter->filter_list(envelope.raw);
     if (filter != nullptr && filtered) envelope.raw = *filtered;
     google::protobuf::io::CodedInputStream in(
         reinterpret_cast<const std::uint8_t*>(envelope.raw.data()),
@@ -107,12 +106,25 @@ base::Status read_into(Message* out, std::string_view body, std::string_view mes
 
 base::Result<std::unique_ptr<Message>> read_object(std::string_view body,
                                                    std::string_view message_name,
-                                                   const FieldFilter* filter = nullptr,
-                                                   bool is_list = false) {
+                                                   const FieldFilter* filter = nullptr) {
     std::unique_ptr<Message> out(new_message(message_name));
     CHECK(out != nullptr, "{} is no message", message_name);
-    TRY_VOID(read_into(out.get(), body, message_name, filter, is_list));
+    TRY_VOID(read_into(out.get(), body, message_name, filter));
     return out;
+}
+
+base::Result<ObjectPtr> read_one(const ResourceInfo& r, std::string_view body,
+                                 const FieldFilter* filter) {
+    if (!r.has_own_message()) {
+        TRY(ObjectPtr custom, read_object(body, r.message_name));
+        return custom;
+    }
+    TRY(const Envelope envelope, decode_envelope(body));
+    ObjectPtr out = filter != nullptr ? filter->decode(r.prototype(), envelope.raw)
+                                      : decode_shared(r.prototype(), envelope.raw);
+    if (out) return out;
+    return base::internal_error("cannot decode the API server's response as " +
+                                std::string(r.message_name));
 }
 
 // Moves the items out of `list`.
@@ -185,13 +197,7 @@ class HttpWatch final : public WatchStream {
     base::Result<WatchEvent> read(const RawEvent& event) const {
         if (event.type == "ERROR") return error_of(500, event.object);
         WatchEvent out;
-        // Pods change most often. A cache that filters them soon packs or trims them, too.
-        const bool is_short_lived = filter_ != nullptr && resource_.plural == "pods";
-        std::shared_ptr<Message> object =
-            is_short_lived ? new_in_arena(resource_.prototype(), event.object.size())
-                           : std::shared_ptr<Message>(resource_.prototype().New());
-        TRY_VOID(
-            read_into(object.get(), event.object, resource_.message_name, filter_.get(), false));
+        TRY(ObjectPtr object, read_one(resource_, event.object, filter_.get()));
         out.filtered = filter_ != nullptr && resource_.has_own_message();
         if (event.type == "ADDED") {
             out.type = EventType::kAdded;
@@ -310,7 +316,7 @@ class HttpClient final : public Client {
         }
         CO_TRY(auto message,
                read_object(body, message_name_of(r.api_version(), std::string(r.kind) + "List"),
-                           o.filter.get(), true));
+                           o.filter.get()));
         List out = read_list(message.get());
         out.filtered = o.filter != nullptr;
         co_return out;

@@ -1,20 +1,9 @@
 #include "client/object_cache.h"
 
-#include "api/arena.h"
-#include "client/field_filter.h"
+#include "api/shared_spec.h"
+#include "api/util.h"
 
 namespace api {
-namespace {
-
-std::uint32_t decoded_size(const Message& object) {
-    // SpaceUsedLong() is several times slower. An arena holds all but the contents of strings.
-    const auto* const arena = object.GetArena();
-    return static_cast<std::uint32_t>(arena != nullptr
-                                          ? arena->SpaceAllocated() + object.ByteSizeLong()
-                                          : object.SpaceUsedLong());
-}
-
-}  // namespace
 
 ObjectPtr ObjectCache::put(std::string key, ObjectPtr object) {
     if (prototype_ == nullptr) prototype_.reset(object->New());
@@ -76,9 +65,8 @@ std::vector<std::string> ObjectCache::keys_not_put() const {
 ObjectPtr ObjectCache::peek(const Entry& entry) const {
     if (entry.object != nullptr) return entry.object;
     CHECK(entry.packed.has_value());
-    const auto object = new_in_arena(*prototype_, entry.packed->size());
-    std::string buffer;
-    decode_own_bytes(entry.packed->unpack(&buffer), object.get());
+    ObjectPtr object = decode_shared(*prototype_, entry.packed->join());
+    CHECK(object != nullptr, "cannot decode the serialized {}", entry.key);
     return object;
 }
 
@@ -86,7 +74,8 @@ ObjectPtr ObjectCache::use(Entry* entry) const {
     if (max_decoded_ == 0) return entry->object;
     entry->object = peek(*entry);
     entry->used = true;
-    if (!entry->is_linked()) entry->decoded_bytes = decoded_size(*entry->object);
+    if (!entry->is_linked())
+        entry->decoded_bytes = static_cast<std::uint32_t>(decoded_bytes(entry->object));
     unlink(entry);
     decoded_.push_back(*entry);
     decoded_bytes_ += entry->decoded_bytes;
@@ -104,9 +93,11 @@ void ObjectCache::unlink(Entry* entry) const {
 
 void ObjectCache::pack_oldest() const {
     Entry& entry = decoded_.front();
-    if (!entry.packed)
-        entry.packed = packer_.pack(entry.object->GetDescriptor()->name(),
-                                    entry.object->SerializePartialAsString());
+    if (!entry.packed) {
+        const std::string bytes = stable_bytes(*entry.object);
+        entry.packed = Sections::of_message(*entry.object->GetDescriptor(), bytes);
+        if (!entry.packed) entry.packed = Sections::of_text(bytes);
+    }
     entry.object.reset();
     unlink(&entry);
 }

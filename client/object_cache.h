@@ -1,6 +1,6 @@
 #pragma once
 // ObjectCache: an informer's objects by key, and their indexes. With a limit on decoded objects,
-// those that are not in use are kept serialized and compressed, and are decoded again when they are
+// those that are not in use are kept as shared sections, and are decoded again when they are
 // read. Readers therefore hold an ObjectPtr, never just a reference, and do not compare pointers.
 // Owned by an Informer and used on its loop.
 
@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "api/object.h"
-#include "api/packed_bytes.h"
+#include "api/sections.h"
 
 namespace api {
 
@@ -65,7 +65,7 @@ class ObjectCache {
     struct Entry : boost::intrusive::list_base_hook<> {
         std::string_view key;
         ObjectPtr object;
-        std::optional<PackedBytes> packed;
+        std::optional<Sections> packed;
         std::uint32_t decoded_bytes = 0;  // while it is in decoded_
         std::uint32_t epoch = 0;
         bool used = false;
@@ -89,7 +89,6 @@ class ObjectCache {
 
     const std::size_t max_decoded_;
     std::unique_ptr<Message> prototype_;
-    mutable Packer packer_;
     mutable std::map<std::string, Entry, std::less<>> entries_;
     mutable boost::intrusive::list<Entry> decoded_;  // the least recently used first
     mutable std::size_t decoded_bytes_ = 0;

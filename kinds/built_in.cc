@@ -11,6 +11,7 @@
 #include "api/util.h"
 #include "kinds/columns.h"
 #include "kinds/groups.h"
+#include "kinds/kind.h"
 #include "kinds/object_type.h"
 #include "kinds/ratchet.h"
 #include "kinds/scale.h"
@@ -111,7 +112,7 @@ class BuiltInRules final : public KindRules {
         }
         if (own_.prepare_update != nullptr) own_.prepare_update(object, old, subresource);
         // What the old object had may lack what has become a default since.
-        kinds::set_defaults(object);
+        kinds::set_defaults(resource, object, &old);
         // A node's name is no wish of the pod's owner.
         const bool counts = subresource != "status" && subresource != "binding";
         if (facts().generation && counts && !same_content(*object, old) &&

@@ -37,7 +37,9 @@ Cells lease_cells(const api::coordination::Lease& object, const CellContext& c) 
 
 Rows coordination_kinds() {
     return {{"leases",
-             {.facts = {.create_on_update = true, .unconditional_update = false},
+             {.facts = {.create_on_update = true,
+                        .unconditional_update = false,
+                        .is_heartbeat = true},
               .prepare = typed<drop_strategy>,
               .prepare_update = typed<prepare_lease_update>,
               .check = typed<check_lease>,

@@ -109,7 +109,7 @@ void complete_daemon_set(api::apps::DaemonSetSpec* object) {
 }  // namespace
 
 BuiltIn daemon_set_rules() {
-    return {.facts = {.generation = true},
+    return {.facts = {.generation = true, .restores_annotations = true},
             .prepare = typed<prepare_daemon_set>,
             .prepare_update = typed<prepare_daemon_set_update>,
             .check = typed<check_daemon_set>,

@@ -5,6 +5,7 @@
 // the one that the rules are of.
 
 #include <map>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,6 +48,19 @@ struct Facts {
     bool unstructured = false;
     // Finalizers need not say whose they are.
     bool plain_finalizers = false;
+    // No default of the spec depends on the rest of the object or the other way round, and a status
+    // update never writes to the spec. It can then share the stored one (api/shared_spec.h).
+    bool independent_status = false;
+    // An update gets back annotations that it omits, so it may turn out to change nothing.
+    bool restores_annotations = false;
+    // Objects are deleted after --event-ttl.
+    bool expires = false;
+    // A deletion returns the object instead of a Status.
+    bool returns_deleted = false;
+    // Updates keep a node or a leader alive, so overload protection lets them through.
+    bool is_heartbeat = false;
+    // The field numbers of spec.nodeName, if the watch cache indexes it.
+    std::span<const int> node_name_path;
     // What is wrong with metadata.name, "" for nothing.
     Place::Rule bad_name = api::bad_dns1123_subdomain;
 };

@@ -121,6 +121,7 @@ Cells attributes_class_cells(const api::storage::VolumeAttributesClass& object,
 
 BuiltIn storage_class_rules() {
     return {
+        .facts = {.returns_deleted = true},
         .check = typed<check_class>,
         .check_update = typed<check_class_update>,
         .defaults = {.constants = {{"storage.v1.StorageClass", "reclaimPolicy", "Delete"},
@@ -129,7 +130,8 @@ BuiltIn storage_class_rules() {
 }
 
 BuiltIn volume_attributes_class_rules() {
-    return {.check = typed<check_attributes>,
+    return {.facts = {.returns_deleted = true},
+            .check = typed<check_attributes>,
             .check_update = typed<check_attributes_update>,
             .cells = typed<attributes_class_cells>};
 }

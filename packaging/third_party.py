@@ -25,7 +25,6 @@ LICENSES = {
     "libgcc-*-dev": "GPL-3.0-or-later WITH GCC-exception-3.1",
     "libjemalloc-dev": "BSD-2-Clause",
     "libleveldb-dev": "BSD-3-Clause",
-    "liblz4-dev": "BSD-2-Clause",
     "libnghttp2-dev": "MIT",
     "libprotobuf-dev": "BSD-3-Clause",
     "libre2-dev": "BSD-3-Clause",

@@ -16,7 +16,6 @@ dependencies:
   - libsodium=1.0.22
   - libxcrypt=4.4.38
   - lld=16.0.1
-  - lz4-c=1.10.0
   - meson=1.7  # 1.12 misplaces the sources of -Djoined=true, which are in the build directory
   - ninja=1.13.2
   - openssl=3.5.9

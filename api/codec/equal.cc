@@ -10,7 +10,8 @@ namespace api::codec {
 namespace {
 
 bool equal_messages(const Message& a, const Message& b, const TypeInfo& info) {
-    return std::ranges::all_of(info, [&](const FieldInfo& f) { return is_equal(a, b, f); });
+    return &a == &b ||
+           std::ranges::all_of(info, [&](const FieldInfo& f) { return is_equal(a, b, f); });
 }
 
 bool equal_single(const Message& a, const Message& b, const FieldInfo& f) {
@@ -67,7 +68,7 @@ bool equal_lists(const Message& a, const Message& b, const FieldInfo& f) {
 
 bool is_equal(const Message& a, const Message& b) {
     CHECK(typeid(a) == typeid(b));
-    return &a == &b || equal_messages(a, b, type_info(a));
+    return equal_messages(a, b, type_info(a));
 }
 
 bool is_equal(const Message& a, const Message& b, const FieldInfo& f) {

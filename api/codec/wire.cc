@@ -15,6 +15,11 @@ using google::protobuf::FieldDescriptor;
 
 // Tags and lengths, for which protobuf accepts at most five bytes.
 [[gnu::always_inline]] inline bool take_varint32(std::string_view* in, std::uint32_t* out) {
+    if (!in->empty() && static_cast<unsigned char>(in->front()) < 0x80) {
+        *out = static_cast<unsigned char>(in->front());
+        in->remove_prefix(1);
+        return true;
+    }
     *out = 0;
     for (int shift = 0; shift < 32 && !in->empty(); shift += 7) {
         const std::uint32_t byte = static_cast<unsigned char>(in->front());
@@ -36,6 +41,7 @@ using google::protobuf::FieldDescriptor;
             std::uint64_t ignored = 0;
             std::string_view rest = *in;
             if (!base::take_varint(&rest, &ignored)) return false;
+            out->varint = {in->data(), in->size() - rest.size()};
             *in = rest;
             return true;
         }

@@ -18,6 +18,7 @@ struct Field {
     int number = 0;
     bool is_delimited = false;  // a string, bytes, a message or a packed list
     std::string_view bytes;     // the content, if it is delimited
+    std::string_view varint;    // its encoding, if it is one
 };
 
 // Takes one field off the front of `in`. False at the end, on malformed input and on a group.

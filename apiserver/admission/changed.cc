@@ -48,7 +48,7 @@ base::Status take_object(const boost::json::value& now, const api::ResourceInfo&
                 "caused by an outdated mutating admission controller; please fix your requests: " +
                 valid.error().message);
     }
-    write.object->CopyFrom(*read);
+    write.replace_object(*read);
     return {};
 }
 

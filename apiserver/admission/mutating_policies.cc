@@ -49,7 +49,7 @@ base::Task<bool> MutatingPolicies::mutate_by(const MutatingPolicy& policy, const
     if (seen.object != write.object) {
         CO_TRY(const auto back,
                co_await registry_.converter().convert(seen.object, shown, *write.asked));
-        write.object->CopyFrom(*back);
+        write.replace_object(*back);
     }
     co_return true;
 }

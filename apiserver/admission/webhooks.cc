@@ -218,7 +218,7 @@ base::Task<bool> Webhooks::mutate(AdmittedWrite write, Round* round, const Write
             if (seen.object != write.object) {
                 CO_TRY(const auto back,
                        co_await registry_.converter().convert(seen.object, *shown, *write.asked));
-                write.object->CopyFrom(*back);
+                write.replace_object(*back);
             }
             changed = true;
             round->again.insert(round->asked.begin(), round->asked.end());

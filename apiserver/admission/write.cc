@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/proto/core_v1_config.pb.h"
+#include "api/shared_spec.h"
 #include "apiserver/cache/object_cache.h"
 #include "kinds/kind_rules.h"
 #include "schema/cel/cost_budget.h"
@@ -74,6 +75,11 @@ bool in_namespaces(const api::LabelSelector& selector, const AdmittedWrite& writ
 bool is_exempt_from_webhooks(const AdmittedWrite& write) {
     return write.asked->group == "admissionregistration.k8s.io" ||
            (write.subresource == "binding" && write.old != nullptr);
+}
+
+void AdmittedWrite::replace_object(const api::Message& by) const {
+    if (old) api::return_spec(*old, object.get());
+    object->CopyFrom(by);
 }
 
 bool is_exempt_from_policies(const AdmittedWrite& write) {

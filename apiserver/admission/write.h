@@ -31,6 +31,8 @@ struct AdmittedWrite {
     const api::DeleteOptions* deletion = nullptr;  // outlives admission; null unless it is deleted
     bool has_generated_name = false;  // false if the client set both name and generateName
 
+    // The only way to assign to the whole object, which may share the spec of `old`.
+    void replace_object(const api::Message& by) const;
     bool is_of_namespace() const { return asked->group.empty() && asked->plural == "namespaces"; }
     // `request.namespace` for webhooks and policies. A Namespace counts as being in itself.
     const std::string& request_namespace() const {

@@ -42,17 +42,17 @@ AccessDecision allowed() {
 
 // A pod that a node shows of its own accord gives it nothing.
 bool is_mirror(const Cached& pod) {
-    static constexpr int kAnnotations[] = {core::Pod::kMetadataFieldNumber,
-                                           api::meta::ObjectMeta::kAnnotationsFieldNumber};
-    std::string buffer;
-    return api::wire::find_in_map(pod.wire(&buffer), kAnnotations, kMirror).has_value();
+    constexpr int kAnnotations = api::meta::ObjectMeta::kAnnotationsFieldNumber;
+    return pod.sections().find_in_metadata(kAnnotations, kMirror).has_value();
 }
 
 // The references of a pod, if `name` can be among them.
 api::References references_naming(const Cached& pod, const std::string& name) {
     static constexpr int kSpec[] = {core::Pod::kSpecFieldNumber};
-    std::string buffer;
-    const std::string_view spec = api::wire::find(pod.wire(&buffer), kSpec).value_or("");
+    if (pod.sections().spec() == nullptr) return {};
+    std::string field;
+    pod.sections().append_spec(&field);
+    const std::string_view spec = api::wire::find(field, kSpec).value_or("");
     return api::references_of(*core::PodSpec::descriptor(), spec, name);
 }
 
@@ -233,8 +233,7 @@ AccessDecision NodeAuthorizer::account_token(const std::string& node,
     static constexpr int kAccount[] = {core::Pod::kSpecFieldNumber,
                                        core::PodSpec::kServiceAccountNameFieldNumber};
     const bool runs = any_pod(node, request.namespace_name, request.name, [&](const Cached& pod) {
-        std::string buffer;
-        return api::wire::find(pod.wire(&buffer), kAccount).value_or("") == request.name;
+        return pod.sections().find(kAccount).value_or("") == request.name;
     });
     if (runs) return allowed();
     return denied(fmt::format("no relationship found between node '{}' and this object", node));

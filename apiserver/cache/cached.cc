@@ -2,14 +2,12 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <mutex>
 
-#include "api/arena.h"
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/codec/wire.h"
-#include "api/proto/core_v1_pod.pb.h"
+#include "api/shared_spec.h"
 #include "api/util.h"
 #include "apiserver/cache/stored_object.h"
 #include "base/log.h"
@@ -22,17 +20,13 @@ namespace {
 
 // Every built-in kind has its ObjectMeta here.
 constexpr int kMetadataField = 1;
-constexpr int kNodeNamePath[] = {api::core::Pod::kSpecFieldNumber,
-                                 api::core::PodSpec::kNodeNameFieldNumber};
-
-std::atomic<std::size_t> g_total_saving = 0;
 
 api::TypeMeta type_meta(const api::ResourceInfo& r) {
     return {r.api_version(), std::string(r.kind)};
 }
 
-bool is_pod_resource(const api::ResourceInfo& resource) {
-    return resource.group.empty() && resource.kind == "Pod";
+std::span<const int> node_name_path(const api::ResourceInfo& resource) {
+    return kinds::rules_of(resource).facts().node_name_path;
 }
 
 // Held only to copy or set pointers, and never two at a time. One for each object would add 40
@@ -45,68 +39,37 @@ std::mutex& mutex_of(const Cached* object) {
     return stripes[reinterpret_cast<std::uintptr_t>(object) % stripes.size()].mutex;
 }
 
-// Whether `message` begins with its metadata and has it only once, as message() requires.
-bool begins_with_metadata(std::string_view message) {
-    api::wire::Field field;
-    if (!api::wire::take_field(&message, &field) || field.number != kMetadataField ||
-        !field.is_delimited)
-        return false;
-    while (api::wire::take_field(&message, &field))
-        if (field.number == kMetadataField) return false;
-    return true;
+// Nullopt unless `bytes` is an envelope in our form, which can be served without decoding it.
+std::optional<api::Sections> message_in(const api::ResourceInfo& resource, std::string_view bytes) {
+    static constexpr int kSelfLink[] = {kMetadataField,
+                                        api::meta::ObjectMeta::kSelfLinkFieldNumber};
+    if (!api::is_envelope(bytes) || !resource.has_own_message()) return std::nullopt;
+    const auto envelope = api::decode_envelope(bytes);
+    // Only kube-apiserver writes a selfLink (is_written_by_go).
+    if (!envelope || envelope->type.kind != resource.kind ||
+        envelope->type.api_version != resource.storage_version ||
+        envelope->type.api_version != resource.api_version() ||
+        api::wire::find(envelope->raw, kSelfLink))
+        return std::nullopt;
+    return api::Sections::of_message(*resource.prototype().GetDescriptor(), envelope->raw);
 }
 
-// `message`, which begins_with_metadata(), reduced to its labels and a pod's node.
-std::string digest_of(const api::ResourceInfo& resource, std::string_view message) {
-    static constexpr int kMetadata[] = {kMetadataField};
-    std::string_view metadata = api::wire::find(message, kMetadata).value_or("");
-    std::string labels;
-    for (api::wire::Field field; api::wire::take_field(&metadata, &field);)
-        if (field.number == api::meta::ObjectMeta::kLabelsFieldNumber && field.is_delimited)
-            api::wire::append_field(&labels, field.number, field.bytes);
-    std::string out;
-    api::wire::append_field(&out, kMetadataField, labels);
-    if (is_pod_resource(resource)) {
-        std::string spec;
-        api::wire::append_field(&spec, kNodeNamePath[1],
-                                api::wire::find(message, kNodeNamePath).value_or(""));
-        api::wire::append_field(&out, kNodeNamePath[0], spec);
-    }
-    out.shrink_to_fit();
-    return out;
+// What selectors and the Node authorizer read of an object that is stored in another form.
+api::Sections digest_of(const api::ResourceInfo& resource, api::Message* object) {
+    api::meta::PartialObjectMetadata labels;
+    *labels.mutable_metadata()->mutable_labels() = api::mutable_meta(object)->labels();
+    if (!node_name_path(resource).empty())
+        object->DiscardUnknownFields();
+    else
+        object = &labels;
+    return api::Sections::of_message(*object->GetDescriptor(), api::stable_bytes(*object)).value();
 }
 
-std::shared_ptr<api::Message> decode_in_arena(const api::ResourceInfo& resource,
-                                              std::string_view message) {
-    auto out = api::new_in_arena(resource.prototype(), message.size());
-    return out->ParseFromArray(message.data(), static_cast<int>(message.size())) ? out : nullptr;
+std::shared_ptr<const api::Sections> share_text(std::string_view text) {
+    return std::make_shared<const api::Sections>(api::Sections::of_text(text));
 }
 
 }  // namespace
-
-std::string with_resource_version(std::string_view message, std::int64_t revision) {
-    constexpr int kVersion = api::meta::ObjectMeta::kResourceVersionFieldNumber;
-    api::wire::Field stored;
-    CHECK(api::wire::take_field(&message, &stored) && stored.number == kMetadataField);
-    // The resourceVersion goes where an encoder would put it, in place of any that was stored.
-    std::string metadata;
-    metadata.reserve(stored.bytes.size() + 24);
-    bool has_version = false;
-    for (api::wire::Field field;;) {
-        const std::string_view before = stored.bytes;
-        const bool more = api::wire::take_field(&stored.bytes, &field);
-        if ((!more || field.number >= kVersion) && !std::exchange(has_version, true))
-            api::wire::append_field(&metadata, kVersion, std::to_string(revision));
-        if (!more) break;
-        if (field.number != kVersion || !field.is_delimited)
-            metadata.append(before.substr(0, before.size() - stored.bytes.size()));
-    }
-    std::string out;
-    out.reserve(metadata.size() + message.size() + 8);
-    api::wire::append_field(&out, kMetadataField, metadata);
-    out.append(message);
-    return out;
-}
 
 struct Cached::Forms {
     struct Encoded {
@@ -126,22 +89,20 @@ struct Cached::Views {
 };
 
 Cached::Cached(Private, const api::ResourceInfo& resource, std::int64_t generation, std::string key,
-               std::int64_t revision, api::PackedBytes bytes)
+               std::int64_t revision, api::Sections message,
+               std::shared_ptr<const api::Sections> text, std::size_t size)
     : resource_(resource),
       generation_(generation),
       key_(std::move(key)),
       revision_(revision),
-      bytes_(std::move(bytes)) {
-    g_total_saving += bytes_.saving();
+      message_(std::move(message)),
+      text_(std::move(text)),
+      size_(size) {
+    if (const auto path = node_name_path(resource); !path.empty())
+        node_ = message_.find(path).value_or("");
 }
 
-Cached::~Cached() {
-    g_total_saving -= bytes_.saving();
-}
-
-std::size_t Cached::total_saving() {
-    return g_total_saving;
-}
+Cached::~Cached() = default;
 
 bool Cached::is_in(const api::ResourceInfo& resource) const {
     return &resource_ == &resource && generation_ == resource.generation;
@@ -157,98 +118,44 @@ Cached::Kept Cached::keep() const {
     return kept;
 }
 
-bool Cached::index_in_place(std::string* bytes, api::Packer* packer) {
-    static constexpr int kSelfLink[] = {kMetadataField,
-                                        api::meta::ObjectMeta::kSelfLinkFieldNumber};
-    if (!api::is_envelope(*bytes) || !resource_.has_own_message()) return false;
-    const auto envelope = api::decode_envelope(*bytes);
-    if (!envelope || envelope->type.kind != resource_.kind ||
-        envelope->type.api_version != resource_.storage_version ||
-        envelope->type.api_version != resource_.api_version())
-        return false;
-    const std::string_view message = envelope->raw;
-    // Only kube-apiserver writes a selfLink (is_written_by_go).
-    if (!api::wire::is_well_formed(*resource_.prototype().GetDescriptor(), message) ||
-        !begins_with_metadata(message) || api::wire::find(message, kSelfLink))
-        return false;
-    message_offset_ = static_cast<std::uint32_t>(message.data() - bytes->data());
-    message_size_ = static_cast<std::uint32_t>(message.size());
-    set_digest(digest_of(resource_, message));
-    // Leases change too often to repay compression. Every node lists the Services with a field
-    // selector, which would decompress them all.
-    const auto kind = resource_.kind;
-    const bool packs = packer != nullptr && kind != "Lease" && kind != "Service";
-    bytes_ = packs ? packer->pack(kind, std::move(*bytes)) : api::PackedBytes(std::move(*bytes));
-    g_total_saving += bytes_.saving();
-    return true;
-}
-
-void Cached::set_digest(std::string digest) {
-    digest_ = std::move(digest);
-    if (is_pod_resource(resource_)) node_ = api::wire::find(digest_, kNodeNamePath).value_or("");
-}
-
-void Cached::index_digest(const api::Message& object) {
-    api::meta::PartialObjectMetadata labels;
-    *labels.mutable_metadata()->mutable_labels() = api::meta_of(object).labels();
-    set_digest(is_pod_resource(resource_) ? object.SerializeAsString()
-                                          : labels.SerializeAsString());
-}
-
 std::string Cached::bytes() const {
-    std::string buffer;
-    return std::string(bytes_.unpack(&buffer));
-}
-
-std::string_view Cached::wire(std::string* buffer) const {
-    if (!is_protobuf()) return digest_;
-    return bytes_.unpack(buffer).substr(message_offset_, message_size_);
+    return text_ ? text_->join() : api::encode_envelope_raw(type_meta(resource_), message_.join());
 }
 
 std::optional<std::string_view> Cached::label(std::string_view key) const {
-    static constexpr int kLabels[] = {kMetadataField, api::meta::ObjectMeta::kLabelsFieldNumber};
-    return api::wire::find_in_map(digest_, kLabels, key);
+    return message_.find_in_metadata(api::meta::ObjectMeta::kLabelsFieldNumber, key);
 }
 
 std::string Cached::uid() const {
     static constexpr int kUid[] = {kMetadataField, api::meta::ObjectMeta::kUidFieldNumber};
     if (!is_protobuf()) return api::meta_of(*object()).uid();
-    std::string buffer;
-    return std::string(api::wire::find(wire(&buffer), kUid).value_or(""));
+    return std::string(message_.find(kUid).value_or(""));
 }
 
 std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, std::string key,
-                                           std::int64_t revision, std::string bytes,
-                                           api::Packer* packer) {
-    auto out = std::make_shared<Cached>(Private(), resource, resource.generation, std::move(key),
-                                        revision, api::PackedBytes(""));
-    if (out->index_in_place(&bytes, packer)) return out;
-    auto object = decode_stored(resource, bytes);
-    if (object != nullptr && is_written_by_go(*object)) {
+                                           std::int64_t revision, std::string_view bytes) {
+    if (auto message = message_in(resource, bytes))
+        return std::make_shared<Cached>(Private(), resource, resource.generation, std::move(key),
+                                        revision, std::move(*message), nullptr, bytes.size());
+    if (const auto object = decode_stored(resource, bytes)) {
         // Once, so that later decoding and the registry's comparison of bytes cost nothing extra.
-        if (auto ours = normalize_envelope(resource, bytes); !ours.empty()) {
-            bytes = std::move(ours);
-            if (out->index_in_place(&bytes, packer)) return out;
-            object = decode_stored(resource, bytes);
-        }
-    }
-    if (object != nullptr) {
-        out->bytes_ = api::PackedBytes(std::move(bytes));
-        out->index_digest(*object);
-        return out;
+        if (is_written_by_go(*object))
+            if (auto ours = normalize_envelope(resource, bytes); !ours.empty() && ours != bytes)
+                return make(resource, std::move(key), revision, ours);
+        return std::make_shared<Cached>(Private(), resource, resource.generation, std::move(key),
+                                        revision, digest_of(resource, object.get()),
+                                        share_text(bytes), bytes.size());
     }
     if (is_encrypted(bytes))
-        LOG_WARN("apiserver", "revision {}: {}", revision, missing_key(out->key_, bytes).message);
+        LOG_WARN("apiserver", "revision {}: {}", revision, missing_key(key, bytes).message);
     else
-        LOG_ERROR("apiserver", "revision {}: {}", revision, undecodable_value(out->key_).message);
+        LOG_ERROR("apiserver", "revision {}: {}", revision, undecodable_value(key).message);
     return nullptr;
 }
 
 std::shared_ptr<const Cached> Cached::at(std::int64_t revision) const {
-    auto out = std::make_shared<Cached>(Private(), resource_, generation_, key_, revision, bytes_);
-    out->message_offset_ = message_offset_;
-    out->message_size_ = message_size_;
-    out->set_digest(digest_);
+    auto out = std::make_shared<Cached>(Private(), resource_, generation_, key_, revision, message_,
+                                        text_, size_);
     std::vector<CachedPtr> converted;
     if (const std::lock_guard lock(mutex_of(this)); views_ != nullptr)
         converted = views_->converted;
@@ -260,10 +167,8 @@ std::shared_ptr<const Cached> Cached::at(std::int64_t revision) const {
 }
 
 api::ObjectPtr Cached::decode() const {
-    std::string buffer;
-    const std::shared_ptr<api::Message> message =
-        is_protobuf() ? decode_in_arena(resource_, wire(&buffer))
-                      : decode_stored(resource_, bytes_.unpack(&buffer));
+    if (is_protobuf()) return api::decode_shared(resource_.prototype(), message_.join(revision_));
+    const std::shared_ptr<api::Message> message = decode_stored(resource_, bytes());
     if (message != nullptr)
         api::mutable_meta(message.get())->set_resourceversion(std::to_string(revision_));
     return message;
@@ -287,9 +192,11 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
                 if (view->is_in(resource)) return view;
     }
     if (last && last->is_in(resource)) return last;
+    static const auto kNoText = share_text("");  // a built-in kind is converted from its source
     // Not make_shared, as in keep().
     const std::shared_ptr<Cached> view = std::make_unique<Cached>(
-        Private(), resource, resource.generation, object->key_, object->revision_, object->bytes_);
+        Private(), resource, resource.generation, object->key_, object->revision_, object->message_,
+        object->text_ ? object->text_ : kNoText, object->size_);
     view->views_ = std::make_unique<Views>();
     view->views_->source = object;
     Kept of_view = kept ? view->keep() : nullptr;
@@ -302,8 +209,7 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
 
 const api::ResourceInfo& Cached::stored_in(const api::ResourceInfo& resource) const {
     if (!resource.converted_by_webhook) return resource;
-    std::string buffer;
-    const auto type = api::peek_type(bytes_.unpack(&buffer));
+    const auto type = api::peek_type(bytes());
     const auto* found =
         type ? kinds::rules_of(resource).in_version(resource, type->api_version) : nullptr;
     return found == nullptr ? resource.custom->stored().info() : *found;
@@ -311,9 +217,10 @@ const api::ResourceInfo& Cached::stored_in(const api::ResourceInfo& resource) co
 
 void Cached::keep_converted(const std::shared_ptr<const Cached>& object,
                             const api::ResourceInfo& resource, const api::Message& converted) {
-    auto view = std::make_shared<Cached>(
-        Private(), resource, resource.generation, object->key_, object->revision_,
-        api::PackedBytes(api::to_json(converted, type_meta(resource))));
+    const std::string json = api::to_json(converted, type_meta(resource));
+    auto view = std::make_shared<Cached>(Private(), resource, resource.generation, object->key_,
+                                         object->revision_, object->message_, share_text(json),
+                                         json.size());
     const std::lock_guard lock(mutex_of(object.get()));
     if (object->views_ == nullptr) object->views_ = std::make_unique<Views>();
     auto& kept = object->views_->converted;
@@ -339,9 +246,8 @@ api::ObjectPtr Cached::object() const {
         made = decode();
     } else {
         // Our JSON starts with the kind. Another writer's may need pruning, however recent it is.
-        std::string buffer;
         const bool is_ours =
-            resource_.has_own_message() || bytes_.unpack(&buffer).starts_with(R"({"kind":)");
+            resource_.has_own_message() || bytes().starts_with(R"({"kind":)");
         made =
             kinds::rules_of(resource_).shown(resource_, source->object(), is_ours ? revision_ : 0);
     }
@@ -376,10 +282,9 @@ net::SharedBytes Cached::encoded(Encoding slot, const char* type, Make make) con
 
 net::SharedBytes Cached::json() const {
     return encoded(Encoding::kJson, nullptr, [this] {
-        std::string buffer;
         auto ready = is_protobuf()
                          ? std::nullopt
-                         : api::answer_as_stored(resource_, bytes_.unpack(&buffer), revision_);
+                         : api::answer_as_stored(resource_, bytes(), revision_);
         return ready ? std::move(*ready) : api::to_json(*object(), type_meta(resource_));
     });
 }
@@ -391,8 +296,7 @@ net::SharedBytes Cached::json_event(const char* type) const {
 
 std::string Cached::message() const {
     if (!is_protobuf()) return api::stable_bytes(*object());
-    std::string buffer;
-    return with_resource_version(wire(&buffer), revision_);
+    return message_.join(revision_);
 }
 
 net::SharedBytes Cached::protobuf() const {

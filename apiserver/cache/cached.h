@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "api/object.h"
-#include "api/packed_bytes.h"
+#include "api/sections.h"
 #include "net/http.h"
 
 namespace apiserver {
@@ -20,16 +20,12 @@ class Cached {
   public:
     // Null when the bytes are no object of the resource (anybody may write below /registry):
     // logged; the object still exists (ObjectCache::check_decodable). An object that
-    // kube-apiserver wrote is brought into our form. `packer` compresses built-in kinds.
+    // kube-apiserver wrote is brought into our form.
     static std::shared_ptr<const Cached> make(const api::ResourceInfo& resource, std::string key,
-                                              std::int64_t revision, std::string bytes,
-                                              api::Packer* packer = nullptr);
+                                              std::int64_t revision, std::string_view bytes);
     ~Cached();
     Cached(const Cached&) = delete;
     Cached& operator=(const Cached&) = delete;
-
-    // The bytes that compression saves in all objects of the process.
-    static std::size_t total_saving();
 
     // The same object as of another revision.
     std::shared_ptr<const Cached> at(std::int64_t revision) const;
@@ -54,17 +50,17 @@ class Cached {
     // As we store it: upstream's protobuf envelope; of custom resources, JSON.
     std::string bytes() const;
     // Of bytes().
-    std::size_t size() const { return bytes_.size(); }
+    std::size_t size() const { return size_; }
 
-    // These need no decoding. They describe the stored object, and are empty in a view.
+    // These need no decoding. They describe the stored object.
     // Of a pod: the node that it is bound to.
     std::string_view node() const { return node_; }
     std::optional<std::string_view> label(std::string_view key) const;
-    // The serialized message without its resourceVersion, for api/codec/wire.h. It is complete for
-    // pods and if is_protobuf(); otherwise it has only the labels. It may point into `buffer`.
-    std::string_view wire(std::string* buffer) const;
+    // The message without its resourceVersion. It is complete for pods and if is_protobuf();
+    // otherwise it has only the labels.
+    const api::Sections& sections() const { return message_; }
     // Whether it is stored as the protobuf message of its resource.
-    bool is_protobuf() const { return message_size_ > 0; }
+    bool is_protobuf() const { return text_ == nullptr; }
 
     // Needs no decoding if is_protobuf().
     std::string uid() const;
@@ -95,15 +91,12 @@ class Cached {
   public:
     // For std::make_shared.
     Cached(Private, const api::ResourceInfo& resource, std::int64_t generation, std::string key,
-           std::int64_t revision, api::PackedBytes bytes);
+           std::int64_t revision, api::Sections message,
+           std::shared_ptr<const api::Sections> text, std::size_t size);
 
   private:
     // Whether it is in the version of `resource` as that is defined now.
     bool is_in(const api::ResourceInfo& resource) const;
-    // Takes `bytes`, unless they cannot be used without decoding them.
-    bool index_in_place(std::string* bytes, api::Packer* packer);
-    void set_digest(std::string digest);
-    void index_digest(const api::Message& object);
     // The kept encoding in `slot` if it has this `type`; otherwise what `make` gives.
     enum class Encoding : std::uint8_t { kJson, kProtobuf, kJsonEvent, kProtobufEvent, kCount };
     template <class Make>
@@ -118,22 +111,16 @@ class Cached {
     std::int64_t generation_;
     std::string key_;
     std::int64_t revision_;
-    api::PackedBytes bytes_;
-    // Where the message is in its envelope, if is_protobuf().
-    std::uint32_t message_offset_ = 0;
-    std::uint32_t message_size_ = 0;
-    // A serialized message with at least the labels and a pod's node, which are not compressed.
-    std::string digest_;
-    std::string_view node_;  // in digest_
+    const api::Sections message_;
+    const std::shared_ptr<const api::Sections> text_;  // the stored bytes, unless is_protobuf()
+    std::size_t size_;
+    std::string_view node_;  // in message_
     // Guarded by mutex_of(this), as is the content of Forms.
     mutable std::weak_ptr<const api::Message> object_;
     mutable std::weak_ptr<Forms> kept_;
     mutable std::unique_ptr<Views> views_;
 };
 using CachedPtr = std::shared_ptr<const Cached>;
-
-// A serialized built-in object, which must begin with its metadata, as of `revision`.
-std::string with_resource_version(std::string_view message, std::int64_t revision);
 
 struct CacheEvent {
     std::int64_t revision = 0;

@@ -48,8 +48,7 @@ CachedPtr cached_from(mvccpb::KeyValue* kv, ObjectCache* cache) {
     auto known = cache->find(kv->key());
     if (known && known->revision() == kv->mod_revision() && known->bytes() == kv->value())
         return known;
-    return Cached::make(cache->resource(), kv->key(), kv->mod_revision(),
-                        std::move(*kv->mutable_value()), cache->packer());
+    return Cached::make(cache->resource(), kv->key(), kv->mod_revision(), kv->value());
 }
 
 }  // namespace

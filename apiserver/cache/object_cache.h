@@ -104,7 +104,6 @@ class ObjectCache {
     void unsubscribe(Subscriber* subscriber);
 
     // The feed's side.
-    api::Packer* packer() { return &packer_; }
     void load(const CachedPtr& object);
     void set_loading(bool is_loading) { content_.is_loading = is_loading; }
     void load_undecodable(std::string key);
@@ -136,7 +135,6 @@ class ObjectCache {
     const api::ResourceInfo& resource_;
     Content content_;
     ScanResults scan_results_;
-    api::Packer packer_;
     PastEvents past_;  // empty but between loaded() and recalled()
     const std::int64_t* progress_;
     absl::btree_map<Place, Subscriber*> subscribers_;

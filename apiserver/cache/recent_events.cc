@@ -96,7 +96,7 @@ void PastEvents::move_to(RecentEvents* out, const api::ResourceInfo& resource, s
         } else if (replaces) {
             const auto before = parse(event->previous);
             made->previous =
-                Cached::make(resource, event->key, before.mod_revision, std::string(before.value));
+                Cached::make(resource, event->key, before.mod_revision, before.value);
         }
         if (!event->is_delete) {
             const auto there = now.find(event->key);
@@ -105,7 +105,7 @@ void PastEvents::move_to(RecentEvents* out, const api::ResourceInfo& resource, s
                 made->object = there->second;
             else if (!is_encrypted(record.value))
                 made->object =
-                    Cached::make(resource, event->key, made->revision, std::string(record.value));
+                    Cached::make(resource, event->key, made->revision, record.value);
         }
         if (!event->is_delete && !made->object) {
             // An undecodable value is not a deletion, and no watch can resume across it.

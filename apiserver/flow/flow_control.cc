@@ -35,15 +35,12 @@ FairQueue::NodePtr internal_level(Turns& turns, const char* name, double weight)
     return out;
 }
 
-// Cached objects count at their full size. The controllers hold them uncompressed, and after a
-// restart, which loads them in another order, they may compress worse.
 // The default limit leaves the child processes a third of its size. What they use beyond that
 // counts too, because they hold objects decoded, which can take many times the stored size.
 std::size_t budgeted_bytes(std::size_t limit) {
     if (base::in_virtual_time()) return 0;
     const std::size_t children = base::g_child_memory_bytes;
-    return base::anonymous_memory_bytes() + Cached::total_saving() +
-           (children - std::min(children, limit / 3));
+    return base::anonymous_memory_bytes() + (children - std::min(children, limit / 3));
 }
 
 std::unique_ptr<MemoryBudget> make_budget(const Options& options) {

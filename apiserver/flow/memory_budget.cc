@@ -85,10 +85,9 @@ void MemoryBudget::fade_growth() {
 }
 
 void MemoryBudget::tick() {
-    static auto& used =
-        base::metrics().gauge("coxswain_memory_used_bytes",
-                              "Resident anonymous memory of the process, with cached objects at "
-                              "their uncompressed size. Load is shed above 80% of the budget.");
+    static auto& used = base::metrics().gauge("coxswain_memory_used_bytes",
+                                              "Resident anonymous memory of the process. "
+                                              "Load is shed above 80% of the budget.");
     static auto& stored = base::metrics().gauge(
         "coxswain_memory_stored_pressure",
         "1 if the stored objects fill more than 80% of the memory budget, otherwise 0.");

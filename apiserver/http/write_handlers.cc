@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <boost/json.hpp>
-#include <set>
 
 #include "api/codec/bounded.h"
 #include "api/codec/duplicates.h"
@@ -283,26 +282,18 @@ base::Task<void> handle_patch(ApiServer& server, std::shared_ptr<RequestContext>
     auto judge = [context](const api::JsonProblems& problems) {
         return judge_unknown(*context, problems);
     };
-    auto patch = patch_with(resource, patch_type, std::move(body), std::move(judge));
     WriteResponse response(*context);
+    WriteContext write = response.write_context();
+    write.ignores_spec = ignores_spec(patch_type, body);
+    auto patch = patch_with(resource, patch_type, std::move(body), std::move(judge));
     CO_TRY(auto patched,
            co_await server.registry().update(resource, info.namespace_, info.name, info.subresource,
-                                             std::move(patch), response.write_context()));
+                                             std::move(patch), std::move(write)));
     response.send(200, patched);
     co_return base::Status();
 }
 
 namespace {
-
-// Typed clients expect the object, not a Status, for the end of these.
-bool tells_deleted(const api::ResourceInfo& resource) {
-    static const std::set<std::string_view> kCore{
-        "persistentvolumeclaims", "persistentvolumes", "pods",    "podtemplates",
-        "resourcequotas",         "serviceaccounts",   "services"};
-    if (resource.group == "storage.k8s.io") return resource.plural != "csistoragecapacities";
-    if (resource.group == "resource.k8s.io") return resource.plural != "devicetaintrules";
-    return resource.group.empty() && kCore.contains(resource.plural);
-}
 
 void respond_deleted(RequestContext& context, const std::string& uid) {
     const auto& resource = *context.resource;
@@ -342,7 +333,7 @@ base::Task<void> handle_delete(ApiServer& server, std::shared_ptr<RequestContext
     CO_TRY(auto removed,
            co_await server.registry().remove(resource, info.namespace_, info.name,
                                              std::move(options), context->write_context()));
-    if (!removed.immediately || tells_deleted(resource)) {
+    if (!removed.immediately || kinds::rules_of(resource).facts().returns_deleted) {
         // Upstream returns 202 only to clients that use this deprecated option.
         const bool accepted = !removed.immediately && !info.param("orphanDependents").empty() &&
                               !info.flag("orphanDependents");

@@ -9,6 +9,7 @@
 #include "api/status.h"
 #include "apiserver/registry/empty_lists.h"
 #include "apiserver/registry/identity.h"
+#include "base/bytes.h"
 #include "kinds/kind_rules.h"
 #include "schema/custom_resource.h"
 
@@ -125,6 +126,12 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(
         TRY_VOID(check_type(got, type, patched, api::meta_of(*out), api::meta_of(current).name()));
     resolve_empty_lists(patched, current, out.get());
     return out;
+}
+
+bool ignores_spec(api::PatchType patch_type, std::string_view body) {
+    return patch_type != api::PatchType::kJson && !base::contains(body, "spec\"") &&
+           body.find("\\u") == body.npos && body.find("$patch") == body.npos &&
+           body.find("$retainKeys") == body.npos;
 }
 
 Registry::Transform patch_with(const api::ResourceInfo& resource, api::PatchType patch_type,

@@ -22,4 +22,7 @@ Registry::Transform patch_with(const api::ResourceInfo& resource, api::PatchType
                                std::string body,
                                std::function<base::Status(const api::JsonProblems&)> judge);
 
+// For WriteContext::ignores_spec. It may be false for a patch that does ignore the spec.
+bool ignores_spec(api::PatchType patch_type, std::string_view body);
+
 }  // namespace apiserver

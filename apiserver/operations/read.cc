@@ -118,8 +118,7 @@ base::Task<ListPage> list_at(Registry& registry, const api::ResourceInfo* resour
             // What the cache has is decoded, or converted, already.
             CachedPtr object = cache.find(kv->key());
             if (!object || object->revision() != kv->mod_revision())
-                object = Cached::make(cache.resource(), kv->key(), kv->mod_revision(),
-                                      std::move(*kv->mutable_value()));
+                object = Cached::make(cache.resource(), kv->key(), kv->mod_revision(), kv->value());
             if (!object) co_return undecodable_value(kv->key());
             if (!selection.matches(object)) continue;
             page.items.push_back(std::move(object));

@@ -73,8 +73,8 @@ base::Result<Selection> Selection::parse(const api::ResourceInfo& resource,
     // A name is compared with the key, which needs no decoding. Kubelets select secrets by name.
     if (const auto* one = out.fields_.required("metadata.name"); one && out.name_.empty())
         out.name_ = "/" + *one;
-    const bool of_pods = resource.group.empty() && resource.kind == "Pod";
-    if (const auto* node = out.fields_.required("spec.nodeName"); node && of_pods)
+    const bool is_indexed = !kinds::rules_of(resource).facts().node_name_path.empty();
+    if (const auto* node = out.fields_.required("spec.nodeName"); node && is_indexed)
         out.node_ = *node;
     // With a slash, a name would match the end of a namespace too.
     const bool is_plain_name = out.name_.size() > 1 && out.name_.rfind('/') == 0;
@@ -146,11 +146,9 @@ bool Selection::matches_fields(const Cached& object) const {
         return fields_.matches(
             [&](std::string_view path) { return kinds::selectable_field(*held, path); });
     }
-    std::string buffer;
-    const std::string_view wire = object.wire(&buffer);
     return std::ranges::equal(
         fields_.terms(), wire_paths_, [&](const auto& term, const auto& path) {
-            return (api::wire::find(wire, path).value_or("") == term.value) == term.equal;
+            return (object.sections().find(path).value_or("") == term.value) == term.equal;
         });
 }
 

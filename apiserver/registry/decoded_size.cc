@@ -44,6 +44,13 @@ bool exceeds_budget(const api::ResourceInfo& resource, const api::Message& objec
 
 }  // namespace
 
+bool is_small(const api::Sections& object, std::size_t stored_bytes) {
+    // Half of the free bytes make up for the envelope. An element has at least 32 bytes.
+    static_assert(kMaxPodSpecBytes / api::Budget::kElementBytes < api::Budget::kRequest.elements);
+    return object.decoded_bytes() <=
+           std::min(kMaxPodSpecBytes, (kFreeBytes / 2) + (kMaxExpansion * stored_bytes));
+}
+
 base::Status check_decoded_size(const api::ResourceInfo& resource, const api::Message& object,
                                 const api::Message* old, std::string_view subresource) {
     base::Status fits = check_limits(resource, object);

@@ -6,6 +6,7 @@
 
 #include "api/budget.h"
 #include "api/object.h"
+#include "api/sections.h"
 
 namespace apiserver {
 
@@ -13,5 +14,8 @@ namespace apiserver {
 // above a limit already can still be changed, if it does not grow or through a subresource.
 base::Status check_decoded_size(const api::ResourceInfo& resource, const api::Message& object,
                                 const api::Message* old, std::string_view subresource);
+
+// True only if a built-in object passes that check. It reads no section twice.
+bool is_small(const api::Sections& object, std::size_t stored_bytes);
 
 }  // namespace apiserver

@@ -48,7 +48,7 @@ base::Task<pb::TxnResponse> commit_in_term(kvstore::Client& store, CacheSet& cac
         CachedPtr current;
         if (now->kvs_size() > 0)
             current = Cached::make(caches.of(leases).resource(), key, now->kvs(0).mod_revision(),
-                                   std::move(*now->mutable_kvs(0)->mutable_value()));
+                                   now->kvs(0).value());
         if (!goes_on(current, term)) co_return is_over(term);
         if (current->revision() == at) {
             answer.mutable_responses()->RemoveLast();

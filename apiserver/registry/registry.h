@@ -54,8 +54,8 @@ struct WriteContext {
     // For a caller that needs the written object only as a protobuf envelope. create() and update()
     // may then put that here and return null, which saves encoding the object a second time.
     std::string* envelope = nullptr;
-    // The registry sets this to retry a write that was too large.
-    bool drops_managed_fields = false;
+    // The update's transform neither reads nor changes the spec, and may be called without it.
+    bool ignores_spec = false;
     // The API server itself writes. No credential gives this, whatever its user name.
     bool is_own = false;
     // As upstream, repeated owner references in a patch are dropped only after admission.
@@ -120,29 +120,16 @@ class Registry {
                                     std::string name, WriteContext context);
 
   private:
+    class Write;
+
     // The same in the stored version. `asked` is what was asked for: errors name it.
-    base::Task<api::ObjectPtr> create_stored(const api::ResourceInfo& resource,
-                                             const api::ResourceInfo& asked,
+    base::Task<api::ObjectPtr> create_stored(const api::ResourceInfo* resource,
+                                             const api::ResourceInfo* asked,
                                              std::string namespace_name,
                                              std::unique_ptr<api::Message> object,
                                              WriteContext context);
-    // What `transform` makes of `current`, completed, admitted and valid.
-    struct Changed {
-        std::shared_ptr<api::Message> object;
-        std::set<std::string> reserved;  // by admission, for this write
-        std::string value;               // what is stored of it
-        bool same = false;               // as what is there
-    };
-    // The references must outlive the task.
-    base::Task<Changed> change(const api::ResourceInfo& resource, const api::ResourceInfo& asked,
-                               CachedPtr current, const std::string& subresource,
-                               const Transform& transform, const WriteContext& context);
-    // Sets `value` and `same`. With `may_be_same`, it restores the times of managedFields if
-    // nothing else has changed.
-    base::Task<void> set_value(const api::ResourceInfo& resource, CachedPtr current,
-                               bool may_be_same, Changed* out);
-    base::Task<api::ObjectPtr> update_stored(const api::ResourceInfo& resource,
-                                             const api::ResourceInfo& asked,
+    base::Task<api::ObjectPtr> update_stored(const api::ResourceInfo* resource,
+                                             const api::ResourceInfo* asked,
                                              std::string namespace_name, std::string name,
                                              std::string subresource, Transform transform,
                                              WriteContext context);
@@ -170,8 +157,6 @@ class Registry {
                            std::int64_t at_revision, std::set<std::string> held,
                            std::optional<api::LeaseTerm> term, CachedPtr* found);
     base::Task<std::int64_t> event_lease();
-    // What is stored of `object`, which is of `resource`'s version.
-    base::Task<std::string> encode(const api::ResourceInfo& resource, api::ObjectPtr object);
 
     kvstore::Client& store_;
     CacheSet& caches_;

@@ -35,7 +35,7 @@ base::Task<api::ObjectPtr> Registry::create(const api::ResourceInfo& resource,
     CO_TRY_VOID(kinds::rules_of(resource).may_create(resource, api::meta_of(*object).name()));
     const auto& stored = api::stored_as(resource);
     auto in_stored = to_version(std::move(object), stored);
-    CO_TRY(auto created, co_await create_stored(stored, resource, std::move(namespace_name),
+    CO_TRY(auto created, co_await create_stored(&stored, &resource, std::move(namespace_name),
                                                 std::move(in_stored), std::move(context)));
     co_return as_read(resource, std::move(created));
 }
@@ -53,7 +53,7 @@ base::Task<api::ObjectPtr> Registry::update(const api::ResourceInfo& resource,
             TRY(auto changed, inner(*api::convert(current, *asked)));
             return api::convert(*changed, stored);
         };
-    CO_TRY(auto updated, co_await update_stored(stored, resource, std::move(namespace_name),
+    CO_TRY(auto updated, co_await update_stored(&stored, &resource, std::move(namespace_name),
                                                 std::move(name), std::move(subresource),
                                                 std::move(in_stored), std::move(context)));
     co_return as_read(resource, std::move(updated));

@@ -273,7 +273,8 @@ void check_claim_spec(const Spec& spec, const Place& at) {
 }
 
 BuiltIn claim_rules() {
-    return {.complete_stored = typed<complete_stored_claim>,
+    return {.facts = {.returns_deleted = true},
+            .complete_stored = typed<complete_stored_claim>,
             .prepare = typed<prepare_claim>,
             .prepare_update = typed<prepare_claim_update>,
             .check = typed<check_claim>,

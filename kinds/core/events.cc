@@ -87,6 +87,7 @@ Cells event_cells(const api::core::Event& e, const CellContext& c) {
 BuiltIn event_rules() {
     return {.facts = {.create_on_update = true,
                       .ignores_propagation_policy = true,
+                      .expires = true,
                       .bad_name = api::bad_path_segment},
             .check = typed<check_event>,
             .cells = typed<event_cells>};

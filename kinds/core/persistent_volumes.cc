@@ -397,7 +397,8 @@ void check_inline_volume(const core::PersistentVolumeSpec& spec, const Place& at
 }
 
 BuiltIn volume_rules() {
-    return {.prepare = typed<prepare_volume>,
+    return {.facts = {.returns_deleted = true},
+            .prepare = typed<prepare_volume>,
             .check = typed<check_volume>,
             .check_update = typed<check_volume_update>,
             .warnings = typed<volume_warnings>,

@@ -177,7 +177,12 @@ void check_subresource(const core::Pod& pod, const core::Pod& old, std::string_v
 BuiltIn pod_rules() {
     Defaults defaults = pod_defaults();
     defaults.completions.push_back({"core.v1.Pod", typed<complete_grace>});
-    return {.facts = {.generation = true},
+    static constexpr int kNodeName[] = {core::Pod::kSpecFieldNumber,
+                                        core::PodSpec::kNodeNameFieldNumber};
+    return {.facts = {.generation = true,
+                      .independent_status = true,
+                      .returns_deleted = true,
+                      .node_name_path = kNodeName},
             .prepare = typed<prepare_pod>,
             .prepare_update = typed<prepare_pod_update>,
             .check = typed<check_pod>,

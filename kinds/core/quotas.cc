@@ -334,7 +334,8 @@ void complete_limits(api::core::LimitRangeItem* item) {
 }  // namespace
 
 BuiltIn quota_rules() {
-    return {.check = typed<check_quota>,
+    return {.facts = {.returns_deleted = true},
+            .check = typed<check_quota>,
             .check_update = typed<check_quota_update>,
             .check_status = typed<check_quota_status>,
             .warnings = typed<quota_warnings>,

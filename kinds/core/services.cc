@@ -385,7 +385,9 @@ void complete_service(api::core::Service* object) {
 }  // namespace
 
 BuiltIn service_rules() {
-    return {.facts = {.create_on_update = true, .bad_name = api::bad_dns1123_label},
+    return {.facts = {.create_on_update = true,
+                      .returns_deleted = true,
+                      .bad_name = api::bad_dns1123_label},
             .complete_stored = typed<complete_stored_service>,
             .prepare = typed<prepare_service>,
             .prepare_update = typed<prepare_service_update>,

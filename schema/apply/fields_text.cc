@@ -59,6 +59,15 @@ std::size_t count(Reader* in, const FieldSet& set, bool* self) {
     return out;
 }
 
+// Whether a letter may be written as \uXXXX. The compiler vectorizes this loop.
+bool has_escape(std::string_view json) {
+    const char* const text = json.data();
+    unsigned char found = 0;
+    for (std::size_t i = 1; i < json.size(); ++i)
+        found |= static_cast<unsigned char>(int{text[i - 1] == '\\'} & int{text[i] == 'u'});
+    return found != 0;
+}
+
 }  // namespace
 
 bool may_overlap(std::string_view fields_v1, const FieldSet& set) {
@@ -67,7 +76,7 @@ bool may_overlap(std::string_view fields_v1, const FieldSet& set) {
         const std::string& name = node.element.text;
         return node.element.kind == PathElement::Kind::kField &&
                std::ranges::all_of(name, [](char c) { return c >= 'a' && c <= 'z'; }) &&
-               !base::contains(fields_v1, "\"f:" + name + '"') && !base::contains(fields_v1, "\\u");
+               !base::contains(fields_v1, "\"f:" + name + '"') && !has_escape(fields_v1);
     };
     return set.nodes().size() > 2 || !std::ranges::all_of(set.nodes(), is_absent);
 }

@@ -8,7 +8,6 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
-#include "api/codec/wire.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/util.h"
 #include "apiserver/operations/watch.h"
@@ -38,9 +37,7 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
             "spec":{"nodeName":"n1","containers":[{"name":"c","ports":[{"containerPort":80}]}],
             "securityContext":{"supplementalGroups":[1,2]}},"status":{"phase":"Running"}})",
         &pod));
-    pod.mutable_status()->set_message(std::string(500, 'x'));  // enough to be compressed
-    const std::size_t saving_before = Cached::total_saving();
-    api::Packer packer;
+    const std::size_t sections_before = api::Section::count();
     CachedPtr cached;
     // SerializeAsString() would order the labels differently in each run.
     const std::string original(
@@ -51,14 +48,14 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
     for (int round = 0; round < 3000; ++round) {
         std::string raw = original;
         for (int i = 0; i < round % 3; ++i)
-            raw[random() % (raw.size() - 500)] = static_cast<char>(random());
+            raw[random() % raw.size()] = static_cast<char>(random());
         api::core::Pod parsed;
         if (!parsed.ParseFromString(raw)) {
-            EXPECT_FALSE(api::wire::is_well_formed(*api::core::Pod::descriptor(), raw));
+            EXPECT_FALSE(api::Sections::of_message(*api::core::Pod::descriptor(), raw));
             continue;
         }
-        cached = Cached::make(pod_resource(), "key", 12,
-                              api::encode_envelope_raw({"v1", "Pod"}, raw), &packer);
+        cached =
+            Cached::make(pod_resource(), "key", 12, api::encode_envelope_raw({"v1", "Pod"}, raw));
         ASSERT_NE(cached, nullptr);
         EXPECT_TRUE(cached->is_protobuf() || raw != original);
         damaged_in_place += cached->is_protobuf() && raw != original ? 1 : 0;
@@ -73,41 +70,7 @@ TEST(CachedBytes, AgreeWithTheDecodedObjectUnderRandomDamage) {
     }
     EXPECT_GT(damaged_in_place, 200);
     cached.reset();
-    EXPECT_EQ(Cached::total_saving(), saving_before);
-}
-
-TEST(Packer, CompressesInterleavedFamiliesAndRestoresEverySize) {
-    std::mt19937 random(3);  // NOLINT(cert-msc32-c,cert-msc51-cpp): seeded
-    for (const std::size_t size : {1, 383, 384, 5000, 48 << 10, 70'000}) {
-        std::vector<std::string> families(4, std::string(size, '\0'));
-        for (auto& family : families)
-            std::ranges::generate(family, [&] { return static_cast<char>(random()); });
-        api::Packer packer;
-        std::vector<std::pair<std::string, api::PackedBytes>> all;
-        for (std::size_t i = 0; i < 40; ++i) {
-            std::string bytes = families[i % 4];
-            bytes[random() % size] ^= 1;
-            all.emplace_back(bytes, packer.pack("Pod", bytes));
-        }
-        // The others outlive the objects that became dictionaries.
-        all.erase(all.begin(), all.begin() + 4);
-        std::string buffer;
-        for (const auto& [bytes, packed] : all) {
-            ASSERT_EQ(packed.unpack(&buffer), bytes) << size;
-            if (size != 384 && size != 5000) continue;
-            EXPECT_GT(packed.saving(), size * 4 / 5) << size;
-        }
-    }
-}
-
-TEST(Packer, ASecretNeverBecomesADictionary) {
-    api::Packer packer;
-    const std::string bytes(2000, 'x');
-    const auto secret = packer.pack("Secret", bytes);
-    EXPECT_EQ(packer.pack("Secret", bytes).saving(), 0U);
-    const auto dictionary = packer.pack("ConfigMap", bytes);
-    EXPECT_EQ(dictionary.saving(), 0U);
-    EXPECT_GT(packer.pack("ConfigMap", bytes).saving(), 0U);
+    EXPECT_EQ(api::Section::count(), sections_before);
 }
 
 // Random changes of a few pods, seen by watches and lists with every kind of selection.

@@ -1,0 +1,217 @@
+#include "api/section.h"
+
+#include <algorithm>
+#include <array>
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <mutex>
+
+#include "api/codec/types.h"
+#include "api/codec/wire.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+
+namespace api {
+namespace {
+
+using google::protobuf::Descriptor;
+
+// The fields that tell replicas and revisions apart. A missing one costs memory, never correctness.
+constexpr auto kVaryingFields = std::to_array<std::string_view>({
+    "ContainerStatus.containerID",
+    "ContainerStateTerminated.containerID",
+    "Event.message",
+    "Event.reportingInstance",
+    "EventSource.host",
+    "HostIP.ip",
+    "LeaseSpec.holderIdentity",
+    "MicroTime.nanos",
+    "MicroTime.seconds",
+    "NodeAddress.address",
+    "NodeSystemInfo.bootID",
+    "NodeSystemInfo.machineID",
+    "NodeSystemInfo.systemUUID",
+    "NodeSelectorRequirement.values",  // a DaemonSet's pod names its node here
+    "ObjectMeta.name",
+    "ObjectMeta.resourceVersion",
+    "ObjectMeta.uid",
+    "ObjectReference.name",
+    "ObjectReference.resourceVersion",
+    "ObjectReference.uid",
+    "PersistentVolumeClaimVolumeSource.claimName",
+    "PodIP.ip",
+    "PodSpec.hostname",
+    "PodSpec.nodeName",
+    "PodStatus.hostIP",
+    "PodStatus.podIP",
+    "Time.seconds",
+    "Volume.name",  // that of the service account token is random
+    "VolumeMount.name",
+    "VolumeMountStatus.name",
+});
+
+// Where a message type has varying fields.
+struct BlankPlan {
+    struct Field {
+        bool varies = false;
+        bool is_field_set = false;
+        const BlankPlan* inner = nullptr;
+    };
+    std::vector<Field> fields;  // by number; empty if it has none
+};
+
+const BlankPlan& blank_plan(const Descriptor* type) {
+    static codec::PerType<BlankPlan> plans;
+    return plans.get(type, [](const Descriptor* d) {
+        auto plan = std::make_unique<BlankPlan>();
+        if (d->name() == "JSONSchemaProps") return plan;  // the only recursive type
+        for (int i = 0; i < d->field_count(); ++i) {
+            const auto& f = *d->field(i);
+            BlankPlan::Field field{
+                .varies = std::ranges::count(kVaryingFields, d->name() + "." + f.name()) > 0,
+                .is_field_set = d->name() == "FieldsV1"};
+            if (f.message_type() != nullptr && !blank_plan(f.message_type()).fields.empty())
+                field.inner = &blank_plan(f.message_type());
+            if (!field.varies && !field.is_field_set && field.inner == nullptr) continue;
+            plan->fields.resize(std::max<std::size_t>(plan->fields.size(), f.number() + 1));
+            plan->fields[f.number()] = field;
+        }
+        return plan;
+    });
+}
+
+// Turns bytes into a pattern. Each method takes a part of `pattern`.
+struct Blanker {
+    std::string pattern;
+    std::string* values;
+    std::vector<Section::Blank> blanks;
+
+    // Moves `part` to the values, and returns the place that it leaves.
+    std::span<char> take(std::string_view part) {
+        if (part.empty()) return {};
+        const auto offset = static_cast<std::uint32_t>(part.data() - pattern.data());
+        blanks.push_back({.offset = offset, .size = static_cast<std::uint32_t>(part.size())});
+        values->append(part);
+        return {pattern.data() + offset, part.size()};
+    }
+
+    // The addresses or times that follow `marker` inside JSON strings.
+    void blank_after(std::string_view marker, std::string_view json) {
+        for (auto at = json.find(marker); at != std::string_view::npos; at = json.find(marker)) {
+            json.remove_prefix(at + marker.size());
+            const auto value = json.substr(0, json.find_first_not_of("0123456789.:-Tabcdef"));
+            json.remove_prefix(value.size());
+            std::ranges::fill(take(value), '0');
+        }
+    }
+
+    // Stops at malformed input, which stays malformed.
+    void blank_fields(const BlankPlan& plan, std::string_view message) {
+        for (wire::Field field; wire::take_field(&message, &field);) {
+            if (field.number >= std::ssize(plan.fields)) return;
+            const BlankPlan::Field& rule = plan.fields[field.number];
+            if (rule.varies && field.is_delimited) {
+                std::ranges::fill(take(field.bytes), '0');
+            } else if (rule.varies) {
+                // Only a number's tenth byte can make it invalid.
+                for (char& byte : take(field.varint.substr(0, 9)))
+                    byte &= '\x80';
+            } else if (rule.inner != nullptr) {
+                blank_fields(*rule.inner, field.bytes);
+            } else if (rule.is_field_set) {
+                // The kubelet owns `status.podIPs` by address.
+                if (const auto at = field.bytes.find("IPs\""); at != std::string_view::npos)
+                    blank_after(R"({\"ip\":\")", field.bytes.substr(at));
+            }
+        }
+    }
+};
+
+// All shared sections, by size and checksum. Of two that collide, the later one is not shared.
+struct SectionTable {
+    static SectionTable& instance() {
+        static auto* const kTable = new SectionTable;  // sections may outlive static destructors
+        return *kTable;
+    }
+    static std::uint64_t key(std::string_view pattern, std::uint32_t checksum) {
+        return std::uint64_t{pattern.size()} << 32 | checksum;
+    }
+
+    std::mutex mutex;
+    boost::unordered_flat_map<std::uint64_t, const Section*> sections;
+};
+
+}  // namespace
+
+Section::Section(const Descriptor* type, std::string pattern, std::span<const Blank> blanks,
+                 std::uint32_t checksum)
+    : type_(type),
+      pattern_(std::move(pattern)),
+      blanks_(blanks.begin(), blanks.end()),
+      checksum_(checksum) {
+    for (const Blank& blank : blanks_)
+        value_bytes_ += blank.size;
+}
+
+SectionPtr Section::of(const Descriptor* type, std::string_view bytes, std::string* values) {
+    Blanker blanker{.pattern = std::string(bytes), .values = values};
+    blanker.blanks.reserve(16);
+    if (type != nullptr)
+        blanker.blank_fields(blank_plan(type), blanker.pattern);
+    else if (bytes.starts_with(R"("managedFields")"))
+        blanker.blank_after(R"("time":")", blanker.pattern);
+    const std::uint32_t checksum = base::crc32c(blanker.pattern);
+    const std::uint64_t key = SectionTable::key(blanker.pattern, checksum);
+
+    SectionTable& table = SectionTable::instance();
+    SectionPtr out;
+    {
+        const std::scoped_lock lock(table.mutex);
+        if (const auto it = table.sections.find(key); it != table.sections.end()) out = it->second;
+    }
+    if (out && out->type_ == type && out->pattern_ == blanker.pattern &&
+        out->blanks_ == blanker.blanks)
+        return out;
+    if (type != nullptr && !wire::is_well_formed(*type, bytes)) return nullptr;
+    out = new Section(type, std::move(blanker.pattern), blanker.blanks, checksum);
+    const std::scoped_lock lock(table.mutex);
+    table.sections.emplace(key, out.get());
+    return out;
+}
+
+void intrusive_ptr_release(const Section* section) {
+    for (auto count = section->references_.load(); count > 1;)
+        if (section->references_.compare_exchange_weak(count, count - 1)) return;
+    SectionTable& table = SectionTable::instance();
+    std::unique_lock lock(table.mutex);
+    if (--section->references_ > 0) return;
+    const auto it = table.sections.find(SectionTable::key(section->pattern_, section->checksum_));
+    if (it != table.sections.end() && it->second == section) table.sections.erase(it);
+    lock.unlock();
+    delete section;
+}
+
+std::size_t Section::count() {
+    const std::scoped_lock lock(SectionTable::instance().mutex);
+    return SectionTable::instance().sections.size();
+}
+
+void Section::fill(std::string_view values, std::string* out) const {
+    CHECK(values.size() >= value_bytes_);
+    const std::size_t start = out->size();
+    out->append(pattern_);
+    for (const Blank& blank : blanks_)
+        values.remove_prefix(values.copy(out->data() + start + blank.offset, blank.size));
+}
+
+std::size_t Section::decoded_bytes() const {
+    CHECK(type_ != nullptr);
+    if (decoded_bytes_ == 0) {
+        // Metadata is one level down.
+        Budget budget;
+        const bool fits = budget.draw_encoded(*type_, pattern_, 1);
+        decoded_bytes_ = fits ? static_cast<std::uint32_t>(budget.used().bytes) : UINT32_MAX;
+    }
+    return decoded_bytes_;
+}
+
+}  // namespace api

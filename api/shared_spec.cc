@@ -1,0 +1,151 @@
+#include "api/shared_spec.h"
+
+#include <google/protobuf/arena.h>
+#include <google/protobuf/io/coded_stream.h>
+
+#include <algorithm>
+#include <mutex>
+
+#include "api/codec/types.h"
+#include "api/codec/wire.h"
+#include "base/lru_cache.h"
+
+namespace api {
+namespace {
+
+using google::protobuf::Arena;
+
+constexpr std::size_t kRecentSpecBytes = 4 << 20;
+// A smaller spec is decoded faster than it is looked up, and a larger one would evict all others.
+constexpr std::size_t kSmallestSharedSpec = 128;
+constexpr std::size_t kLargestSharedSpec = 64 << 10;
+
+// The deleter of a message in an arena. Such a message never destroys its fields, so they may point
+// into another one.
+struct ArenaOwner {
+    explicit ArenaOwner(std::size_t bytes) : encoded_bytes(bytes) {
+        google::protobuf::ArenaOptions options;
+        options.max_block_size = 2048;
+        options.start_block_size = std::clamp<std::size_t>(4 * bytes, 512, options.max_block_size);
+        arena = std::make_unique<Arena>(options);
+    }
+    // A weak pointer keeps the deleter alive.
+    void operator()(const Message* /*message*/) {
+        arena.reset();
+        lender.reset();
+    }
+
+    std::unique_ptr<Arena> arena;
+    ObjectPtr lender;
+    std::size_t encoded_bytes;  // stands for the contents of strings, which are not in the arena
+};
+
+bool merge_bytes(std::string_view bytes, Message* out) {
+    using google::protobuf::io::CodedInputStream;
+    CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
+                        static_cast<int>(bytes.size()));
+    // A stored object may use all of the default limit.
+    in.SetRecursionLimit(2 * CodedInputStream::GetDefaultRecursionLimit());
+    return out->MergePartialFromCodedStream(&in) && in.ConsumedEntireMessage();
+}
+
+ObjectPtr decode_alone(const Message& prototype, std::string_view bytes) {
+    ArenaOwner owner(bytes.size());
+    Message* const out = prototype.New(owner.arena.get());
+    return merge_bytes(bytes, out) ? ObjectPtr(out, std::move(owner)) : nullptr;
+}
+
+ObjectPtr decode_spec(const Message& prototype, std::string_view bytes) {
+    static std::mutex mutex;
+    static auto& recent = *new base::LruCache<ObjectPtr>(kRecentSpecBytes);
+    std::unique_lock lock(mutex);
+    if (const ObjectPtr* known = recent.find(bytes))
+        if (const Message& spec = **known; typeid(spec) == typeid(prototype)) return *known;
+    lock.unlock();
+    ObjectPtr out = decode_alone(prototype, bytes);
+    lock.lock();
+    if (out) recent.put(std::string(bytes), out, decoded_bytes(out));
+    return out;
+}
+
+const codec::FieldInfo* spec_access(const codec::TypeInfo& type) {
+    const auto* out =
+        std::ranges::find(type, kSpecNumber, [](const auto& one) { return one.field->number(); });
+    return out != type.end() && out->name == std::string_view("spec") ? out : nullptr;
+}
+
+void point_to(const Message& part, const codec::FieldInfo& field, Message* object) {
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): nobody writes through it
+    auto* const shared = const_cast<Message*>(&part);
+    field.reflection->UnsafeArenaSetAllocatedMessage(object, shared, field.field);
+}
+
+}  // namespace
+
+const google::protobuf::FieldDescriptor* spec_field(const google::protobuf::Descriptor& type) {
+    const auto* access = spec_access(codec::type_info(&type));
+    return access == nullptr ? nullptr : access->field;
+}
+
+ObjectPtr decode_shared(const Message& prototype, std::string_view message) {
+    const codec::FieldInfo* const field = spec_access(codec::type_info(prototype));
+    std::string_view after = message;
+    wire::Field spec;
+    if (field == nullptr || !wire::take_field(&after, &spec))
+        return decode_alone(prototype, message);
+    const std::string_view before = message.substr(0, message.size() - after.size());
+    if (!wire::take_field(&after, &spec) || spec.number != kSpecNumber ||
+        spec.bytes.size() < kSmallestSharedSpec || spec.bytes.size() > kLargestSharedSpec)
+        return decode_alone(prototype, message);
+
+    ArenaOwner owner(before.size() + after.size());
+    owner.lender = decode_spec(field->nested(prototype), spec.bytes);
+    Message* const out = prototype.New(owner.arena.get());
+    if (!owner.lender || !merge_bytes(before, out) || !merge_bytes(after, out)) return nullptr;
+    if (field->is_set(*out)) return decode_alone(prototype, message);  // a spec in two parts
+    point_to(*owner.lender, *field, out);
+    return {out, std::move(owner)};
+}
+
+std::size_t decoded_bytes(const ObjectPtr& object) {
+    const auto* owner = std::get_deleter<ArenaOwner>(object);
+    if (owner == nullptr) return object->SpaceUsedLong();
+    return owner->arena->SpaceAllocated() + owner->encoded_bytes +
+           (owner->lender ? decoded_bytes(owner->lender) : 0);
+}
+
+bool shares_spec(const Message& a, const Message& b) {
+    if (typeid(a) != typeid(b)) return false;
+    const auto* field = spec_access(codec::type_info(a));
+    return field != nullptr && field->is_set(a) && &field->nested(a) == &field->nested(b);
+}
+
+ObjectPtr without_spec(const ObjectPtr& object) {
+    ArenaOwner owner(0);
+    owner.lender = object;
+    Message* const out = object->New(owner.arena.get());
+    for (const codec::FieldInfo& field : codec::type_info(*object)) {
+        CHECK(field.message != nullptr && !field.repeated && !field.map);
+        if (field.field->number() != kSpecNumber && field.is_set(*object))
+            point_to(field.nested(*object), field, out);
+    }
+    return {out, std::move(owner)};
+}
+
+std::shared_ptr<Message> with_spec_of(const ObjectPtr& lender, std::unique_ptr<Message> object) {
+    const auto* field = spec_access(codec::type_info(*object));
+    CHECK(field != nullptr && field->is_set(*lender));
+    point_to(field->nested(*lender), *field, object.get());
+    return {object.release(), [lender](Message* borrower) {
+                return_spec(*lender, borrower);
+                delete borrower;
+            }};
+}
+
+void return_spec(const Message& lender, Message* object) {
+    if (!shares_spec(*object, lender)) return;
+    const auto* field = spec_access(codec::type_info(*object));
+    (void)field->reflection->UnsafeArenaReleaseMessage(object, field->field);
+}
+
+}  // namespace api
