@@ -4,11 +4,10 @@
 #include <google/protobuf/io/coded_stream.h>
 
 #include <algorithm>
-#include <mutex>
 
 #include "api/codec/types.h"
 #include "api/codec/wire.h"
-#include "base/lru_cache.h"
+#include "base/shared_cache.h"
 
 namespace api {
 namespace {
@@ -56,14 +55,10 @@ ObjectPtr decode_alone(const Message& prototype, std::string_view bytes) {
 }
 
 ObjectPtr decode_spec(const Message& prototype, std::string_view bytes) {
-    static std::mutex mutex;
-    static auto& recent = *new base::LruCache<ObjectPtr>(kRecentSpecBytes);
-    std::unique_lock lock(mutex);
-    if (const ObjectPtr* known = recent.find(bytes))
+    static const auto& recent = *new base::SharedCache<ObjectPtr>(kRecentSpecBytes);
+    if (const auto known = recent.find(bytes))
         if (const Message& spec = **known; typeid(spec) == typeid(prototype)) return *known;
-    lock.unlock();
     ObjectPtr out = decode_alone(prototype, bytes);
-    lock.lock();
     if (out) recent.put(std::string(bytes), out, decoded_bytes(out));
     return out;
 }

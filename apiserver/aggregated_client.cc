@@ -3,7 +3,7 @@
 #include "api/status.h"
 #include "apiserver/on_api_loop.h"
 #include "apiserver/proxy/api_services.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "client/http_client.h"
 
 namespace apiserver {
@@ -57,7 +57,7 @@ base::Error unreachable_service(const base::Error& cause) {
     return api::service_unavailable("error trying to reach service: " + cause.message);
 }
 
-base::Task<net::Response> proxy_request(ApiServer* server, User user, net::Request request,
+base::Task<net::Response> proxy_request(Worker* server, User user, net::Request request,
                                         base::Millis deadline) {
     CO_TRY(const auto client, co_await server->api_services().route(&request, user));
     auto response = co_await client->send(std::move(request), deadline);
@@ -65,7 +65,7 @@ base::Task<net::Response> proxy_request(ApiServer* server, User user, net::Reque
     co_return response;
 }
 
-base::Task<ResponseStreamPtr> proxy_stream(ApiServer* server, User user, net::Request request,
+base::Task<ResponseStreamPtr> proxy_stream(Worker* server, User user, net::Request request,
                                            base::Millis deadline) {
     CO_TRY(const auto client, co_await server->api_services().route(&request, user));
     auto stream = co_await client->open(std::move(request), deadline);
@@ -76,7 +76,7 @@ base::Task<ResponseStreamPtr> proxy_stream(ApiServer* server, User user, net::Re
 
 class AggregatorTransport final : public api::HttpTransport {
   public:
-    AggregatorTransport(ApiServer& server, User user, base::Calls* calls)
+    AggregatorTransport(Worker& server, User user, base::Calls* calls)
         : server_(server), user_(std::move(user)), calls_(calls) {}
 
     base::Task<net::Response> send(net::Request request, base::Millis deadline) override {
@@ -94,15 +94,14 @@ class AggregatorTransport final : public api::HttpTransport {
         return on_api_loop<T>(&server_.loop(), std::move(make), calls_);
     }
 
-    ApiServer& server_;
+    Worker& server_;
     User user_;
     base::Calls* calls_;
 };
 
 }  // namespace
 
-std::shared_ptr<api::Client> make_aggregated_client(ApiServer& server, User user,
-                                                    base::Calls* calls) {
+std::shared_ptr<api::Client> make_aggregated_client(Worker& server, User user, base::Calls* calls) {
     return api::make_http_client(
         std::make_shared<AggregatorTransport>(server, std::move(user), calls));
 }

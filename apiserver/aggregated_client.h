@@ -10,7 +10,7 @@
 
 namespace apiserver {
 
-class ApiServer;
+class Worker;
 
 // Whether the caller learned of the resource from discovery: it is neither built in nor a CRD's.
 inline bool is_aggregated(const api::ResourceInfo& resource) {
@@ -19,7 +19,6 @@ inline bool is_aggregated(const api::ResourceInfo& resource) {
 
 // Acts as `user`. `server` and `calls` outlive it; `calls->give_up()` ends its pending requests.
 // Paths that no aggregated API server serves return NotFound.
-std::shared_ptr<api::Client> make_aggregated_client(ApiServer& server, User user,
-                                                    base::Calls* calls);
+std::shared_ptr<api::Client> make_aggregated_client(Worker& server, User user, base::Calls* calls);
 
 }  // namespace apiserver

@@ -42,7 +42,7 @@ AccessRequest access_for(const char* verb, const api::ResourceInfo& resource, st
 
 class LocalClient final : public api::Client, public std::enable_shared_from_this<LocalClient> {
   public:
-    LocalClient(ApiServer& server, User user, std::string field_manager)
+    LocalClient(Worker& server, User user, std::string field_manager)
         : server_(server),
           user_(std::move(user)),
           field_manager_(std::move(field_manager)),
@@ -220,7 +220,7 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
     template <class T, class Call>
     static base::Task<T> authorize_and_call(std::shared_ptr<LocalClient> self,
                                             AccessRequest request, WriteContext write, Call call) {
-        ApiServer& server = self->server_;
+        Worker& server = self->server_;
         if (!server.caches().ready()) CO_TRY_VOID(co_await server.wait_for_caches());
         auto decision = server.authorizer().decide(write.user, request);
         if (!decision) decision = co_await server.authorizer().authorize(write.user, request);
@@ -354,7 +354,7 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
                                              std::move(remove), write);
     }
 
-    ApiServer& server_;
+    Worker& server_;
     User user_;
     std::string field_manager_;
     // The caller's side. It outlives its calls: they are awaited there.
@@ -379,7 +379,7 @@ User component_user(std::string_view component, std::string_view account) {
 std::shared_ptr<api::Client> ApiServer::make_client(User user, std::string field_manager) {
     // "system:kube-scheduler" would be the agent kube-scheduler, came it by HTTP.
     if (field_manager.empty()) field_manager = user.name.substr(user.name.rfind(':') + 1);
-    return std::make_shared<LocalClient>(*this, std::move(user), std::move(field_manager));
+    return std::make_shared<LocalClient>(sequencer_, std::move(user), std::move(field_manager));
 }
 
 }  // namespace apiserver

@@ -24,7 +24,7 @@ sources = files(
   'proxy/links.cc', 'proxy/pass_on.cc', 'proxy/pod_streams.cc', 'proxy/resource_proxy.cc', 'registry/bootstrap.cc', 'registry/deletion.cc',
   'registry/empty_lists.cc', 'registry/field_managers.cc', 'registry/identity.cc', 'registry/in_term.cc', 'registry/master_endpoints.cc', 'registry/policy.cc',
   'admission/claim_status.cc', 'admission/node_requests.cc', 'admission/param_access.cc', 'auth/token_file.cc', 'http/routes.cc',
-  'cache/followers.cc', 'http/heartbeat_batcher.cc', 'http/request_metrics.cc', 'http/watch_stream.cc', 'operations/watch_set.cc',
+  'cache/followers.cc', 'http/request.cc', 'http/request_metrics.cc', 'http/watch_stream.cc', 'operations/watch_set.cc',
   'flow/client_connection.cc', 'flow/consumer.cc', 'flow/defaults.cc', 'flow/dump_handler.cc', 'flow/fair_queue.cc', 'flow/flow_control.cc',
   'flow/load_handler.cc', 'flow/matching.cc', 'flow/memory_budget.cc', 'flow/memory_guard.cc', 'flow/priorities.cc', 'flow/request_log.cc',
   'flow/seats.cc', 'flow/shedding.cc', 'flow/ticket.cc', 'flow/usage.cc', 'http/list_response.cc',
@@ -34,7 +34,7 @@ sources = files(
 sources += encryption_sources
 sources += files(
   'admission/always_pull_images.cc', 'admission/config.cc', 'admission/event_rate_limit.cc', 'admission/node_ports.cc', 'audit/webhook_backend.cc',
-  'auth/access_setup.cc', 'auth/authentication_config.cc', 'auth/authorization_config.cc', 'auth/claim_rules.cc', 'auth/external_tokens.cc',
+  'worker.cc', 'flow/overload.cc', 'auth/authentication_config.cc', 'auth/authorization_config.cc', 'auth/claim_rules.cc', 'auth/external_tokens.cc',
   'auth/issuer_keys.cc', 'auth/request_header.cc', 'auth/webhook_authorizer.cc', 'config/config_file.cc', 'external/webhook_client.cc',
   'auth/waiter.cc', 'external/egress.cc', 'registry/identity_lease.cc', 'discovery/local_api_services.cc', 'admission/toleration_restriction.cc')
 apiserver_lib = static_library('apiserver', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,

@@ -34,4 +34,12 @@ base::Task<T> on_api_loop(base::Loop* api_loop, Make make, base::Calls* calls) {
     return calls->wait<T>(std::move(start));
 }
 
+// The same for a caller that waits to the end, so `make` may refer to its variables.
+template <class T, class Make>
+base::Task<T> on_api_loop(base::Loop* api_loop, Make make) {
+    if (api_loop->on_loop()) co_return co_await make();
+    base::Calls calls;
+    co_return co_await on_api_loop<T>(api_loop, std::move(make), &calls);
+}
+
 }  // namespace apiserver

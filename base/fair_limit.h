@@ -1,9 +1,10 @@
 #pragma once
 // FairLimit: a number of bytes that several holders share, and that no single one can use up. A
 // holder gets more only if it then has no more than stays free. So the first can take half, the
-// next half of the rest, and a newcomer still finds room. Pure; not thread-safe.
+// next half of the rest, and a newcomer still finds room. Any thread.
 
 #include <map>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
@@ -24,6 +25,7 @@ class FairLimit {
         Permit& operator=(Permit&&) = delete;
         ~Permit() {
             if (limit_ == nullptr) return;
+            const std::scoped_lock lock(limit_->mutex_);
             limit_->free_ += bytes_;
             holder_->second -= bytes_;
             if (holder_->second == 0) limit_->held_.erase(holder_);
@@ -45,6 +47,7 @@ class FairLimit {
 
     // Nullopt if `holder` has its share. `bytes` is at least 1.
     std::optional<Permit> acquire(const std::string& holder, std::size_t bytes) {
+        const std::scoped_lock lock(mutex_);
         const auto known = held_.find(holder);
         if ((known == held_.end() ? 0 : known->second) + 2 * bytes > free_) return std::nullopt;
         const auto entry = held_.try_emplace(holder).first;
@@ -54,6 +57,7 @@ class FairLimit {
     }
 
   private:
+    std::mutex mutex_;
     std::size_t free_;
     Holdings held_;  // no entry is 0
 };

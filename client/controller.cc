@@ -7,7 +7,6 @@
 #include "base/activity.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/virtual_time.h"
 #include "client/workqueue_metrics.h"
 
 namespace api {
@@ -35,7 +34,7 @@ base::Awaitable<void> Controller::work() {
     for (auto turn_began = base::steady_now();;) {
         // A sync that writes nothing never suspends. A long queue of those, as at startup, must not
         // keep the loop from renewing the leader's Lease.
-        if (!base::in_virtual_time() && base::steady_now() - turn_began > base::kTurnLength) {
+        if (base::steady_now() - turn_began > base::kTurnLength) {
             co_await boost::asio::post(loop_.context(), boost::asio::use_awaitable);
             turn_began = base::steady_now();
         }

@@ -16,7 +16,8 @@ struct NodeEvictionSettings {
     double secondary_rate = 0.01;  // in a large, unhealthy zone
     std::size_t large_zone_nodes = 50;
     double unhealthy_zone_fraction = 0.55;
-    base::Millis startup_grace{60'000};  // of a node that has never reported its status
+    base::Millis startup_grace{60'000};   // of a node that has never reported its status
+    bool honors_standing_leases = false;  // api/standing_lease.h
 };
 
 inline constexpr base::Millis kDefaultSigningDuration = std::chrono::hours(24 * 365);

@@ -96,7 +96,7 @@ const api::ResourceInfo* find_stored_kind(World* world, std::string_view api_ver
     };
     for (const auto& resource : api::all_resources())
         if (matches(resource)) return &resource;
-    for (const auto* resource : world->server().definitions().all())
+    for (const auto* resource : world->server().sequencer().definitions().all())
         if (matches(*resource)) return resource;
     return nullptr;
 }

@@ -20,6 +20,8 @@ apiserver::ApiServerOptions simulated_server_options() {
     // Simulated pods need no credentials, and a dump may lack their ServiceAccounts.
     out.disabled_admission = {"ServiceAccount"};
     out.advertise_port = 6443;
+    // Comparing all default roles twice a minute would dominate the cost.
+    out.bootstrap_interval = std::chrono::hours(1);
     return out;
 }
 
@@ -90,7 +92,7 @@ World::World(std::uint64_t seed, base::VirtualTime::WallTime start, const Dump& 
       load_(dump, mirror_),
       admin_(server_.make_client(admin_context().user)) {
     mirror_.on<Node>([this](const Node& node, bool) { node_names_.insert(api::key_of(node)); });
-    server_.start().value();
+    CHECK(server_.start_in_process().has_value());
     const bool ready = time_.run_until([this] { return server_.ready(); }, kSettleTime);
     CHECK(ready);
 }
@@ -135,6 +137,7 @@ void World::start(std::vector<tools::stages::Stage> stages, scheduler::Configura
 base::Task<void> World::start_control_plane() {
     auto manager = sole_candidate<controllers::ManagerOptions>();
     manager.compacts_caches = false;
+    manager.settings.eviction.honors_standing_leases = true;
     // No traffic is simulated, so nothing reads what these write.
     manager.disabled = {"endpoints", "endpointslice", "endpoint_mirroring"};
     manager.service_account_client =

@@ -69,7 +69,7 @@ bool covers(std::string_view url, const RequestInfo& request) {
 bool applies(const Rule& rule, const User& user, const RequestInfo& request) {
     if (request.is_resource ? !rule.nonresourceurls().empty() : is_of_resources(rule)) return false;
     const auto is_asked = [&](const auto& what) { return covers(what, request); };
-    return lets(rule.users(), user.name) && lets(rule.verbs(), request.verb) &&
+    return lets(rule.users(), user.name) && lets(rule.verbs(), request.verb_name) &&
            lets_any(rule.usergroups(), [&](const auto& group) { return user.in_group(group); }) &&
            lets(rule.namespaces(), request.namespace_) && lets_any(rule.resources(), is_asked) &&
            lets_any(rule.nonresourceurls(), is_asked);

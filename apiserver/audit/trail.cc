@@ -72,7 +72,7 @@ std::shared_ptr<Trail> Trail::begin(Log& log, net::Exchange& exchange, const Req
                      {"level", rule->level()},
                      {"auditID", id},
                      {"requestURI", exchange.target()},
-                     {"verb", info.verb},
+                     {"verb", info.verb_name},
                      {"user", user_info(user)},
                      {"sourceIPs", source_addresses(exchange)},
                      {"requestReceivedTimestamp", now()}};

@@ -1,5 +1,4 @@
-// Who a request comes from: ApiServer's part of authentication, which may have to look into the
-// store.
+#include "apiserver/auth/authentication.h"
 
 #include <openssl/crypto.h>
 
@@ -13,7 +12,7 @@
 #include "apiserver/flow/phase.h"
 #include "apiserver/http/context.h"
 #include "apiserver/proxy/headers.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "base/log.h"
 
 namespace apiserver {
@@ -72,31 +71,60 @@ bool is_inconclusive(const base::Error& error) {
 
 }  // namespace
 
+Authentication::Authentication(base::Loop& loop, const ApiServerOptions& options)
+    : options_(options),
+      external_tokens_(std::make_unique<ExternalTokens>(loop, options.authentication, tokens_.settings())) {}
+
+Authentication::~Authentication() = default;
+
+base::Status Authentication::start(bool allows_all) {
+    TRY_VOID(authenticator_.load_tokens(options_.tokens_csv));
+    TRY(tokens_, ServiceAccountTokens::open(options_.service_accounts));
+    TRY_VOID(external_tokens_->start(options_.egress));
+    const bool is_configured = external_tokens_->configures_anonymous();
+    if (is_configured && !options_.anonymous)
+        return base::invalid_argument(
+            "--anonymous-auth cannot be set if --authentication-config has an anonymous section");
+    // With AlwaysAllow, the default would open the cluster to everybody.
+    authenticator_.allow_anonymous =
+        is_configured ||
+        (options_.anonymous && !allows_all);
+    return {};
+}
+
+void Authentication::close() {
+    external_tokens_->close();
+}
+
+base::Awaitable<void> Authentication::join() {
+    return external_tokens_->join();
+}
+
 // Once a day for each secret, so that whoever cleans up sees which tokens are still needed.
-void ApiServer::note_legacy_token(const api::TokenClaims& claims) {
+void Authentication::note_legacy_token(Worker* worker, const api::TokenClaims& claims) {
     const auto& secrets = api::resource_of<api::core::Secret>();
     const std::string key = secrets.storage_key(claims.namespace_name, claims.secret->name);
-    const auto found = caches_.of(secrets).find(key);
+    const auto found = worker->caches().of(secrets).find(key);
     if (!found) return;
     const std::string today = api::day_of(api::wall_now());
     const auto held = found->object();
     const auto last = api::label(*held, api::kLastUsedLabel);
     // Another server's clock may be ahead.
     if (last == today || last == api::day_of(api::wall_now() + std::chrono::days(1))) return;
-    if (noted_.find(today + key) != nullptr) return;
+    if (noted_.find(today + key)) return;
     noted_.put(today + key, true, 0);
-    tasks_.spawn("use of a legacy token",
-                 label_as_used(&registry_, claims.namespace_name, claims.secret->name, today));
+    worker->tasks().spawn("use of a legacy token",
+                 label_as_used(&worker->registry(), claims.namespace_name, claims.secret->name, today));
 }
 
-base::Task<void> ApiServer::refresh_for_unknown_token(Waiter waiter) {
+base::Task<void> Authentication::refresh_for_unknown_token(Worker* worker, Waiter waiter) {
     const auto permit = unknown_tokens_.acquire(waiter.holder, waiter.bytes);
     if (!permit) co_return too_many_waiting();
-    CO_TRY_VOID(co_await caches_.wait_fresh());
+    CO_TRY_VOID(co_await worker->caches().wait_fresh());
     co_return base::Status();
 }
 
-base::Task<Authenticated> ApiServer::authenticate_service_account(
+base::Task<Authenticated> Authentication::authenticate_service_account(Worker* worker, 
     std::string token, std::vector<std::string> audiences, Waiter waiter) {
     const auto& own = tokens_.settings().audiences;
     if (audiences.empty()) audiences = own;
@@ -107,21 +135,21 @@ base::Task<Authenticated> ApiServer::authenticate_service_account(
     if (out.audiences.empty())
         co_return base::Error(base::Code::kUnauthenticated,
                               "the token is not valid for any of the target audiences");
-    const FindObject find = [this](const api::ResourceInfo& resource, std::string_view ns,
+    const FindObject find = [worker](const api::ResourceInfo& resource, std::string_view ns,
                                    std::string_view name) -> api::ObjectPtr {
-        const auto found = caches_.of(resource).find(resource.storage_key(ns, name));
+        const auto found = worker->caches().of(resource).find(resource.storage_key(ns, name));
         // During a reload, the cache may still have what was deleted.
-        return found && caches_.ready() ? found->object() : nullptr;
+        return found && worker->caches().ready() ? found->object() : nullptr;
     };
     auto user = account_of(*claims, token, seconds_now(), find);
     if (!user && user.error().code == base::Code::kNotFound) {
         // What it names may have been made on another API server a moment ago.
-        CO_TRY_VOID(co_await refresh_for_unknown_token(std::move(waiter)));
+        CO_TRY_VOID(co_await refresh_for_unknown_token(worker, std::move(waiter)));
         user = account_of(*claims, token, seconds_now(), find);
     }
     if (!user) co_return user.error();
     if (claims->legacy()) {
-        note_legacy_token(*claims);
+        note_legacy_token(worker, *claims);
         const auto account = api::as<api::core::ServiceAccount>(
             find(api::resource_of<api::core::ServiceAccount>(), claims->namespace_name,
                  claims->account.name));
@@ -136,35 +164,35 @@ base::Task<Authenticated> ApiServer::authenticate_service_account(
     co_return out;
 }
 
-base::Task<Authenticated> ApiServer::authenticate_token(std::string token,
+base::Task<Authenticated> Authentication::authenticate_token(Worker* worker, std::string token,
                                                         std::vector<std::string> audiences,
                                                         Waiter waiter) {
     if (!external_tokens_->is_enabled())
-        co_return co_await authenticate_own_token(std::move(token), std::move(audiences),
+        co_return co_await authenticate_own_token(worker, std::move(token), std::move(audiences),
                                                   std::move(waiter));
-    auto own = co_await authenticate_own_token(token, audiences, waiter);
+    auto own = co_await authenticate_own_token(worker, token, audiences, waiter);
     // A token that could not be checked may be valid, and must not reach a webhook.
     if (own || is_inconclusive(own.error())) co_return own;
     co_return co_await external_tokens_->authenticate(std::move(token), std::move(audiences),
                                                       std::move(waiter), own.error());
 }
 
-base::Task<Authenticated> ApiServer::authenticate_own_token(std::string token,
+base::Task<Authenticated> Authentication::authenticate_own_token(Worker* worker, std::string token,
                                                             std::vector<std::string> audiences,
                                                             Waiter waiter) {
     auto known = authenticator_.authenticate(nullptr, "Bearer " + token);
     if (!known &&
         (!options_.authentication.bootstrap_tokens || api::bootstrap_secret_name(token).empty()))
-        co_return co_await authenticate_service_account(std::move(token), audiences,
+        co_return co_await authenticate_service_account(worker, std::move(token), audiences,
                                                         std::move(waiter));
     if (!known) {
         // The token may have been created or deleted on another API server a moment ago.
-        if (bootstrapper(caches_, token)) {
-            CO_TRY_VOID(co_await caches_.wait_fresh());
+        if (bootstrapper(worker->caches(), token)) {
+            CO_TRY_VOID(co_await worker->caches().wait_fresh());
         } else {
-            CO_TRY_VOID(co_await refresh_for_unknown_token(std::move(waiter)));
+            CO_TRY_VOID(co_await refresh_for_unknown_token(worker, std::move(waiter)));
         }
-        CO_TRY(known, bootstrapper(caches_, token));
+        CO_TRY(known, bootstrapper(worker->caches(), token));
     }
     // These are good for this API alone.
     const auto& own = tokens_.settings().audiences;
@@ -177,7 +205,7 @@ base::Task<Authenticated> ApiServer::authenticate_own_token(std::string token,
     co_return out;
 }
 
-base::Task<User> ApiServer::authenticate(RequestContext* context) {
+base::Task<User> Authentication::authenticate(Worker* worker, RequestContext* context) {
     const auto& exchange = context->exchange;
     const std::string& path = context->info.path;
     if (options_.insecure) co_return User::internal("insecure");
@@ -198,7 +226,7 @@ base::Task<User> ApiServer::authenticate(RequestContext* context) {
     if (known || token.empty()) co_return known;
     std::vector<std::string> own;
     Waiter waiter = Waiter::unauthenticated(exchange->request());
-    auto found = co_await authenticate_token(token, std::move(own), std::move(waiter));
+    auto found = co_await authenticate_token(worker, token, std::move(own), std::move(waiter));
     if (found && found->warning != nullptr) context->warnings.emplace_back(found->warning);
     if (found) co_return std::move(found->user);
     if (is_inconclusive(found.error())) co_return found.error();

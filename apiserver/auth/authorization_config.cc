@@ -6,6 +6,7 @@
 #include "api/names.h"
 #include "apiserver/auth/webhook_authorizer.h"
 #include "apiserver/config/files.pb.h"
+#include "base/sha256.h"
 
 namespace apiserver {
 namespace {
@@ -125,16 +126,22 @@ base::Result<AuthorizerChain> chain_from_flags(base::Loop& loop, const EgressPro
 
 base::Status configure_authorizer(base::Loop& loop, const AuthorizationOptions& options,
                                   const EgressProxy& proxy, Authorizer& authorizer,
-                                  ReloadedFile& file) {
+                                  ReloadedFile& file,
+                                  const base::SharedCache<AccessDecision>& decisions) {
+    const auto set_chain = [&authorizer, decisions](AuthorizerChain chain, std::string_view text) {
+        for (const AuthorizerStep& step : chain)
+            if (step.webhook) step.webhook->share(decisions, base::sha256(text) + step.name);
+        authorizer.set_chain(std::move(chain));
+    };
     if (options.config_file.empty()) {
         TRY(auto chain, chain_from_flags(loop, proxy, options));
-        if (!chain.empty()) authorizer.set_chain(std::move(chain));
+        if (!chain.empty()) set_chain(std::move(chain), "");
         return {};
     }
     if (options != AuthorizationOptions{.config_file = options.config_file})
         return base::invalid_argument(
             "--authorization-config excludes --authorization-mode and --authorization-webhook-*");
-    auto apply = [&loop, &authorizer, proxy,
+    auto apply = [&loop, &authorizer, proxy, set_chain,
                   is_reload = false](const std::string& text) mutable -> base::Status {
         TRY(auto chain, chain_from_file(loop, proxy, text));
         for (const auto type : {StepType::kNode, StepType::kRbac, StepType::kAlwaysAllow})
@@ -142,7 +149,7 @@ base::Status configure_authorizer(base::Loop& loop, const AuthorizationOptions& 
                                  (std::ranges::count(chain, type, &AuthorizerStep::type) > 0))
                 return base::invalid_argument(
                     "authorizers: adding or removing Node, RBAC or AlwaysAllow requires a restart");
-        authorizer.set_chain(std::move(chain));
+        set_chain(std::move(chain), text);
         is_reload = true;
         return {};
     };

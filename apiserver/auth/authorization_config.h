@@ -5,6 +5,7 @@
 #include "apiserver/auth/options.h"
 #include "apiserver/config/config_file.h"
 #include "apiserver/external/egress.h"
+#include "base/shared_cache.h"
 
 namespace apiserver {
 
@@ -12,7 +13,8 @@ namespace apiserver {
 // field. `loop` and `authorizer` outlive `file`.
 base::Status configure_authorizer(base::Loop& loop, const AuthorizationOptions& options,
                                   const EgressProxy& proxy, Authorizer& authorizer,
-                                  ReloadedFile& file);
+                                  ReloadedFile& file,
+                                  const base::SharedCache<AccessDecision>& decisions);
 // Validates an AuthorizationConfiguration and the kubeconfigs that it names.
 base::Status check_authorization_config(base::Loop& loop, const std::string& text);
 

@@ -6,6 +6,7 @@
 #include "api/proto/authentication_v1.pb.h"
 #include "api/util.h"
 #include "apiserver/auth/issuer_keys.h"
+#include "apiserver/on_api_loop.h"
 #include "base/log.h"
 #include "base/sha256.h"
 
@@ -110,14 +111,15 @@ base::Awaitable<void> refresh_in_background(std::shared_ptr<IssuerKeys> keys) {
 struct ExternalTokens::Issuer {
     ClaimRules rules;
     std::shared_ptr<IssuerKeys> keys;  // survives reloads
+    std::vector<std::string> algorithms;
 };
 
 ExternalTokens::ExternalTokens(base::Loop& loop, const AuthenticationOptions& options,
-                               const TokenSettings& own, bool reports)
+                               const TokenSettings& own)
     : loop_(loop),
       options_(options),
       own_(own),
-      file_(loop, "--authentication-config", reports),
+      file_(loop, "--authentication-config", true),
       timer_(loop),
       tasks_(loop) {}
 
@@ -146,15 +148,21 @@ base::Status ExternalTokens::start(const Egress& egress) {
 
 base::Status ExternalTokens::prepare_keys(const AuthenticationConfig& config) {
     base::Status out;
+    const Issuers issuers = *issuers_.lock();
     auto earlier = std::exchange(pending_, {});
     for (const ClaimRules& rules : config.issuers) {
         const files::Issuer& issuer = rules.issuer();
-        const auto old = issuers_.find(issuer.url());
-        if (old != issuers_.end() && old->second->keys->serves(issuer)) continue;
+        const auto old = issuers.find(issuer.url());
+        if (old != issuers.end() && old->second->keys->serves(issuer)) continue;
         auto& keys = pending_[issuer.url()] = earlier[issuer.url()];
+        // A worker may drop the last reference, but the connection belongs to this loop.
+        const auto destroy = [&loop = loop_](IssuerKeys* unused) {
+            std::unique_ptr<IssuerKeys> owned(unused);
+            if (!loop.on_loop()) loop.post([posted = std::move(owned)] {});
+        };
         if (!keys || !keys->serves(issuer))
-            keys = std::make_shared<IssuerKeys>(loop_, issuer,
-                                                egress_.named(issuer.egressselectortype()));
+            keys.reset(new IssuerKeys(loop_, issuer, egress_.named(issuer.egressselectortype())),
+                       destroy);
         if (generation_ == 0) continue;  // an outage of an issuer must not prevent a start
         if (keys->is_due()) tasks_.spawn("OIDC keys", refresh_in_background(keys));
         if (const auto fetched = keys->status(); !fetched)
@@ -173,16 +181,16 @@ base::Status ExternalTokens::apply(AuthenticationConfig config) {
             return base::invalid_argument(
                 "issuer.egressSelectorType: --egress-selector-config-file does not define " + type);
     TRY_VOID(prepare_keys(config));
-    const auto previous = std::exchange(issuers_, {});
+    Issuers next;
     for (ClaimRules& rules : config.issuers) {
         const std::string url = rules.issuer().url();
-        auto keys = pending_.contains(url) ? pending_.at(url) : previous.at(url)->keys;
-        issuers_[url] = std::make_shared<Issuer>(Issuer{std::move(rules), std::move(keys)});
+        auto keys = pending_.contains(url) ? pending_.at(url) : issuers_.lock()->at(url)->keys;
+        next[url] =
+            std::make_shared<Issuer>(Issuer{std::move(rules), std::move(keys), config.algorithms});
     }
     pending_.clear();
-    algorithms_ = std::move(config.algorithms);
-    anonymous_ = std::move(config.anonymous);
-    verified_.clear();
+    issuers_.lock()->swap(next);
+    if (generation_ == 0) anonymous_ = std::move(config.anonymous);
     ++generation_;
     refresh_keys();
     timer_.every(std::chrono::seconds(1), [this] { refresh_keys(); });
@@ -190,7 +198,7 @@ base::Status ExternalTokens::apply(AuthenticationConfig config) {
 }
 
 void ExternalTokens::refresh_keys() {
-    for (const auto& [url, issuer] : issuers_)
+    for (const auto& [url, issuer] : Issuers(*issuers_.lock()))
         if (issuer->keys->is_due()) tasks_.spawn("OIDC keys", refresh_in_background(issuer->keys));
 }
 
@@ -198,7 +206,7 @@ void ExternalTokens::close() {
     file_.stop();
     timer_.cancel();
     if (webhook_) webhook_->close();
-    for (const auto& [url, issuer] : issuers_)
+    for (const auto& [url, issuer] : Issuers(*issuers_.lock()))
         issuer->keys->close();
     for (const auto& [url, keys] : pending_)
         keys->close();
@@ -213,19 +221,21 @@ bool ExternalTokens::allows_anonymous(std::string_view path) const {
 }
 
 base::Task<User> ExternalTokens::verify_jwt(std::string token, Waiter waiter) {
-    const std::string digest = base::sha256(token);
-    if (const User* known = verified_.find(digest)) co_return *known;
+    // A new configuration invalidates the cached results.
+    const std::string digest = base::sha256(token) + std::to_string(generation_);
+    if (const auto known = verified_.find(digest)) co_return *known;
     const auto jws = base::split_jws(token);
     const auto claims = api::parse_json(jws ? jws->payload : "");
     std::string url = claims ? string_member(*claims, "iss") : "";
     // Google omits the scheme in some tokens.
     if (url == "accounts.google.com") url.insert(0, "https://");
-    if (!issuers_.contains(url)) co_return base::not_found("unknown issuer");
-    const auto issuer = issuers_.at(url);
-    const auto generation = generation_;
+    std::shared_ptr<const Issuer> issuer;
+    if (const auto issuers = issuers_.lock(); issuers->contains(url)) issuer = issuers->at(url);
+    if (!issuer) co_return base::not_found("unknown issuer");
     CO_TRY(const auto header, api::parse_json(jws->header));
     const std::string algorithm = string_member(header, "alg");
-    if (std::ranges::count(algorithms_, algorithm) == 0 || header.get_object().contains("crit"))
+    if (std::ranges::count(issuer->algorithms, algorithm) == 0 ||
+        header.get_object().contains("crit"))
         co_return unauthenticated("unsupported signing algorithm or critical header");
     if (const auto* id = header.get_object().if_contains("kid");
         id != nullptr && !id->is_string() && !id->is_null())
@@ -233,14 +243,15 @@ base::Task<User> ExternalTokens::verify_jwt(std::string token, Waiter waiter) {
     CO_TRY(auto ttl, check_registered_claims(claims->get_object(), issuer->rules.issuer()));
     if (const auto id = string_member(header, "kid");
         !issuer->keys->verifies(*jws, algorithm, id)) {
-        CO_TRY_VOID(co_await issuer->keys->refresh(std::move(waiter)));
+        const auto refresh = [&] { return issuer->keys->refresh(std::move(waiter)); };
+        CO_TRY_VOID(co_await on_api_loop<void>(&loop_, refresh));
         if (!issuer->keys->verifies(*jws, algorithm, id))
             co_return unauthenticated("invalid signature");
         CO_TRY(ttl, check_registered_claims(claims->get_object(), issuer->rules.issuer()));
     }
     CO_TRY(User user, issuer->rules.user_of(claims->get_object()));
     CO_TRY(user, accept_identity(std::move(user)));
-    if (generation == generation_) verified_.put(digest, user, identity_bytes(user), ttl);
+    verified_.put(digest, user, identity_bytes(user), ttl);
     co_return user;
 }
 
@@ -283,10 +294,13 @@ base::Task<Authenticated> ExternalTokens::authenticate(std::string token,
     }
     if (!webhook_) co_return otherwise;
     const std::string key = base::sha256(json::serialize(json::value_from(audiences)) + token);
-    if (const auto* known = accepted_.find(key)) co_return *known;
-    if (const auto* known = rejected_.find(key)) co_return *known;
-    co_return co_await reviews_.run(key, std::move(waiter),
-                                    review_token(std::move(token), std::move(audiences), key));
+    if (const auto known = accepted_.find(key)) co_return *known;
+    if (const auto known = rejected_.find(key)) co_return *known;
+    const auto review = [&] {
+        return reviews_.run(key, std::move(waiter),
+                            review_token(std::move(token), std::move(audiences), key));
+    };
+    co_return co_await on_api_loop<Authenticated>(&loop_, review);
 }
 
 }  // namespace apiserver

@@ -1,7 +1,9 @@
 #pragma once
 // ExternalTokens: authenticates the bearer tokens that this cluster did not issue, by the JWT
-// authenticators and then by the token webhook. Each API loop has its own.
+// authenticators and then by the token webhook. Any worker may authenticate, and checks signatures
+// itself. All else runs on `loop`, including the calls to other servers.
 
+#include <atomic>
 #include <map>
 #include <memory>
 #include <optional>
@@ -10,7 +12,7 @@
 #include "apiserver/auth/service_account_tokens.h"
 #include "apiserver/external/single_flight.h"
 #include "apiserver/external/webhook_client.h"
-#include "base/lru_cache.h"
+#include "base/shared_cache.h"
 
 namespace apiserver {
 
@@ -18,9 +20,9 @@ class IssuerKeys;
 
 class ExternalTokens {
   public:
-    // The arguments outlive it. `own` has the API's audiences. See ReloadedFile for `reports`.
-    ExternalTokens(base::Loop& loop, const AuthenticationOptions& options, const TokenSettings& own,
-                   bool reports);
+    // The arguments outlive it. `own` has the API's audiences.
+    ExternalTokens(base::Loop& loop, const AuthenticationOptions& options,
+                   const TokenSettings& own);
 
     // Reads the files. Errors name the flag. An issuer that is down is no error.
     base::Status start(const Egress& egress);
@@ -29,7 +31,7 @@ class ExternalTokens {
     // After close(), and before destruction.
     base::Awaitable<void> join() { return tasks_.stop(); }
 
-    bool is_enabled() const { return !issuers_.empty() || webhook_ != nullptr; }
+    bool is_enabled() { return !issuers_.lock()->empty() || webhook_ != nullptr; }
     // Whether --authentication-config has an `anonymous` section, and what that allows.
     bool configures_anonymous() const { return anonymous_.has_value(); }
     bool allows_anonymous(std::string_view path) const;
@@ -41,6 +43,7 @@ class ExternalTokens {
 
   private:
     struct Issuer;
+    using Issuers = std::map<std::string, std::shared_ptr<const Issuer>>;
     static constexpr std::size_t kCacheBytes = 4 << 20;
 
     base::Status apply(AuthenticationConfig config);
@@ -56,19 +59,19 @@ class ExternalTokens {
     const AuthenticationOptions& options_;
     const TokenSettings& own_;
     Egress egress_;
-    std::map<std::string, std::shared_ptr<const Issuer>> issuers_;  // by URL
+    base::Guarded<Issuers> issuers_;  // by URL
     // By URL: the new issuers of a configuration that waits for their keys.
     std::map<std::string, std::shared_ptr<IssuerKeys>> pending_;
-    std::vector<std::string> algorithms_;
+
     std::optional<files::Anonymous> anonymous_;
-    std::uint64_t generation_ = 0;  // of the configuration
+    std::atomic<std::uint64_t> generation_ = 0;  // of the configuration
     std::unique_ptr<WebhookClient> webhook_;
     SingleFlight<Authenticated> reviews_;
     bool webhook_is_failing_ = false;
     // By digest. Rejections are kept apart, so that a flood of them evicts no valid token.
-    base::LruCache<User> verified_{kCacheBytes};
-    base::LruCache<Authenticated> accepted_{kCacheBytes};
-    base::LruCache<base::Error> rejected_{kCacheBytes};
+    base::SharedCache<User> verified_{kCacheBytes};
+    base::SharedCache<Authenticated> accepted_{kCacheBytes};
+    base::SharedCache<base::Error> rejected_{kCacheBytes};
     ReloadedFile file_;
     base::Timer timer_;
     base::TaskGroup tasks_;

@@ -81,14 +81,17 @@ bool IssuerKeys::serves(const files::Issuer& issuer) const {
 
 bool IssuerKeys::verifies(const base::Jws& token, const std::string& algorithm,
                           const std::string& key_id) {
-    for (Key& key : keys_) {
+    std::vector<base::JwsKey> candidates;
+    for (const auto keys = keys_.lock(); Key & key : *keys) {
         if (!key_id.empty() && key.id != key_id) continue;
         if (!key.by_algorithm.contains(algorithm))
             key.by_algorithm.emplace(algorithm, base::JwsKey::open(algorithm, "", key.pem));
         const auto& opened = key.by_algorithm.at(algorithm);
-        if (opened && opened->verifies(token.signed_text, token.signature)) return true;
+        if (opened) candidates.push_back(*opened);
     }
-    return false;
+    return std::ranges::any_of(candidates, [&](const base::JwsKey& key) {
+        return key.verifies(token.signed_text, token.signature);
+    });
 }
 
 void IssuerKeys::close() {
@@ -132,10 +135,11 @@ base::Task<void> IssuerKeys::fetch_keys() {
     if (keys == nullptr || !keys->is_array() || keys->get_array().size() > kMaxIssuerKeys)
         co_return base::unavailable(
             fmt::format("{} is not a key set with at most {} keys", url, kMaxIssuerKeys));
-    keys_.clear();
+    std::vector<Key> fetched;
     for (const auto& jwk : keys->get_array())
         if (auto pem = jwk_to_pem(jwk); !pem.empty() && string_member(jwk, "use") != "enc")
-            keys_.push_back({string_member(jwk, "kid"), std::move(pem), {}});
+            fetched.push_back({string_member(jwk, "kid"), std::move(pem), {}});
+    *keys_.lock() = std::move(fetched);
     co_return base::Status();
 }
 

@@ -1,6 +1,6 @@
 #pragma once
 // IssuerKeys: the signing keys of an OIDC issuer, found through its discovery document. The keys
-// that were last fetched stay in use while the issuer is down. API loop.
+// that were last fetched stay in use while the issuer is down. One loop, except for verifies().
 
 #include <boost/json/value.hpp>
 #include <map>
@@ -12,6 +12,7 @@
 #include "apiserver/external/egress.h"
 #include "apiserver/external/single_flight.h"
 #include "base/clock.h"
+#include "base/guarded.h"
 #include "base/jws.h"
 #include "net/client.h"
 
@@ -59,7 +60,7 @@ class IssuerKeys {
     const files::Issuer issuer_;
     const EgressProxy proxy_;
     std::string jwks_uri_;  // from the last discovery that succeeded
-    std::vector<Key> keys_;
+    base::Guarded<std::vector<Key>> keys_;
     SingleFlight<void> fetches_;
     std::unique_ptr<net::HttpClient> client_;  // for `origin_`
     std::string origin_;

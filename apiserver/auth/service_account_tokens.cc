@@ -79,7 +79,7 @@ base::Result<std::shared_ptr<const api::TokenClaims>> ServiceAccountTokens::read
     std::string_view token) {
     if (keys_.empty()) return refused("service account tokens are not enabled");
     const std::string digest = base::sha256(token);
-    if (const auto* known = known_.find(digest)) return *known;
+    if (const auto known = known_.find(digest)) return *known;
 
     const auto parts = base::split_jws(token);
     if (!parts) return refused("not a service account token");

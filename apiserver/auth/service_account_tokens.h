@@ -1,7 +1,7 @@
 #pragma once
 // The tokens that this API server signs for service accounts and takes from them. What is signed
 // stands here; whether the account, and what a token is bound to, are still there is asked for at
-// each use (account_of). API loop.
+// each use (account_of). Any thread.
 
 #include <functional>
 #include <memory>
@@ -12,7 +12,7 @@
 #include "api/service_account.h"
 #include "apiserver/auth/user.h"
 #include "base/jws.h"
-#include "base/lru_cache.h"
+#include "base/shared_cache.h"
 
 namespace apiserver {
 
@@ -56,7 +56,7 @@ class ServiceAccountTokens {
     std::optional<base::JwsKey> signer_;
     std::vector<base::JwsKey> keys_;
     // By the token's digest.
-    base::LruCache<std::shared_ptr<const api::TokenClaims>> known_{kCacheBytes};
+    base::SharedCache<std::shared_ptr<const api::TokenClaims>> known_{kCacheBytes};
 };
 
 // Those of `wanted` that a token for `audiences` is good for.

@@ -9,7 +9,7 @@
 
 namespace apiserver {
 
-// The size of each such limit, on each API loop. It holds about 500 ordinary requests.
+// The size of each such limit. It holds about 500 ordinary requests.
 inline constexpr std::size_t kWaitingBytes = 8 << 20;
 
 struct Waiter {

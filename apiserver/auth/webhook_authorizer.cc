@@ -104,8 +104,8 @@ base::Awaitable<AccessDecision> WebhookAuthorizer::authorize(const User& user,
     const auto matches = are_met(options_.conditions, {&input, 1});
     if (!matches) co_return on_failure(matches.error());
     if (!*matches) co_return AccessDecision();
-    const std::string key = base::sha256(json::serialize(spec));
-    if (const auto* known = cache_.find(key)) co_return *known;
+    const std::string key = base::sha256(scope_ + json::serialize(spec));
+    if (const auto known = cache_.find(key)) co_return *known;
 
     auto body = spec_on_the_wire(spec, options_.version);
     if (!body) co_return AccessDecision{.denied = true, .error = body.error().message};

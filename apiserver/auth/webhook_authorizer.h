@@ -8,7 +8,7 @@
 #include "apiserver/admission/write.h"
 #include "apiserver/auth/rbac.h"
 #include "apiserver/external/webhook_client.h"
-#include "base/lru_cache.h"
+#include "base/shared_cache.h"
 
 namespace apiserver {
 
@@ -30,16 +30,20 @@ class WebhookAuthorizer {
 
     // The arguments and this object outlive the task.
     base::Awaitable<AccessDecision> authorize(const User& user, const AccessRequest& request);
+    // Uses the decisions of all workers. `scope` tells this webhook and its settings from others.
+    void share(const base::SharedCache<AccessDecision>& cache, std::string scope) {
+        cache_ = cache;
+        scope_ = std::move(scope);
+    }
     void close() { client_->close(); }
 
   private:
-    static constexpr std::size_t kCacheBytes = 4 << 20;
-
     AccessDecision on_failure(const base::Error& error) const;
 
     const Options options_;
     const std::unique_ptr<WebhookClient> client_;
-    base::LruCache<AccessDecision> cache_{kCacheBytes};
+    base::SharedCache<AccessDecision> cache_{0};
+    std::string scope_;
     bool is_failing_ = false;
 };
 

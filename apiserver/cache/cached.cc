@@ -65,6 +65,12 @@ api::Sections digest_of(const api::ResourceInfo& resource, api::Message* object)
     return api::Sections::of_message(*object->GetDescriptor(), api::stable_bytes(*object)).value();
 }
 
+// Changes with the spec of a custom resource's CRD.
+std::string definition_of(const api::ResourceInfo& resource) {
+    const auto& m = resource.custom->definition().metadata();
+    return m.uid() + std::to_string(m.generation());
+}
+
 std::shared_ptr<const api::Sections> share_text(std::string_view text) {
     return std::make_shared<const api::Sections>(api::Sections::of_text(text));
 }
@@ -84,7 +90,14 @@ struct Cached::Forms {
 struct Cached::Views {
     CachedPtr source;  // of a view: what is stored
     std::weak_ptr<const Cached> last;  // shared as long as it is held
-    std::vector<CachedPtr> converted;
+    // What webhooks have made of it, for any worker.
+    struct Converted {
+        std::string version;
+        std::string definition;  // definition_of()
+        std::shared_ptr<const api::Sections> text;
+        std::size_t size = 0;
+    };
+    std::vector<Converted> converted;
     api::ObjectPtr pinned;
 };
 
@@ -156,13 +169,8 @@ std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, st
 std::shared_ptr<const Cached> Cached::at(std::int64_t revision) const {
     auto out = std::make_shared<Cached>(Private(), resource_, generation_, key_, revision, message_,
                                         text_, size_);
-    std::vector<CachedPtr> converted;
-    if (const std::lock_guard lock(mutex_of(this)); views_ != nullptr)
-        converted = views_->converted;
-    if (converted.empty()) return out;
-    out->views_ = std::make_unique<Views>();
-    for (const auto& object : converted)
-        out->views_->converted.push_back(object->at(revision));
+    if (const std::lock_guard lock(mutex_of(this)); views_ && !views_->converted.empty())
+        out->views_ = std::make_unique<Views>(Views{.converted = views_->converted});
     return out;
 }
 
@@ -177,10 +185,7 @@ api::ObjectPtr Cached::decode() const {
 std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cached>& object,
                                                  const api::ResourceInfo& resource) {
     if (object == nullptr || &object->resource_ == &resource) return object;
-    if (resource.converted_by_webhook) {
-        if (auto converted = object->converted(resource)) return converted;
-        if (&object->stored_in(resource) != &resource) return nullptr;
-    }
+    std::optional<Views::Converted> converted;
     CachedPtr last;
     Kept kept;
     {
@@ -190,15 +195,20 @@ std::shared_ptr<const Cached> Cached::in_version(const std::shared_ptr<const Cac
         if (kept)
             for (const auto& [view, of_view] : kept->views)
                 if (view->is_in(resource)) return view;
+        if (resource.converted_by_webhook && object->views_ != nullptr)
+            for (const auto& one : object->views_->converted)
+                if (one.version == resource.version && one.definition == definition_of(resource))
+                    converted = one;
     }
     if (last && last->is_in(resource)) return last;
+    if (!converted && &object->stored_in(resource) != &resource) return nullptr;
     static const auto kNoText = share_text("");  // a built-in kind is converted from its source
     // Not make_shared, as in keep().
     const std::shared_ptr<Cached> view = std::make_unique<Cached>(
         Private(), resource, resource.generation, object->key_, object->revision_, object->message_,
-        object->text_ ? object->text_ : kNoText, object->size_);
-    view->views_ = std::make_unique<Views>();
-    view->views_->source = object;
+        converted ? converted->text : object->text_ ? object->text_ : kNoText,
+        converted ? converted->size : object->size_);
+    if (!converted) view->views_ = std::make_unique<Views>(Views{.source = object});
     Kept of_view = kept ? view->keep() : nullptr;
     const std::lock_guard lock(mutex_of(object.get()));
     if (object->views_ == nullptr) object->views_ = std::make_unique<Views>();
@@ -218,22 +228,13 @@ const api::ResourceInfo& Cached::stored_in(const api::ResourceInfo& resource) co
 void Cached::keep_converted(const std::shared_ptr<const Cached>& object,
                             const api::ResourceInfo& resource, const api::Message& converted) {
     const std::string json = api::to_json(converted, type_meta(resource));
-    auto view = std::make_shared<Cached>(Private(), resource, resource.generation, object->key_,
-                                         object->revision_, object->message_, share_text(json),
-                                         json.size());
+    Views::Converted result{std::string(resource.version), definition_of(resource),
+                            share_text(json), json.size()};
     const std::lock_guard lock(mutex_of(object.get()));
     if (object->views_ == nullptr) object->views_ = std::make_unique<Views>();
     auto& kept = object->views_->converted;
-    std::erase_if(kept, [&](const CachedPtr& old) { return &old->resource_ == &resource; });
-    kept.push_back(std::move(view));
-}
-
-std::shared_ptr<const Cached> Cached::converted(const api::ResourceInfo& resource) const {
-    const std::lock_guard lock(mutex_of(this));
-    if (views_ == nullptr) return nullptr;
-    for (const auto& object : views_->converted)
-        if (object->is_in(resource)) return object;
-    return nullptr;
+    std::erase_if(kept, [&](const auto& old) { return old.version == resource.version; });
+    kept.push_back(std::move(result));
 }
 
 api::ObjectPtr Cached::object() const {

@@ -103,8 +103,6 @@ class Cached {
     net::SharedBytes encoded(Encoding slot, const char* type, Make make) const;
     // Null when the bytes are none.
     api::ObjectPtr decode() const;
-    // What was kept; null when there is none.
-    std::shared_ptr<const Cached> converted(const api::ResourceInfo& resource) const;
 
     const api::ResourceInfo& resource_;
     // Of the definition of a custom resource when this was made.

@@ -10,7 +10,7 @@
 #include "api/status.h"
 #include "apiserver/discovery/local_api_services.h"
 #include "apiserver/proxy/api_services.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "schema/custom_resource.h"
 #include "schema/openapi/openapi.h"
 
@@ -59,7 +59,7 @@ void sort_groups(ApiServices& services, GroupVersions* all) {
 }
 
 // The legacy group is "".
-GroupVersions group_versions(ApiServer& server) {
+GroupVersions group_versions(Worker& server) {
     auto& definitions = server.definitions();
     GroupVersions out;
     const auto add = [&](const api::ResourceInfo* r) {
@@ -217,7 +217,7 @@ const GroupVersion* find_group_version(const GroupVersions& all, std::string_vie
 }
 
 // With the documents that other servers have.
-std::string openapi_index(ApiServer& server) {
+std::string openapi_index(Worker& server) {
     std::string own = api::openapi_v3_index(server.definitions().all());
     const auto& remote = server.api_services().versions();
     if (remote.empty()) return own;
@@ -230,7 +230,7 @@ std::string openapi_index(ApiServer& server) {
     return json::serialize(index);
 }
 
-bool serve_openapi(ApiServer& server, RequestContext& context, std::string_view path) {
+bool serve_openapi(Worker& server, RequestContext& context, std::string_view path) {
     auto& documents = server.documents();
     const auto custom = server.definitions().all();
     if (path == "/openapi/v2") {
@@ -263,7 +263,7 @@ bool serve_openapi(ApiServer& server, RequestContext& context, std::string_view 
 
 // A path of discovery in the old form; empty when it is none.
 json::object legacy_document(std::string_view path, const GroupVersions& all,
-                             const ApiServer& server) {
+                             const Worker& server) {
     if (path == "/api")
         return {{"kind", "APIVersions"},
                 {"versions", json::array{"v1"}},
@@ -300,7 +300,7 @@ json::object legacy_document(std::string_view path, const GroupVersions& all,
 
 }  // namespace
 
-base::Task<bool> serve_discovery(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<bool> serve_discovery(Worker& server, std::shared_ptr<RequestContext> context) {
     std::string path = context->info.path;
     if (path.size() > 1 && path.ends_with('/')) path.pop_back();
     constexpr std::string_view kOpenapi = "/openapi/v3";

@@ -10,7 +10,7 @@
 #include "apiserver/discovery/metrics_page.h"
 #include "apiserver/discovery/store_probe.h"
 #include "apiserver/encryption/encrypting_store.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "base/clock.h"
 #include "client/diagnostics/pages.h"
 #include "kvstore/drained.h"
@@ -54,7 +54,7 @@ void respond_page(RequestContext& context, api::DiagnosticPage page) {
 // no reason to send them elsewhere. Without one for longer, they would wait for nothing. `cluster`:
 // the only one that will do, in hexadecimal, or "": after a restore a load balancer may still know
 // masters of the cluster that was.
-base::Awaitable<std::string> store_trouble(ApiServer& server, std::string cluster) {
+base::Awaitable<std::string> store_trouble(Worker& server, std::string cluster) {
     constexpr base::Millis kElection{1'500};
     constexpr base::Millis kPause{50};
     const auto until = base::steady_now() + kElection;
@@ -76,7 +76,7 @@ base::Awaitable<std::string> store_trouble(ApiServer& server, std::string cluste
 
 // "[+]ping ok" lines, the verdict last; a failure says that it is one and keeps the reason to the
 // log.
-base::Awaitable<void> respond_checks(ApiServer& server, std::shared_ptr<RequestContext> request,
+base::Awaitable<void> respond_checks(Worker& server, std::shared_ptr<RequestContext> request,
                                      std::string_view which, std::string only) {
     auto& context = *request;
     auto checks = server.health_checks(which == "readyz");
@@ -114,7 +114,7 @@ base::Awaitable<void> respond_checks(ApiServer& server, std::shared_ptr<RequestC
 // For load balancers, which ask several times a second and take whoever does not answer at once for
 // dead: 200, or 404 from a server that is about to stop, which then gets no new connections while
 // those that are there go on, or 503.
-void respond_to_balancer(ApiServer& server, RequestContext& context) {
+void respond_to_balancer(Worker& server, RequestContext& context) {
     std::string cluster;
     for (const auto& [key, value] : context.info.query)
         if (key == "cluster") cluster = value;
@@ -133,7 +133,7 @@ void respond_to_balancer(ApiServer& server, RequestContext& context) {
 
 }  // namespace
 
-std::vector<ApiServer::HealthCheck> ApiServer::health_checks(bool readiness) const {
+std::vector<Worker::HealthCheck> Worker::health_checks(bool readiness) const {
     std::vector<HealthCheck> out{{"ping", [] { return std::string(); }}};
     out.emplace_back("log",
                      [] { return std::string(api::is_log_healthy() ? "" : "stderr is blocked"); });
@@ -169,7 +169,7 @@ std::vector<ApiServer::HealthCheck> ApiServer::health_checks(bool readiness) con
     return out;
 }
 
-base::Awaitable<bool> serve_health(ApiServer& server, std::shared_ptr<RequestContext> request) {
+base::Awaitable<bool> serve_health(Worker& server, std::shared_ptr<RequestContext> request) {
     auto& context = *request;
     const std::string& path = context.info.path;
     if (path == "/readyz" && context.info.flag("balancer")) {

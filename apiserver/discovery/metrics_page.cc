@@ -6,7 +6,7 @@
 #include <set>
 
 #include "apiserver/proxy/availability.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "base/metrics.h"
 #include "client/diagnostics/pages.h"
 
@@ -23,7 +23,7 @@ struct CacheCensus {
     std::map<std::string, bool> available;                        // by APIService name
 };
 
-CacheCensus take_census(ApiServer& server) {
+CacheCensus take_census(Worker& server) {
     CacheCensus out;
     CacheSet& caches = server.caches();
     auto resources = server.definitions().all();
@@ -80,7 +80,7 @@ std::string render_census(const CacheCensus& census, const std::string& version)
 
 }  // namespace
 
-base::Awaitable<std::string> render_metrics(ApiServer& server, base::WorkerPool& pool) {
+base::Awaitable<std::string> render_metrics(Worker& server, base::WorkerPool& pool) {
     const CacheCensus census = take_census(server);
     const std::string version = server.options().version;
     // The task owns copies, since it outlives this coroutine if the loop stops first.

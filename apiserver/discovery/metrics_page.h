@@ -8,11 +8,11 @@
 
 namespace apiserver {
 
-class ApiServer;
+class Worker;
 
 // The process's metrics, and those that describe the objects in the caches. The text is formatted
 // on `pool`, so the loop only counts.
-base::Awaitable<std::string> render_metrics(ApiServer& server, base::WorkerPool& pool);
+base::Awaitable<std::string> render_metrics(Worker& server, base::WorkerPool& pool);
 
 // Keeps apiserver_storage_size_bytes current until `tasks` stops, so that a scrape never waits for
 // the datastore.

@@ -1,10 +1,10 @@
 // OpenID Connect discovery: with it, others can check service accounts' tokens by themselves.
 
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 
 namespace apiserver {
 
-bool serve_openid(ApiServer& server, RequestContext& context) {
+bool serve_openid(Worker& server, RequestContext& context) {
     std::string body;
     std::string_view type = "application/json";
     const std::string_view path = context.info.path;

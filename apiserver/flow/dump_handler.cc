@@ -52,6 +52,7 @@ using AllLevelCounts = std::map<std::string, LevelCounts>;
 
 AllLevelCounts count_levels(FlowControl& control) {
     AllLevelCounts out;
+    const auto lock = control.seats();
     for (const auto& [name, level] : control.priorities().levels())
         if (const auto& seats = *level->seats; !level->is_quiescing || !seats.flows.empty())
             out[name] = {level->is_quiescing,
@@ -67,6 +68,8 @@ DumpRows level_rows(const std::vector<AllLevelCounts>& loops) {
             LevelCounts& sum = sums[name];
             sum.is_quiescing = level.is_quiescing;
             std::ranges::transform(sum.counts, level.counts, sum.counts.begin(), std::plus());
+            // The workers share the queues.
+            std::copy_n(level.counts.begin(), 3, sum.counts.begin());
         }
     DumpRows out{{"PriorityLevelName", "ActiveQueues", "IsIdle", "IsQuiescing", "WaitingRequests",
                   "ExecutingRequests", "DispatchedRequests", "RejectedRequests", "TimedoutRequests",
@@ -83,6 +86,7 @@ DumpRows level_rows(const std::vector<AllLevelCounts>& loops) {
 // hold seats or zero.
 DumpRows queue_rows(FlowControl& control) {
     DumpRows out;
+    const auto lock = control.seats();
     for (const auto& [name, level] : control.priorities().levels()) {
         int index = 0;
         for (const auto& [flow_name, flow] : level->seats->flows) {
@@ -105,6 +109,7 @@ std::string wall_time(base::SteadyTime at) {
 
 DumpRows request_rows(FlowControl& control) {
     DumpRows out;
+    const auto lock = control.seats();
     std::map<const Seats::Flow*, std::pair<int, int>> places;  // its index, and its next request's
     for (const auto& [name, level] : control.priorities().levels()) {
         int index = 0;
@@ -125,14 +130,14 @@ DumpRows request_rows(FlowControl& control) {
             dump_row(schema.level().name, schema.name(), queue, ticket->is_waiting() ? next++ : -1,
                      distinguisher, wall_time(ticket->arrived()), ticket->width(), 0, "0s",
                      ticket->is_waiting() ? "0001-01-01T00:00:00Z" : wall_time(started), user,
-                     info.verb, info.path, info.namespace_, info.name,
+                     info.verb_name, info.path, info.namespace_, info.name,
                      (info.api_group.empty() ? "" : info.api_group + "/") + info.api_version,
                      info.resource, info.subresource));
     }
     return out;
 }
 
-base::Awaitable<DumpRows> collect_rows(ApiServer& server, DumpRow header,
+base::Awaitable<DumpRows> collect_rows(Worker& server, DumpRow header,
                                        std::function<DumpRows(FlowControl&)> read) {
     auto loops = co_await on_each_loop(server, std::move(read));
     DumpRows out(1, header);
@@ -163,7 +168,7 @@ DumpRow request_header(bool with_details) {
 
 }  // namespace
 
-base::Awaitable<bool> serve_dump(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Awaitable<bool> serve_dump(Worker& server, std::shared_ptr<RequestContext> context) {
     const std::string prefix = "/debug/api_priority_and_fairness/dump_";
     const RequestInfo& info = context->info;
     DumpRows rows;
@@ -171,7 +176,8 @@ base::Awaitable<bool> serve_dump(ApiServer& server, std::shared_ptr<RequestConte
         const std::function<AllLevelCounts(FlowControl&)> read = count_levels;
         rows = level_rows(co_await on_each_loop(server, read));
     } else if (info.path == prefix + "queues") {
-        rows = co_await collect_rows(server, queue_header(), queue_rows);
+        rows = queue_rows(server.flow());
+        rows.insert(rows.begin(), queue_header());
     } else if (info.path == prefix + "requests") {
         const bool with_details = !info.param("includeRequestDetails").empty();
         rows = co_await collect_rows(server, request_header(with_details), request_rows);

@@ -10,7 +10,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/virtual_time.h"
 
 namespace apiserver::flow {
 namespace {
@@ -23,8 +22,6 @@ constexpr double kInputWeight = 0.3;
 // A kubelet's heartbeats share a connection with its other requests, and get priority only once
 // they have been read.
 constexpr double kNodeInputWeight = 2;
-// While this many kubelets connect each second, heartbeats are waiting for handshakes too.
-constexpr int kMassReconnect = 10;
 constexpr auto kCheckRequestsEvery = 100ms;
 constexpr auto kLedgerPeriod = 2500ms;
 
@@ -38,15 +35,13 @@ FairQueue::NodePtr internal_level(Turns& turns, const char* name, double weight)
 // The default limit leaves the child processes a third of its size. What they use beyond that
 // counts too, because they hold objects decoded, which can take many times the stored size.
 std::size_t budgeted_bytes(std::size_t limit) {
-    if (base::in_virtual_time()) return 0;
     const std::size_t children = base::g_child_memory_bytes;
     return base::anonymous_memory_bytes() + (children - std::min(children, limit / 3));
 }
 
-std::unique_ptr<MemoryBudget> make_budget(const Options& options) {
-    const std::size_t limit =
-        options.memory_limit_bytes > 0 ? options.memory_limit_bytes : MemoryBudget::default_limit();
-    return std::make_unique<MemoryBudget>(limit, [limit] { return budgeted_bytes(limit); });
+std::size_t memory_limit(const Options& options) {
+    return options.memory_limit_bytes > 0 ? options.memory_limit_bytes
+                                          : MemoryBudget::default_limit();
 }
 
 // For crash reports. The query is left out, because it may hold a command line or a token.
@@ -74,21 +69,31 @@ double in_seconds(std::chrono::nanoseconds time) {
 
 }  // namespace
 
-FlowControl::FlowControl(base::Loop& loop, CacheSet& caches, const Options& options,
-                         FlowControl* sequencer)
-    : options_(options),
+Limits::Limits(const Options& settings)
+    : options(settings), memory(memory_limit(settings), [limit = memory_limit(settings)] {
+          return budgeted_bytes(limit);
+      }) {}
+
+void Limits::tick() {
+    memory.tick();
+    fan_out.lock()->forget_idle(base::steady_now());
+    connected = connecting.exchange(0);
+}
+
+FlowControl::FlowControl(base::Loop& loop, CacheSet& caches, Limits& limits)
+    : loop_(loop),
+      caches_(caches),
+      limits_(limits),
       turns_(std::make_shared<Turns>(loop)),
       handshakes_(internal_level(*turns_, "handshakes", kHandshakeWeight)),
       health_checks_(internal_level(*turns_, "health checks", kHandshakeWeight)),
       input_(internal_level(*turns_, "input", kInputWeight)),
       node_input_(internal_level(*turns_, "node input", kNodeInputWeight)),
-      priorities_(caches, seats_, turns_->queue(),
-                  options.max_requests_inflight + options.max_mutating_requests_inflight),
+      priorities_(caches, limits.seats, turns_->queue(),
+                  options().max_requests_inflight + options().max_mutating_requests_inflight),
       own_payer_(connection_payer("system:apiserver")),
-      own_budget_(sequencer == nullptr ? make_budget(options) : nullptr),
-      budget_(sequencer == nullptr ? *own_budget_ : sequencer->budget_),
-      memory_(budget_, {&requests_, &watches_, &connections_}),
-      request_log_(options.slow_request_threshold),
+      memory_(limits.memory, {&requests_, &watches_, &connections_}),
+      request_log_(options().slow_request_threshold),
       request_timer_(loop),
       tick_timer_(loop) {
     base::describe_accounts_with(describe_current_account);
@@ -109,8 +114,7 @@ Payer FlowControl::connection_payer(std::string_view user) {
 }
 
 FairQueue::NodePtr FlowControl::handshakes_from(const std::string& address) {
-    const std::string* const tenant = last_tenants_.find(address);
-    return handshakes_->child(tenant != nullptr ? *tenant : "")->child(address);
+    return handshakes_->child(limits_.last_tenants.find(address).value_or(""))->child(address);
 }
 
 FairQueue::NodePtr FlowControl::health_check_leaf(net::Connection& connection,
@@ -128,9 +132,11 @@ FairQueue::NodePtr FlowControl::health_check_leaf(net::Connection& connection,
 
 void FlowControl::note_address(const std::string& address, const Usage& of) {
     const std::string_view tenant = tenant_of(of.user);
-    last_tenants_.put(address, std::string(tenant), tenant.size());
+    limits_.last_tenants.put(address, std::string(tenant), tenant.size());
     if (!of.user.starts_with("system:node:")) return;
-    if (++nodes_connected_ >= kMassReconnect) handshakes_->set_weight(kNodeInputWeight);
+    ++limits_.connecting;
+    // Their heartbeats are waiting for these handshakes.
+    if (take(Action::kFavorHandshakes, pressure())) handshakes_->set_weight(kNodeInputWeight);
 }
 
 base::AccountPtr FlowControl::add_connection(std::weak_ptr<net::Connection> connection,
@@ -199,13 +205,11 @@ base::Awaitable<void> FlowControl::drain() {
 
 void FlowControl::tick() {
     const auto now = base::steady_now();
-    if (own_budget_) budget_.tick();
+    const auto cpu_time = base::thread_cpu_time();
+    cores_ = in_seconds(cpu_time - std::exchange(cpu_time_, cpu_time));
     memory_.check(now);
-    memory_.tick();
     request_log_.tick();
-    fan_out_.forget_idle(now);
-    if (std::exchange(nodes_connected_, 0) < kMassReconnect)
-        handshakes_->set_weight(kHandshakeWeight);
+    if (!applies(Action::kFavorHandshakes, pressure())) handshakes_->set_weight(kHandshakeWeight);
     for (const auto& [name, level] : priorities_.levels())
         level->retry_after.tick();
     reads_.publish();
@@ -216,9 +220,16 @@ void FlowControl::tick() {
     turns_->queue().prune();
 }
 
+Pressure FlowControl::pressure() const {
+    return {.cpu = cpu_severity(cores_, loop_.is_saturated()),
+            .memory = memory_.severity(),
+            .reconnects = reconnect_severity(std::max(limits_.connecting, limits_.connected)),
+            .loading = caches_.is_loading_many() ? Severity::kHigh : Severity::kNone};
+}
+
 bool FlowControl::should_rebalance() {
     constexpr std::uint64_t kScale = 1'000'000'000;
-    return random_.chance(static_cast<std::uint64_t>(options_.goaway_chance * kScale), kScale);
+    return random_.chance(static_cast<std::uint64_t>(options().goaway_chance * kScale), kScale);
 }
 
 FlowControl::Watermark::Watermark(const char* kind)
@@ -233,8 +244,7 @@ void FlowControl::Watermark::publish() {
 }
 
 void FlowControl::count_inflight(const RequestInfo& request, std::int64_t change) {
-    const bool reads = request.verb == "get" || request.verb == "list" || request.verb == "watch";
-    Watermark& mark = reads ? reads_ : writes_;
+    Watermark& mark = is_read(request.verb) ? reads_ : writes_;
     mark.current += change;
     mark.highest = std::max(mark.highest, mark.current);
 }

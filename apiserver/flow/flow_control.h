@@ -5,7 +5,7 @@
 //   Concurrency  Seats bounds the requests in progress, and queues or rejects the others.
 //   Memory       MemoryGuard sheds the heaviest user's load when the process nears its limit.
 //
-// Each API worker has its own. Only the MemoryBudget is shared.
+// Each API worker has its own, and they share the Limits. overload.h says what applies when.
 
 #include <memory>
 #include <vector>
@@ -17,8 +17,8 @@
 #include "apiserver/flow/priorities.h"
 #include "apiserver/flow/request_log.h"
 #include "apiserver/flow/seats.h"
-#include "base/lru_cache.h"
 #include "base/random.h"
+#include "base/shared_cache.h"
 #include "net/connection.h"
 
 namespace apiserver {
@@ -36,11 +36,26 @@ struct LoadReport {
     double busy = 0;  // the thread's share of a core
 };
 
+// What limits a server as a whole, however many workers it has. Any thread.
+struct Limits {
+    explicit Limits(const Options& settings);
+    // Once a second.
+    void tick();
+
+    const Options options;
+    base::Guarded<Seats> seats;
+    base::Guarded<FanOut> fan_out;
+    MemoryBudget memory;
+    base::SharedCache<std::string> last_tenants{4 << 20};  // by address
+    // The kubelets that have connected in this second, and in the previous one.
+    std::atomic<std::size_t> connecting = 0;
+    std::atomic<std::size_t> connected = 0;
+};
+
 class FlowControl {
   public:
-    // `loop`, `caches` and `sequencer` outlive it. A worker shares its `sequencer`'s budget.
-    FlowControl(base::Loop& loop, CacheSet& caches, const Options& options,
-                FlowControl* sequencer = nullptr);
+    // The arguments outlive it.
+    FlowControl(base::Loop& loop, CacheSet& caches, Limits& limits);
     ~FlowControl();
     FlowControl(const FlowControl&) = delete;
     FlowControl& operator=(const FlowControl&) = delete;
@@ -59,15 +74,16 @@ class FlowControl {
     // Returns when no work waits for its turn.
     base::Awaitable<void> drain();
 
+    Pressure pressure() const;
     LoadReport report() const;
     // In the order of arrival. They are valid until the caller returns to the loop.
     std::vector<const Ticket*> requests() const;
 
     // For the consumers.
-    const Options& options() const { return options_; }
+    const Options& options() const { return limits_.options; }
     Priorities& priorities() { return priorities_; }
-    Seats& seats() { return seats_; }
-    FanOut& fan_out() { return fan_out_; }
+    base::Guarded<Seats>::Access seats() { return limits_.seats.lock(); }
+    base::Guarded<FanOut>::Access fan_out() { return limits_.fan_out.lock(); }
     Ledger& ledger() { return ledger_; }
     MemoryGuard& memory() { return memory_; }
     RequestLog& request_log() { return request_log_; }
@@ -102,7 +118,9 @@ class FlowControl {
     void tick();
     void make_room_for_connections();
 
-    const Options options_;
+    base::Loop& loop_;
+    const CacheSet& caches_;
+    Limits& limits_;
     std::shared_ptr<Turns> turns_;
     Consumers requests_;
     Consumers watches_;
@@ -111,16 +129,10 @@ class FlowControl {
     FairQueue::NodePtr health_checks_;
     FairQueue::NodePtr input_;
     FairQueue::NodePtr node_input_;
-    Seats seats_;
     Priorities priorities_;
-    base::LruCache<std::string> last_tenants_{4 << 20};  // by address
-    int nodes_connected_ = 0;                            // since the last tick
     std::string cluster_id_;
-    FanOut fan_out_;
     Ledger ledger_;
     Payer own_payer_;
-    std::unique_ptr<MemoryBudget> own_budget_;  // null in a worker
-    MemoryBudget& budget_;
     MemoryGuard memory_;
     RequestLog request_log_;
     Watermark reads_{"readOnly"};
@@ -133,6 +145,8 @@ class FlowControl {
     // When the ledger's previous and current periods began, and the thread's CPU time then.
     std::array<std::pair<base::SteadyTime, std::chrono::nanoseconds>, 2> periods_;
     base::SteadyTime next_eviction_;
+    std::chrono::nanoseconds cpu_time_{0};  // of the thread, at the last tick
+    double cores_ = 0;                      // its usage in the second before that
 };
 
 }  // namespace apiserver::flow

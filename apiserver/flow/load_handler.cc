@@ -108,7 +108,7 @@ json::object memory_of(MemoryGuard& memory, const std::vector<LoadReport>& repor
 
 }  // namespace
 
-base::Awaitable<bool> serve_load(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Awaitable<bool> serve_load(Worker& server, std::shared_ptr<RequestContext> context) {
     if (context->info.path != "/debug/load") co_return false;
     const auto status = co_await server.registry().store().status();
     const std::int64_t cache_revision = server.caches().revision();

@@ -31,7 +31,7 @@ bool covers(const v1::ResourcePolicyRule& rule, const RequestInfo& request) {
     const bool in_scope = request.namespace_.empty()
                               ? rule.clusterscope()
                               : allows(rule.namespaces(), request.namespace_);
-    return in_scope && allows(rule.verbs(), request.verb) &&
+    return in_scope && allows(rule.verbs(), request.verb_name) &&
            allows(rule.apigroups(), request.api_group) &&
            allows(rule.resources(), request.subresource.empty()
                                         ? request.resource
@@ -47,7 +47,7 @@ bool covers_path(std::string_view url, std::string_view path) {
 }
 
 bool covers(const v1::NonResourcePolicyRule& rule, const RequestInfo& request) {
-    return allows(rule.verbs(), request.verb) &&
+    return allows(rule.verbs(), request.verb_name) &&
            std::ranges::any_of(rule.nonresourceurls(),
                                [&](const auto& url) { return covers_path(url, request.path); });
 }

@@ -8,12 +8,6 @@
 #include "base/metrics.h"
 
 namespace apiserver::flow {
-namespace {
-
-constexpr std::size_t kHighPercent = 80;
-constexpr std::size_t kCriticalPercent = 92;
-
-}  // namespace
 
 std::size_t MemoryBudget::default_limit() {
     return std::max(kMinLimit, base::available_memory_bytes() / 4 * 3);
@@ -27,16 +21,15 @@ MemoryBudget::MemoryBudget(std::size_t limit, std::function<std::size_t()> measu
     tick();
 }
 
-Pressure MemoryBudget::sample() {
+Severity MemoryBudget::sample() {
     const std::size_t used = measure_();
     used_ = used;
-    if (used > limit_ / 100 * kCriticalPercent) return Pressure::kCritical;
-    return excess() > 0 ? Pressure::kHigh : Pressure::kNone;
+    return memory_severity(used, limit_);
 }
 
 std::size_t MemoryBudget::excess() const {
     const std::size_t used = used_;
-    return used - std::min(used, limit_ / 100 * kHighPercent);
+    return used - std::min(used, memory_target(limit_));
 }
 
 void MemoryBudget::release() {
@@ -58,6 +51,18 @@ bool MemoryBudget::is_heavy_writer(std::string_view tenant) const {
     const std::lock_guard lock(growth_mutex_);
     const auto it = growth_.find(tenant);
     return it != growth_.end() && it->second > static_cast<double>(limit_) / 32;
+}
+
+void MemoryBudget::note_shedding(const std::vector<std::string>& tenants) {
+    shedding_ = true;
+    const std::lock_guard lock(growth_mutex_);
+    for (const std::string& tenant : tenants)
+        shed_tenants_[tenant] = 2;
+}
+
+bool MemoryBudget::is_being_shed(std::string_view tenant) const {
+    const std::lock_guard lock(growth_mutex_);
+    return shed_tenants_.contains(tenant);
 }
 
 bool MemoryBudget::reserve_overdraft(std::string_view tenant, std::size_t bytes) {
@@ -93,17 +98,21 @@ void MemoryBudget::tick() {
         "1 if the stored objects fill more than 80% of the memory budget, otherwise 0.");
     constexpr int kLogEverySeconds = 60;
     const bool shedding = shedding_.exchange(false);
-    if (sample() == Pressure::kNone) {
+    if (sample() == Severity::kNone) {
         stored_seconds_ = 0;
         fade_growth();
     } else if (!shedding && ++stored_seconds_ % kLogEverySeconds == kStoredAfterSeconds) {
-        LOG_WARN("apiserver",
-                 "the stored objects are approaching the memory limit: {} of {} MiB are in use, "
-                 "and at {}% new objects are rejected. Delete objects, or raise --memory-limit",
-                 used_ >> 20, limit_ >> 20, kCriticalPercent);
+        LOG_WARN(
+            "apiserver",
+            "the stored objects are approaching the memory limit: {} of {} MiB are in use, "
+            "and near the limit new objects are rejected. Delete objects, or raise --memory-limit",
+            used_ >> 20, limit_ >> 20);
     }
     used.set(static_cast<std::int64_t>(used_.load()));
     stored.set(is_full_of_stored_objects() ? 1 : 0);
+    const std::lock_guard lock(growth_mutex_);
+    for (auto it = shed_tenants_.begin(); it != shed_tenants_.end();)
+        it = --it->second == 0 ? shed_tenants_.erase(it) : std::next(it);
 }
 
 }  // namespace apiserver::flow

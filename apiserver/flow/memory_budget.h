@@ -11,16 +11,12 @@
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "apiserver/flow/overload.h"
 #include "base/loop.h"
 
 namespace apiserver::flow {
-
-enum class Pressure : std::uint8_t {
-    kNone,
-    kHigh,      // above 80% of the limit
-    kCritical,  // above 92%
-};
 
 class MemoryBudget {
   public:
@@ -33,11 +29,11 @@ class MemoryBudget {
     // `measure` returns the bytes in use.
     MemoryBudget(std::size_t limit, std::function<std::size_t()> measure);
 
-    Pressure sample();
+    Severity sample();
     std::size_t limit() const { return limit_; }
     // At the last sample.
     std::size_t used() const { return used_; }
-    // Bytes above the mark of Pressure::kHigh.
+    // Bytes above memory_target().
     std::size_t excess() const;
 
     // Has the allocator return free pages to the kernel, in the background.
@@ -51,7 +47,9 @@ class MemoryBudget {
     // For status updates and new Leases of a tenant that may not grow. Until the pressure ends,
     // each tenant gets 256 KiB, and all together 1/64 of the limit.
     bool reserve_overdraft(std::string_view tenant, std::size_t bytes);
-    void note_shedding() { shedding_ = true; }
+    // The load of `tenants` was shed. They are is_being_shed() for the next two ticks.
+    void note_shedding(const std::vector<std::string>& tenants);
+    bool is_being_shed(std::string_view tenant) const;
     bool is_full_of_stored_objects() const { return stored_seconds_ >= kStoredAfterSeconds; }
 
   private:
@@ -66,10 +64,11 @@ class MemoryBudget {
     std::atomic<bool> shedding_ = false;
     std::atomic<int> stored_seconds_ = 0;
     mutable std::mutex growth_mutex_;
-    // These three are under growth_mutex_. The growth fades, except under pressure.
+    // These four are under growth_mutex_. The growth fades, except under pressure.
     std::map<std::string, double, std::less<>> growth_;  // bytes by tenant
     std::map<std::string, std::size_t> overdrafts_;
     std::size_t total_overdraft_ = 0;
+    std::map<std::string, int, std::less<>> shed_tenants_;  // the ticks that are left
     std::once_flag releaser_started_;
     std::unique_ptr<base::WorkerPool> releaser_;
 };

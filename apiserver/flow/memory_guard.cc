@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "kinds/kind_rules.h"
 
 namespace apiserver::flow {
 namespace {
@@ -13,29 +14,40 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t kLargeBody = 64 << 10;
 
+// Null for a custom or an aggregated resource.
+const api::ResourceInfo* built_in_resource(const RequestInfo& request) {
+    return api::find_resource(request.api_group, request.api_version, request.resource);
+}
+
+bool is_heartbeat(const api::ResourceInfo* resource) {
+    return resource != nullptr && kinds::rules_of(*resource).facts().is_heartbeat;
+}
+
 // Whether to reject it before its body is read. Reviews and tokens are not stored, and a Lease is
 // needed to keep a node or a controller alive. reserve_growth() bounds whatever this lets through.
 bool may_grow_store(const RequestInfo& request, std::size_t body_bytes) {
     if (!request.is_resource || is_long_running(request)) return false;
+    const auto* resource = built_in_resource(request);
+    const bool is_stored = resource == nullptr || !resource->storage_prefix.empty();
     return body_bytes > kLargeBody ||
-           (request.verb == "create" && request.subresource.empty() &&
-            !request.resource.ends_with("reviews") && request.resource != "leases");
+           (request.verb == Verb::kCreate && request.subresource.empty() && is_stored &&
+            !is_heartbeat(resource));
 }
 
 }  // namespace
 
 bool is_essential(const RequestInfo& request, std::size_t body_bytes) {
-    const bool renews =
-        request.resource == "leases" && (request.verb == "update" || request.verb == "patch");
-    return body_bytes <= kLargeBody && (renews || request.verb.starts_with("delete"));
+    const bool renews = is_heartbeat(built_in_resource(request)) &&
+                        (request.verb == Verb::kUpdate || request.verb == Verb::kPatch);
+    return body_bytes <= kLargeBody && (renews || is_deletion(request.verb));
 }
 
 void MemoryGuard::check(base::SteadyTime now) {
     if (now < next_sample_) return;
     next_sample_ = now + 10ms;
-    pressure_ = budget_.sample();
-    if (pressure_ == Pressure::kNone || now < next_shedding_) return;
-    const auto pause = shed() || pressure_ == Pressure::kCritical ? 50ms : 200ms;
+    pressure_.memory = budget_.sample();
+    if (!applies(Action::kShedBacklog, pressure_) || now < next_shedding_) return;
+    const auto pause = shed() || applies(Action::kShedActive, pressure_) ? 50ms : 200ms;
     budget_.release();
     // Visiting every watch of a large cluster takes a while.
     const auto end = base::steady_now();
@@ -46,10 +58,10 @@ bool MemoryGuard::shed() {
     static auto& counter = base::metrics().counter(
         "coxswain_memory_shed_total",
         "Requests, watches and connections that were ended to stay within the memory budget.");
-    constexpr int kHeavyForSeconds = 2;
+
     // A kubelet with 40 watches holds a quarter of this.
     constexpr std::size_t kCriticalFloor = 1 << 20;
-    const bool critical = pressure_ == Pressure::kCritical;
+    const bool critical = applies(Action::kShedActive, pressure_);
     const ShedLimits limits{.excess = budget_.excess(),
                             .floor = critical ? kCriticalFloor : budget_.limit() / 128,
                             .most = critical ? RetryCost::kHigh : RetryCost::kMedium};
@@ -65,10 +77,9 @@ bool MemoryGuard::shed() {
         }
     const ShedPlan plan = plan_shedding(holdings, limits);
     if (plan.victims.empty()) return false;
-    budget_.note_shedding();
+    take(critical ? Action::kShedActive : Action::kShedBacklog, pressure_);
+    budget_.note_shedding({plan.heavy_users.begin(), plan.heavy_users.end()});
     counter.add(plan.victims.size());
-    for (const std::string& tenant : plan.heavy_users)
-        heavy_tenants_[tenant] = kHeavyForSeconds;
     if (const auto now = base::steady_now(); now >= next_log_) {
         next_log_ = now + 10s;
         LOG_WARN("apiserver",
@@ -87,22 +98,17 @@ bool MemoryGuard::shed() {
     return true;
 }
 
-void MemoryGuard::tick() {
-    for (auto it = heavy_tenants_.begin(); it != heavy_tenants_.end();)
-        it = --it->second == 0 ? heavy_tenants_.erase(it) : std::next(it);
-}
-
 bool MemoryGuard::may_grow(std::string_view tenant) const {
-    if (pressure_ != Pressure::kHigh) return pressure_ == Pressure::kNone;
-    return !budget_.is_heavy_writer(tenant);
+    return !take(Action::kRejectGrowth, pressure_) &&
+           !(budget_.is_heavy_writer(tenant) && take(Action::kRejectHeavyWriters, pressure_));
 }
 
 bool MemoryGuard::admits(const std::string& user, const RequestInfo& request,
                          std::size_t body_bytes) const {
-    if (pressure_ == Pressure::kNone) return true;
+    if (pressure_.memory == Severity::kNone) return true;
     const std::string_view tenant = tenant_of(user);
     if (may_grow_store(request, body_bytes) && !may_grow(tenant)) return false;
-    return !heavy_tenants_.contains(tenant) || is_essential(request, body_bytes);
+    return !budget_.is_being_shed(tenant) || is_essential(request, body_bytes);
 }
 
 bool MemoryGuard::reserve_growth(const std::string& user, std::size_t bytes) {

@@ -3,7 +3,6 @@
 // what the heaviest tenants (tenant.h) hold, and rejects their further requests. API loop.
 
 #include <array>
-#include <map>
 #include <string>
 
 #include "apiserver/flow/consumer.h"
@@ -24,13 +23,11 @@ class MemoryGuard {
 
     // As often as the caller likes, but not from within a handler of a connection or a watch.
     void check(base::SteadyTime now);
-    // Once a second.
-    void tick();
 
     bool admits(const std::string& user, const RequestInfo& request, std::size_t body_bytes) const;
     // Whether `user` may make the stored objects larger by `bytes`. If so, they are counted.
     bool reserve_growth(const std::string& user, std::size_t bytes);
-    Pressure pressure() const { return pressure_; }
+    Severity severity() const { return pressure_.memory; }
     const MemoryBudget& budget() const { return budget_; }
 
   private:
@@ -40,12 +37,10 @@ class MemoryGuard {
 
     MemoryBudget& budget_;
     Lists consumers_;
-    Pressure pressure_ = Pressure::kNone;
+    Pressure pressure_;
     base::SteadyTime next_sample_;
     base::SteadyTime next_shedding_;
     base::SteadyTime next_log_;
-    // Each with the seconds for which it stays one.
-    std::map<std::string, int, std::less<>> heavy_tenants_;
 };
 
 }  // namespace apiserver::flow

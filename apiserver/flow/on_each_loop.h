@@ -4,16 +4,15 @@
 #include <vector>
 
 #include "apiserver/flow/flow_control.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 
 namespace apiserver::flow {
 
 // Calls `read` on one loop after the other.
 template <class T>
-base::Awaitable<std::vector<T>> on_each_loop(ApiServer& server,
-                                             std::function<T(FlowControl&)> read) {
+base::Awaitable<std::vector<T>> on_each_loop(Worker& server, std::function<T(FlowControl&)> read) {
     std::vector<T> out;
-    for (ApiServer* other : server.serving_loops()) {
+    for (Worker* other : server.serving_loops()) {
         auto start = [other, read](base::UniqueFunction<void(T)> resolve) {
             other->loop().post(
                 [other, read, done = std::move(resolve)]() mutable { done(read(other->flow())); });

@@ -61,7 +61,7 @@ double cpu_weight(const Level& level, double share) {
     constexpr double kLeastShare = 0.001;
     // After an outage all Leases are renewed at the same moment, and none may wait for long.
     constexpr double kLeaseFactor = 10;
-    if (level.seats->limits.exempt) return 1;
+    if (level.is_exempt) return 1;
     const bool has_leases = level.name == "node-high" || level.name == "leader-election";
     return std::max(has_leases ? kLeaseFactor * share : share, kLeastShare);
 }
@@ -116,7 +116,8 @@ SchemaMetrics& Schema::metrics() {
     return *metrics_;
 }
 
-Priorities::Priorities(CacheSet& caches, Seats& seats, FairQueue& cpu, std::int64_t total_seats)
+Priorities::Priorities(CacheSet& caches, base::Guarded<Seats>& seats, FairQueue& cpu,
+                       std::int64_t total_seats)
     : caches_(caches), seats_(seats), cpu_(cpu), total_seats_(total_seats) {
     caches_.of(api::resource_of<v1::FlowSchema>()).subscribe(&schema_changes_);
     caches_.of(api::resource_of<v1::PriorityLevelConfiguration>()).subscribe(&level_changes_);
@@ -143,6 +144,10 @@ void Priorities::set_levels(const std::vector<api::Ptr<v1::PriorityLevelConfigur
     for (const auto& object : objects)
         all_shares += shares_of(object->spec());
     all_shares = std::max(all_shares, 1.0);
+    const auto seats = seats_.lock();
+    // A restored datastore may be at a lower revision.
+    if (std::exchange(level_changes_.was_reset, false)) seats->may_configure(0);
+    const bool is_newest = seats->may_configure(caches_.ready() ? caches_.revision() : 0);
     for (const auto& [name, level] : levels_)
         level->is_quiescing = true;
     for (const auto& object : objects) {
@@ -154,13 +159,15 @@ void Priorities::set_levels(const std::vector<api::Ptr<v1::PriorityLevelConfigur
         level->is_quiescing = false;
         const double shares = shares_of(object->spec());
         const double nominal = std::ceil(static_cast<double>(total_seats_) * shares / all_shares);
-        level->seats->limits = limits_of(object->spec(), nominal, total_seats_);
+        level->is_exempt = !object->spec().has_limited();
+        level->seats = seats->level(name);
+        if (is_newest || level->seats.use_count() == 1)
+            level->seats->limits = limits_of(object->spec(), nominal, total_seats_);
         level->cpu = cpu_.root().child(name);
         level->cpu->set_weight(cpu_weight(*level, shares / all_shares));
         base::metrics()
             .gauge("apiserver_flowcontrol_nominal_limit_seats",
-                   "Nominal seats of a priority level, on each API worker.",
-                   {{"priority_level", name}})
+                   "Nominal seats of a priority level.", {{"priority_level", name}})
             .set(level->seats->limits.nominal);
     }
     std::erase_if(levels_, [](const auto& entry) {
@@ -169,7 +176,7 @@ void Priorities::set_levels(const std::vector<api::Ptr<v1::PriorityLevelConfigur
     std::vector<Seats::LevelPtr> lenders;
     for (const auto& [name, level] : levels_)
         if (!level->is_quiescing) lenders.push_back(level->seats);
-    seats_.set_levels(std::move(lenders));
+    if (is_newest) seats->set_levels(std::move(lenders));
 }
 
 void Priorities::rebuild() {

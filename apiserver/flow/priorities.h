@@ -12,6 +12,7 @@
 #include "apiserver/flow/fair_queue.h"
 #include "apiserver/flow/matching.h"
 #include "apiserver/flow/seats.h"
+#include "base/guarded.h"
 #include "base/metrics.h"
 
 namespace apiserver::flow {
@@ -35,7 +36,8 @@ struct Level {
     std::string name;
     std::string uid;
     bool is_quiescing = false;  // its object was deleted, and its last requests are running
-    Seats::LevelPtr seats = std::make_shared<Seats::Level>();
+    bool is_exempt = false;
+    Seats::LevelPtr seats;  // shared by all workers, under the lock of Seats
     FairQueue::NodePtr cpu;
     RetryAfter retry_after;
     std::uint64_t dispatched = 0;
@@ -85,7 +87,8 @@ class Schema {
 class Priorities {
   public:
     // The three outlive it.
-    Priorities(CacheSet& caches, Seats& seats, FairQueue& cpu, std::int64_t total_seats);
+    Priorities(CacheSet& caches, base::Guarded<Seats>& seats, FairQueue& cpu,
+               std::int64_t total_seats);
     ~Priorities();
     Priorities(const Priorities&) = delete;
     Priorities& operator=(const Priorities&) = delete;
@@ -99,14 +102,18 @@ class Priorities {
   private:
     struct Changes final : ObjectCache::Subscriber {
         void on_event(const CacheEventPtr&) override { ++count; }
-        void on_reset() override { ++count; }
+        void on_reset() override {
+            ++count;
+            was_reset = true;
+        }
+        bool was_reset = false;
         std::uint64_t count = 0;
     };
     void rebuild();
     void set_levels(const std::vector<api::Ptr<v1::PriorityLevelConfiguration>>& objects);
 
     CacheSet& caches_;
-    Seats& seats_;
+    base::Guarded<Seats>& seats_;
     FairQueue& cpu_;
     std::int64_t total_seats_;
     Changes schema_changes_;

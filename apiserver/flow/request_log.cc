@@ -30,7 +30,7 @@ std::string describe_request(const Ticket& ticket, std::chrono::nanoseconds tota
     net::Exchange& exchange = *context.exchange;
     std::string out = fmt::format(
         "user={} verb={} url={} status={} source={} user_agent={} priority_level={} total={}",
-        log_text(context.user.name), log_text(context.info.verb), log_text(exchange.target()),
+        log_text(context.user.name), log_text(context.info.verb_name), log_text(exchange.target()),
         exchange.status(), log_text(exchange.request().remote_address),
         log_text(exchange.header("user-agent")),
         log_text(ticket.schema() != nullptr ? ticket.schema()->level().name : ""),

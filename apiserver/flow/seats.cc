@@ -5,6 +5,20 @@
 
 namespace apiserver::flow {
 
+Seats::LevelPtr Seats::level(const std::string& name) {
+    if (LevelPtr known = by_name_[name].lock()) return known;
+    std::erase_if(by_name_, [](const auto& entry) { return entry.second.expired(); });
+    auto out = std::make_shared<Level>();
+    by_name_[name] = out;
+    return out;
+}
+
+bool Seats::may_configure(std::int64_t revision) {
+    if (revision > 0 && revision < configured_at_) return false;
+    configured_at_ = revision;
+    return revision > 0 || levels_.empty();
+}
+
 void Seats::set_levels(std::vector<LevelPtr> levels) {
     levels_ = std::move(levels);
     for (const auto& level : levels_)
@@ -49,15 +63,16 @@ void Seats::dequeue(Claim* claim) {
 }
 
 Seats::Outcome Seats::request(Claim* claim, LevelPtr level_ptr, const std::string& flow_name,
-                              std::int64_t width, base::UniqueFunction<void()> on_grant) {
+                              std::int64_t width, base::UniqueFunction<void()> on_grant,
+                              bool may_overfill) {
     CHECK(claim->flow_ == nullptr && width > 0);
     Level& level = *level_ptr;
     const auto [entry, is_new] = level.flows.try_emplace(flow_name);
     Flow& flow = entry->second;
     if (is_new) flow.name = flow_name;
     const bool seated = flow.waiting.empty() && may_seat(level, limit_of(level), flow);
-    if (!seated &&
-        (flow.waiting.size() >= level.limits.per_flow || level.waiting >= level.limits.per_level)) {
+    if (!seated && (flow.waiting.size() >= level.limits.per_flow ||
+                    (!may_overfill && level.waiting >= level.limits.per_level))) {
         if (is_new) level.flows.erase(entry);
         return level.limits.per_level == 0 ? Outcome::kConcurrencyLimit : Outcome::kQueueFull;
     }

@@ -70,11 +70,17 @@ class Seats {
     };
     enum class Outcome : std::uint8_t { kGranted, kQueued, kQueueFull, kConcurrencyLimit };
 
+    // The level with this name. It has no seats at first, and exists while anybody holds it.
+    LevelPtr level(const std::string& name);
+    // Whether the limits may be set from a cache at `revision`: each worker has its own, and a late
+    // one must not undo a change. After `revision` 0, any may.
+    bool may_configure(std::int64_t revision);
     // The levels that lend to each other. Requests in a level that is left out run to their end.
     void set_levels(std::vector<LevelPtr> levels);
     // After kQueued, `on_grant` is called when the claim has its seats. It must not call Seats.
+    // With `may_overfill`, only the limit on the queue of the flow applies.
     Outcome request(Claim* claim, LevelPtr level, const std::string& flow, std::int64_t width,
-                    base::UniqueFunction<void()> on_grant);
+                    base::UniqueFunction<void()> on_grant, bool may_overfill = false);
     // Gives up the seats or the place in the queue, if the claim has any.
     void release(Claim* claim);
     // The level's nominal seats and what it can borrow at the moment.
@@ -88,6 +94,8 @@ class Seats {
     void grant_waiting(Level& level) const;
 
     std::vector<LevelPtr> levels_;
+    std::map<std::string, std::weak_ptr<Level>> by_name_;
+    std::int64_t configured_at_ = 0;
 };
 
 }  // namespace apiserver::flow

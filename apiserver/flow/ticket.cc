@@ -25,7 +25,7 @@ constexpr std::size_t kRequestBytes = 16 << 10;
 constexpr std::size_t kBodyBytesPerSeat = 16 << 10;
 // Large bodies draw on the flow's FanOut budget, which limits them to 16 MB/s. Once the disk falls
 // behind, every write waits for it, Lease renewals too.
-constexpr std::size_t kBytesPerEvent = 320;
+constexpr std::size_t kBytesPerEvent = 3200;
 // A client that keeps its request waiting for longer gives up its seats.
 constexpr auto kSlowClient = 3s;
 constexpr const char* kTimedOut = "request did not complete within the allotted timeout";
@@ -126,7 +126,7 @@ void Ticket::join_flow(const std::string& resource) {
     if (!is_nobody && *payer_.user != user) payer_.user = std::make_shared<const std::string>(user);
     // The method of a non-resource request is any word that the client likes.
     payer_.usage =
-        control_.ledger().find(*payer_.user, resource.empty() ? "get" : info.verb, resource);
+        control_.ledger().find(*payer_.user, resource.empty() ? "get" : info.verb_name, resource);
     payer_.usage->level = schema_->level().name;
     ++payer_.usage->current.requests;
 }
@@ -136,13 +136,13 @@ base::Task<void> Ticket::admit(std::string resource) {
     net::Exchange& exchange = *context_->exchange;
     const RequestInfo& info = context_->info;
     const std::size_t body_bytes = declared_length(exchange);
-    const bool needs_seats = info.verb == "watch" || !is_long_running(info);
+    const bool needs_seats = info.verb == Verb::kWatch || !is_long_running(info);
     if (needs_seats)
         exchange.on_start([schema = schema_](int, net::Headers* headers) {
             headers->add("x-kubernetes-pf-flowschema-uid", schema->object().metadata().uid());
             headers->add("x-kubernetes-pf-prioritylevel-uid", schema->level().uid);
         });
-    if (!is_own_ && !schema_->level().seats->limits.exempt &&
+    if (!is_own_ && !schema_->level().is_exempt &&
         !control_.memory().admits(*payer_.user, info, body_bytes))
         co_return reject("memory");
     if (needs_seats && !is_own_) CO_TRY_VOID(co_await take_seats(width_for(body_bytes)));
@@ -163,24 +163,24 @@ base::Task<void> Ticket::admit_body(std::size_t bytes) {
     if (context_->exchange->started()) co_return base::cancelled("the request has ended");
     payer_.usage->current.bytes += static_cast<double>(bytes);
     hold(kCopies * bytes);
-    if (is_own_ || schema_->level().seats->limits.exempt) co_return base::Status();
+    if (is_own_ || schema_->level().is_exempt) co_return base::Status();
     if (!control_.memory().admits(*payer_.user, context_->info, bytes)) co_return reject("memory");
-    if (!claim_.is_executing() || wanted_width_ < width_for(bytes)) {
+    if (!is_executing() || wanted_width_ < width_for(bytes)) {
         release_seats();
         CO_TRY_VOID(co_await take_seats(width_for(bytes)));
     }
     if (bytes < kBodyBytesPerSeat) co_return base::Status();
     const auto delay =
-        control_.fan_out().reserve(flow_, bytes / kBytesPerEvent, base::steady_now(), wait_limit_);
+        control_.fan_out()->reserve(flow_, bytes / kBytesPerEvent, base::steady_now(), wait_limit_);
     if (!delay) co_return reject("time-out");
     co_return co_await wait_in_queue(*delay);
 }
 
 base::Status Ticket::admit_growth(std::size_t bytes) {
-    if (context_ == nullptr || !schema_ || schema_->level().seats->limits.exempt) return {};
-    if (context_->info.verb.starts_with("delete")) return {};
+    if (context_ == nullptr || !schema_ || schema_->level().is_exempt) return {};
+    if (is_deletion(context_->info.verb)) return {};
     // A controller writes for all tenants, so it is stopped only when everybody is.
-    if (is_own_ && control_.memory().pressure() != Pressure::kCritical) return {};
+    if (is_own_ && !applies(Action::kRejectGrowth, control_.pressure())) return {};
     if (control_.memory().reserve_growth(*payer_.user, bytes)) return {};
     if (context_->exchange->started()) return base::cancelled("the request has ended");
     return reject("memory");
@@ -189,12 +189,10 @@ base::Status Ticket::admit_growth(std::size_t bytes) {
 base::Task<void> Ticket::pace_fan_out(std::size_t watches) {
     // Queuing and sending an event, where several share a packet.
     constexpr std::chrono::duration<double> kEventCost = 5us;
-    const bool is_limited = !is_own_ && !schema_->level().seats->limits.exempt;
-    // On a busy loop the watches have only their level's share, and would fall behind.
-    constexpr std::size_t kBusyFactor = 10;
-    const std::size_t events = payer_.turns->queue().empty() ? watches : kBusyFactor * watches;
+    const bool is_limited =
+        !is_own_ && !schema_->level().is_exempt && take(Action::kLimitFanOut, control_.pressure());
     const auto delay =
-        is_limited ? control_.fan_out().reserve(flow_, events, base::steady_now(), wait_limit_)
+        is_limited ? control_.fan_out()->reserve(flow_, watches, base::steady_now(), wait_limit_)
                    : base::Millis(0);
     if (!delay) co_return reject("time-out");
     // Only to show who causes the load. The watches pay for the turns.
@@ -204,32 +202,39 @@ base::Task<void> Ticket::pace_fan_out(std::size_t watches) {
 
 void Ticket::count_seats(std::int64_t sign) {
     schema_->metrics().executing.add(sign);
-    schema_->metrics().seats.add(sign * claim_.width());
+    schema_->metrics().seats.add(sign * width_);
     control_.count_inflight(context_->info, sign);
 }
 
 base::Task<void> Ticket::take_seats(std::int64_t width) {
     wanted_width_ = width;
-    // A few wide requests must not fill the level.
-    width =
-        std::clamp<std::int64_t>(control_.seats().limit_of(*schema_->level().seats) / 5, 1, width);
-    SchemaMetrics& metrics = schema_->metrics();
-    const auto outcome =
-        control_.seats().request(&claim_, schema_->level().seats, flow_, width, [this] {
-            schema_->metrics().queued.add(-1);
-            count_seats(1);
-            std::exchange(resume_, nullptr)("");
-        });
+    // When all kubelets list again, a retry would cost more than a place in the queue.
+    const bool is_node = payer_.user->starts_with("system:node:");
+    const Pressure pressure{.memory = control_.memory().severity()};
+    const bool may_overfill = is_node && !take(Action::kLimitNodeQueue, pressure);
+    const auto outcome = [&] {
+        const auto seats = control_.seats();
+        const Seats::LevelPtr& level = schema_->level().seats;
+        // A few wide requests must not fill the level.
+        width = std::clamp<std::int64_t>(seats->limit_of(*level) / 5, 1, width);
+        const auto on_grant = [this] {
+            if (resume_) std::exchange(resume_, nullptr)("");
+        };
+        return seats->request(&claim_, level, flow_, width, on_grant, may_overfill);
+    }();
     if (outcome == Seats::Outcome::kQueueFull) co_return reject("queue-full");
     if (outcome == Seats::Outcome::kConcurrencyLimit) co_return reject("concurrency-limit");
+    width_ = width;
+    SchemaMetrics& metrics = schema_->metrics();
     std::chrono::duration<double> waited{0};
-    if (outcome == Seats::Outcome::kGranted) {
-        count_seats(1);
-    } else {
+    if (outcome == Seats::Outcome::kQueued) {
         const PhaseScope phase(Phase::kQueue);
+        is_queued_ = true;
         metrics.queued.add(1);
         waits_since_ = base::steady_now();
         auto start = [this](base::UniqueFunction<void(std::string_view)> resume) {
+            const auto lock = control_.seats();
+            if (!claim_.is_waiting()) return resume("");
             resume_ = std::move(resume);
         };
         const auto reason = co_await base::suspend<std::string_view>(std::move(start));
@@ -238,7 +243,10 @@ base::Task<void> Ticket::take_seats(std::int64_t width) {
             metrics.wait_of_rejected().observe(waited.count());
             co_return reject(reason);
         }
+        if (!std::exchange(is_queued_, false)) co_return base::cancelled("the request has ended");
+        metrics.queued.add(-1);
     }
+    count_seats(1);
     if (std::exchange(was_dispatched_, true)) co_return base::Status();
     metrics.wait_of_executed.observe(waited.count());
     metrics.dispatched.add();
@@ -247,15 +255,24 @@ base::Task<void> Ticket::take_seats(std::int64_t width) {
 }
 
 void Ticket::release_seats() {
-    if (claim_.is_waiting()) schema_->metrics().queued.add(-1);
-    if (claim_.is_executing()) count_seats(-1);
-    control_.seats().release(&claim_);
+    if (width_ == 0) return;
+    if (std::exchange(is_queued_, false))
+        schema_->metrics().queued.add(-1);
+    else
+        count_seats(-1);
+    width_ = 0;
+    control_.seats()->release(&claim_);
 }
 
 void Ticket::reject_if_waiting(std::string_view reason) {
-    if (!claim_.is_waiting()) return;
+    if (!is_queued_) return;
+    auto resume = [this] {
+        const auto lock = control_.seats();
+        return std::exchange(resume_, nullptr);
+    }();
+    if (!resume) return;  // it has just got its seats
     release_seats();
-    std::exchange(resume_, nullptr)(reason);
+    resume(reason);
 }
 
 base::Error Ticket::reject(std::string_view reason) {
@@ -279,7 +296,7 @@ base::Error Ticket::reject(std::string_view reason) {
 
 void Ticket::check(base::SteadyTime now) {
     net::Exchange& exchange = *context_->exchange;
-    if (claim_.is_waiting()) {
+    if (is_waiting()) {
         if (exchange.closed()) return reject_if_waiting("cancelled");
         if (now - waits_since_ >= wait_limit_) return reject_if_waiting("time-out");
     }
@@ -306,7 +323,7 @@ Payer Ticket::watch_payer() const {
 
 void Ticket::count_response() {
     // A watch counts its own.
-    if (context_ == nullptr || context_->info.verb == "watch") return;
+    if (context_ == nullptr || context_->info.verb == Verb::kWatch) return;
     const std::size_t sent = context_->exchange->response_bytes();
     payer_.usage->current.bytes +=
         static_cast<double>(sent - std::exchange(counted_response_bytes_, sent));
@@ -346,18 +363,18 @@ Holding Ticket::holding() const {
         return out;
     const bool reads_body = waits_for_client_since_ && !context_->exchange->started();
     if (reads_body) out.bytes += body_bytes;
-    if (claim_.is_waiting())
+    if (is_waiting())
         out.cost = RetryCost::kNone;
     else if (is_long_running(info))
-        out.cost = info.verb == "watch" ? RetryCost::kInfinite : RetryCost::kHigh;
-    else if (reads_body || info.verb == "list" || info.verb == "get")
+        out.cost = info.verb == Verb::kWatch ? RetryCost::kInfinite : RetryCost::kHigh;
+    else if (reads_body || info.verb == Verb::kList || info.verb == Verb::kGet)
         out.cost = RetryCost::kLow;
     return out;
 }
 
 void Ticket::shed() {
     if (context_ == nullptr) return;
-    if (claim_.is_waiting()) return reject_if_waiting("memory");
+    if (is_waiting()) return reject_if_waiting("memory");
     net::Exchange& exchange = *context_->exchange;
     if (exchange.closed()) return;
     exchange.interrupt(base::cancelled("the server is short of memory"));

@@ -57,13 +57,13 @@ class Ticket final : public Consumer {
     Payer watch_payer() const;
     bool has_timed_out() const { return has_timed_out_; }
     bool is_own() const { return is_own_; }
-    bool is_waiting() const { return claim_.is_waiting(); }
-    bool is_executing() const { return claim_.is_executing(); }
+    bool is_waiting() const { return is_queued_; }
+    bool is_executing() const { return width_ > 0 && !is_queued_; }
     const RequestContext& context() const { return *context_; }
     // Null before admit(), and for exec, logs and proxies.
     const Schema* schema() const { return schema_.get(); }
     const std::string& flow() const { return flow_; }
-    std::int64_t width() const { return claim_.width(); }
+    std::int64_t width() const { return width_; }
     base::SteadyTime deadline() const { return deadline_; }
     base::SteadyTime arrived() const { return arrived_; }
     std::chrono::nanoseconds cpu_time() const { return cpu_time_; }
@@ -98,8 +98,11 @@ class Ticket final : public Consumer {
     std::shared_ptr<Schema> schema_;
     std::string flow_;
     FairQueue::NodePtr flow_node_;
-    Seats::Claim claim_;
+    std::int64_t width_ = 0;  // of its claim; 0 without one
+    bool is_queued_ = false;
     base::SteadyTime waits_since_;
+    // These two are under the lock of Seats, because any worker may grant the claim.
+    Seats::Claim claim_;
     // Resumes take_seats() with "" for a grant, or with the reason for the rejection.
     base::UniqueFunction<void(std::string_view)> resume_;
     std::int64_t wanted_width_ = 0;

@@ -4,12 +4,12 @@
 #include "api/status.h"
 #include "apiserver/http/handlers.h"
 #include "apiserver/operations/apply.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 
 namespace apiserver {
 
 bool is_apply(const RequestContext& context) {
-    return context.info.verb == "patch" &&
+    return context.info.verb == Verb::kPatch &&
            media_type(context.exchange->header("content-type")) == kApplyType;
 }
 
@@ -28,7 +28,7 @@ base::Result<ApplyRequest> read_configuration(const RequestContext& context,
     return out;
 }
 
-base::Task<void> handle_apply(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_apply(Worker& server, std::shared_ptr<RequestContext> context) {
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto request, read_configuration(*context, body));
     if (const auto strict = judge_unknown(*context, context->body_problems); !strict) {

@@ -32,7 +32,7 @@ WriteContext RequestContext::write_context() {
     out.webhook_time = &webhook_time;
     out.webhook_calls = &webhook_calls;
     out.exchange = exchange.get();
-    out.is_patch = info.verb == "patch";
+    out.is_patch = info.verb == Verb::kPatch;
     out.term = api::LeaseTerm::parse(exchange->header(api::LeaseTerm::kHeader));
     return out;
 }
@@ -134,8 +134,7 @@ namespace {
 // answer may have happened: repeated, it could make another object. An error with a Status of its
 // own knows that nothing did.
 bool may_have_happened(const RequestContext& context, const base::Error& error) {
-    const std::string& verb = context.info.verb;
-    return verb != "get" && verb != "list" && verb != "watch" &&
+    return !is_read(context.info.verb) &&
            error.code == base::Code::kUnavailable && api::reason_of(error).empty();
 }
 
@@ -330,7 +329,7 @@ base::Result<api::DeleteOptions> decode_delete_options(RequestContext& context,
         errors.push_back(api::FieldError::not_supported(
             kPolicy, out.propagation_policy, {"Foreground", "Background", "Orphan", "nil"}));
     if (context.info.flag(kUnsafeDelete) &&
-        (context.info.verb != "delete" || !out.propagation_policy.empty() ||
+        (context.info.verb != Verb::kDelete || !out.propagation_policy.empty() ||
          out.grace_period_seconds || !out.uid.empty() || !out.resource_version.empty()))
         errors.push_back(api::FieldError::invalid_raw(
             kUnsafeDelete, "true", "needs a single object, and no other option than dryRun"));

@@ -9,29 +9,29 @@
 
 namespace apiserver {
 
-class ApiServer;
+class Worker;
 
-base::Task<void> handle_get(ApiServer& server, std::shared_ptr<RequestContext> context);
-base::Task<void> handle_list(ApiServer& server, std::shared_ptr<RequestContext> context);
-base::Task<void> handle_watch(ApiServer& server, std::shared_ptr<RequestContext> context);
-base::Task<void> handle_create(ApiServer& server, std::shared_ptr<RequestContext> context);
-base::Task<void> handle_update(ApiServer& server, std::shared_ptr<RequestContext> context);
-base::Task<void> handle_patch(ApiServer& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_get(Worker& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_list(Worker& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_watch(Worker& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_create(Worker& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_update(Worker& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_patch(Worker& server, std::shared_ptr<RequestContext> context);
 // PATCH with kApplyType: server-side apply, which also creates.
 inline constexpr std::string_view kApplyType = "application/apply-patch+yaml";
 bool is_apply(const RequestContext& context);
-base::Task<void> handle_apply(ApiServer& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_apply(Worker& server, std::shared_ptr<RequestContext> context);
 // What it applies, and to what.
 base::Result<ApplyRequest> read_configuration(const RequestContext& context, std::string_view body);
-base::Task<void> handle_delete(ApiServer& server, std::shared_ptr<RequestContext> context);
-base::Task<void> handle_delete_collection(ApiServer& server,
+base::Task<void> handle_delete(Worker& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_delete_collection(Worker& server,
                                           std::shared_ptr<RequestContext> context);
 // pods/binding, pods/eviction, …/scale.
-base::Task<void> handle_subresource(ApiServer& server, std::shared_ptr<RequestContext> context);
-base::Task<void> handle_scale(ApiServer& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_subresource(Worker& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_scale(Worker& server, std::shared_ptr<RequestContext> context);
 // POST of a Binding to the collection: the binding names its pod.
-base::Task<void> handle_binding(ApiServer& server, std::shared_ptr<RequestContext> context);
-base::Task<void> handle_review(ApiServer& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_binding(Worker& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_review(Worker& server, std::shared_ptr<RequestContext> context);
 
 // The body of a write, once its options are known to be right. YAML comes as JSON.
 base::Task<std::string> read_write(std::shared_ptr<RequestContext> context);
@@ -39,14 +39,14 @@ base::Task<std::string> read_write(std::shared_ptr<RequestContext> context);
 // What the request asks for, as the authorizer wants to know it.
 AccessRequest access_request(const RequestInfo& info);
 // Who may change what is there may not always make what is not: Forbidden.
-base::Task<void> authorize_creation(const ApiServer& server, const RequestContext& context);
+base::Task<void> authorize_creation(const Worker& server, const RequestContext& context);
 
 // What a request for a list, or for its deletion, selects. Invalid for options that contradict each
 // other.
 base::Result<ListQuery> list_query(const RequestContext& context);
 base::Error invalid_list_options(const std::vector<api::FieldError>& errors);
 // The items may still be in their stored version, unless a webhook converts them.
-base::Task<void> respond_list(ApiServer& server, std::shared_ptr<RequestContext> context,
+base::Task<void> respond_list(Worker& server, std::shared_ptr<RequestContext> context,
                               ListPage page);
 // By the body's content type; UnsupportedMediaType for what is none of these.
 base::Result<api::PatchType> patch_type_of(const RequestContext& context);

@@ -14,7 +14,7 @@
 #include "apiserver/http/list_sender.h"
 #include "apiserver/http/partial_metadata.h"
 #include "apiserver/http/pretty.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "kinds/kind_rules.h"
 #include "kinds/table.h"
 
@@ -122,7 +122,7 @@ ListFormat protobuf_format(const RequestContext& context, const ListPage& page,
 
 }  // namespace
 
-base::Task<void> respond_list(ApiServer& server, std::shared_ptr<RequestContext> context,
+base::Task<void> respond_list(Worker& server, std::shared_ptr<RequestContext> context,
                               ListPage page) {
     const flow::PhaseScope phase(flow::Phase::kEncoding);
     api::TypeMeta type{context->resource->api_version(), context->resource->list_kind()};

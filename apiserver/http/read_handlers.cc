@@ -6,7 +6,7 @@
 #include "apiserver/http/handlers.h"
 #include "apiserver/operations/read.h"
 #include "apiserver/operations/selection.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "kinds/kind_rules.h"
 
 namespace apiserver {
@@ -37,7 +37,7 @@ base::Status check_list_form(const RequestContext& context) {
 
 }  // namespace
 
-base::Task<void> handle_get(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_get(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& info = context->info;
     if (info.flag("export"))
         co_return api::bad_request(
@@ -107,7 +107,7 @@ base::Result<ListQuery> list_query(const RequestContext& context) {
     return query;
 }
 
-base::Task<void> handle_list(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_list(Worker& server, std::shared_ptr<RequestContext> context) {
     CO_TRY(auto query, list_query(*context));
     // Other objects are converted one at a time, as the response is encoded.
     const bool converts_first =

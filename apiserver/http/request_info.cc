@@ -54,7 +54,7 @@ bool RequestInfo::flag(std::string_view key) const {
 
 bool is_long_running(const RequestInfo& info) {
     constexpr std::string_view kStreams[] = {"attach", "exec", "log", "portforward", "proxy"};
-    return info.is_resource && (info.verb == "watch" || info.verb == "proxy" ||
+    return info.is_resource && (info.verb == Verb::kWatch || info.verb == Verb::kProxy ||
                                 std::ranges::count(kStreams, info.subresource) > 0);
 }
 
@@ -69,7 +69,8 @@ base::Result<RequestInfo> parse_request(std::string_view method, std::string_vie
     TRY(info.path, net::percent_decode(target.substr(0, question)));
     if (question != std::string_view::npos)
         info.query = net::parse_query(target.substr(question + 1));
-    info.verb = base::to_lower(method);
+    info.verb_name = base::to_lower(method);
+    info.verb = verb_named(info.verb_name);
     const auto parts = split_path(info.path);
 
     std::size_t at = 0;
@@ -103,8 +104,9 @@ base::Result<RequestInfo> parse_request(std::string_view method, std::string_vie
     if (at < parts.size() && path_verb != "proxy") info.subresource = parts[at++];
     for (; at < parts.size(); ++at)
         info.rest.append("/").append(parts[at]);
-    info.verb = path_verb.empty() ? resource_verb(method, info) : path_verb;
-    if (path_verb.empty() && (info.verb == "list" || info.verb == "watch"))
+    info.verb_name = path_verb.empty() ? resource_verb(method, info) : path_verb;
+    info.verb = verb_named(info.verb_name);
+    if (path_verb.empty() && (info.verb == Verb::kList || info.verb == Verb::kWatch))
         info.name = selected_name(info);
     return info;
 }

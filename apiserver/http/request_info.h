@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "apiserver/http/verb.h"
 #include "net/http.h"
 
 namespace apiserver {
@@ -16,7 +17,8 @@ struct RequestInfo {
     bool is_resource = false;
     // Lower-case: get, list, watch, create, update, patch, delete, deletecollection; for other
     // paths the HTTP method in lower case.
-    std::string verb;
+    std::string verb_name;
+    Verb verb = Verb::kOther;
     std::string path;
     net::QueryParams query;
 

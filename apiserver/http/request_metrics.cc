@@ -148,11 +148,11 @@ struct RequestMetrics::Cache {
 
     RequestSeries& of(const RequestContext& context) {
         const RequestInfo& info = context.info;
-        Call call{context.resource, info.verb, info.subresource, !info.name.empty(),
+        Call call{context.resource, info.verb_name, info.subresource, !info.name.empty(),
                   !info.namespace_.empty()};
         if (!info.is_resource) {
             SeriesKey key;
-            key.verb = metric_verb(info.verb).label;
+            key.verb = metric_verb(info.verb_name).label;
             call.subresource = key.subresource = counted_path(info);
             return of(std::move(key), call);
         }
@@ -160,7 +160,7 @@ struct RequestMetrics::Cache {
         if (call.resource == nullptr)
             call.resource = api::find_resource(info.api_group, info.api_version, info.resource);
         SeriesKey key = series_key(call);
-        if (info.verb == "patch" &&
+        if (info.verb == Verb::kPatch &&
             context.exchange->header("content-type").starts_with("application/apply-patch"))
             key.verb = "APPLY";
         if (const auto dry_run = info.param("dryRun"); !dry_run.empty())
@@ -197,13 +197,13 @@ void RequestMetrics::observe(const RequestContext& context, std::chrono::duratio
     if (!is_counted) return;
     RequestSeries& series = cache_->of(context);
     series.requests(status).add();
-    if (info.verb == "watch" && status == 200 && info.flag("sendInitialEvents"))
+    if (info.verb == Verb::kWatch && status == 200 && info.flag("sendInitialEvents"))
         series.watch_list().observe(latency.count());
     if (is_long_running(info)) return;
     series.duration().observe(latency.count());
     const std::chrono::duration<double> own = latency - context.webhook_time - context.queue_time;
     if (!series.is_dry_run()) series.sli().observe(std::max(0.0, own.count()));
-    if (info.verb == "get" || info.verb == "list")
+    if (info.verb == Verb::kGet || info.verb == Verb::kList)
         series.response_sizes().observe(static_cast<double>(context.exchange->response_bytes()));
 }
 

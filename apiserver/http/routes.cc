@@ -38,17 +38,18 @@ base::Status check_segment(std::string_view what, const std::string& value) {
 }
 
 bool takes(const api::ResourceInfo& resource, const RequestInfo& info, bool has_name) {
-    const std::string& verb = info.verb;
-    if (verb == "list" || verb == "watch") return resource.has_verb(verb);
+    const Verb verb = info.verb;
+    if (verb == Verb::kList || verb == Verb::kWatch) return resource.has_verb(info.verb_name);
     // Across namespaces, objects can only be read.
     if (resource.namespaced && info.namespace_.empty()) return false;
-    return resource.has_verb(verb) && has_name != (verb == "create" || verb == "deletecollection");
+    return resource.has_verb(info.verb_name) &&
+           has_name != (verb == Verb::kCreate || verb == Verb::kDeleteCollection);
 }
 
 }  // namespace
 
 bool has_watch_prefix(const RequestInfo& info) {
-    return info.verb == "watch" && info.path.starts_with("/" + version_path(info) + "/watch/");
+    return info.verb == Verb::kWatch && info.path.starts_with("/" + version_path(info) + "/watch/");
 }
 
 base::Status check_route(const api::ResourceInfo& resource, const RequestInfo& info,
@@ -57,7 +58,7 @@ base::Status check_route(const api::ResourceInfo& resource, const RequestInfo& i
     const std::string version = version_path(info);
     const bool is_watch_path = has_watch_prefix(info);
     // A list or watch gets its name from the field selector.
-    const bool is_query = !is_watch_path && (info.verb == "list" || info.verb == "watch");
+    const bool is_query = !is_watch_path && (info.verb == Verb::kList || info.verb == Verb::kWatch);
     const std::string name = is_query ? "" : info.name;
     if (info.path.starts_with("//") ||
         path != version + (is_watch_path ? "/watch" : "") + resource_path(resource, info, name))
@@ -75,7 +76,7 @@ base::Status check_route(const api::ResourceInfo& resource, const RequestInfo& i
     if (!name.empty() && !resource.has_verb("get")) return api::no_such_path();
 
     const auto not_allowed = [&] {
-        return api::method_not_supported(resource.qualified(), info.verb);
+        return api::method_not_supported(resource.qualified(), info.verb_name);
     };
     if (is_watch_path && method != "GET") return not_allowed();
     if (method == "HEAD" && !is_custom && info.subresource != "proxy") return not_allowed();
@@ -87,7 +88,7 @@ base::Status check_route(const api::ResourceInfo& resource, const RequestInfo& i
     if (sub == nullptr)
         return is_custom ? api::not_found(resource.qualified(), name) : api::no_such_path();
     const bool is_proxied = sub->name == "proxy" && method == "OPTIONS";
-    if (!is_proxied && std::ranges::count(sub->verbs, info.verb) == 0) return not_allowed();
+    if (!is_proxied && std::ranges::count(sub->verbs, info.verb_name) == 0) return not_allowed();
     return {};
 }
 

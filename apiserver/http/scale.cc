@@ -5,7 +5,7 @@
 #include "apiserver/http/handlers.h"
 #include "apiserver/operations/apply.h"
 #include "apiserver/operations/patch.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "kinds/scale.h"
 
 namespace apiserver {
@@ -18,7 +18,7 @@ ScaleOf target(const RequestContext& context) {
     return {context.resource, context.info.namespace_, context.info.name};
 }
 
-base::Task<Scale> put_scale(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<Scale> put_scale(Worker& server, std::shared_ptr<RequestContext> context) {
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto decoded,
            decode_body(*context, body, "k8s.io.api.autoscaling.v1.Scale", kScaleType));
@@ -27,7 +27,7 @@ base::Task<Scale> put_scale(ApiServer& server, std::shared_ptr<RequestContext> c
                                     context->write_context());
 }
 
-base::Task<Scale> patch_scale(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<Scale> patch_scale(Worker& server, std::shared_ptr<RequestContext> context) {
     CO_TRY(const api::PatchType type, patch_type_of(*context));
     CO_TRY(std::string body, co_await read_write(context));
     ScaleChange patch = [type,
@@ -44,7 +44,7 @@ base::Task<Scale> patch_scale(ApiServer& server, std::shared_ptr<RequestContext>
                                     context->write_context());
 }
 
-base::Task<Scale> scale_by_apply(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<Scale> scale_by_apply(Worker& server, std::shared_ptr<RequestContext> context) {
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto request, read_configuration(*context, body));
     co_return co_await apply_scale(server.registry(), std::move(request), context->write_context());
@@ -52,16 +52,17 @@ base::Task<Scale> scale_by_apply(ApiServer& server, std::shared_ptr<RequestConte
 
 }  // namespace
 
-base::Task<void> handle_scale(ApiServer& server, std::shared_ptr<RequestContext> context) {
-    const std::string& verb = context->info.verb;
-    base::Result<Scale> scale = api::method_not_supported(context->resource->qualified(), verb);
-    if (verb == "get")
+base::Task<void> handle_scale(Worker& server, std::shared_ptr<RequestContext> context) {
+    const Verb verb = context->info.verb;
+    base::Result<Scale> scale =
+        api::method_not_supported(context->resource->qualified(), context->info.verb_name);
+    if (verb == Verb::kGet)
         scale = co_await get_scale(server.registry(), target(*context));
-    else if (verb == "update")
+    else if (verb == Verb::kUpdate)
         scale = co_await put_scale(server, context);
     else if (is_apply(*context))
         scale = co_await scale_by_apply(server, context);
-    else if (verb == "patch")
+    else if (verb == Verb::kPatch)
         scale = co_await patch_scale(server, context);
     if (!scale) co_return scale.error();
     if (context->accepted.as == "Table") {

@@ -11,7 +11,7 @@
 #include "apiserver/proxy/resource_proxy.h"
 #include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/identity.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 
 namespace apiserver {
 
@@ -33,7 +33,7 @@ base::Result<DecodedBody> decode_eviction(RequestContext& context, std::string_v
     return beta ? std::move(beta) : std::move(current);
 }
 
-base::Task<void> handle_eviction(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_eviction(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& info = context->info;
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto decoded, decode_eviction(*context, body));
@@ -45,7 +45,7 @@ base::Task<void> handle_eviction(ApiServer& server, std::shared_ptr<RequestConte
     co_return base::Status();
 }
 
-base::Task<void> handle_token_request(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_token_request(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& info = context->info;
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto decoded, decode_body(*context, body, "k8s.io.api.authentication.v1.TokenRequest",
@@ -61,7 +61,7 @@ base::Task<void> handle_token_request(ApiServer& server, std::shared_ptr<Request
 
 }  // namespace
 
-base::Task<void> handle_binding(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_binding(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& info = context->info;
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto decoded,
@@ -90,7 +90,7 @@ base::Task<void> handle_binding(ApiServer& server, std::shared_ptr<RequestContex
     co_return base::Status();
 }
 
-base::Task<void> handle_review(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_review(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& resource = *context->resource;
     const api::TypeMeta type{resource.api_version(), std::string(resource.kind)};
     CO_TRY(std::string body, co_await read_write(context));
@@ -111,7 +111,7 @@ base::Task<void> handle_review(ApiServer& server, std::shared_ptr<RequestContext
     co_return base::Status();
 }
 
-base::Task<void> handle_subresource(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_subresource(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& info = context->info;
     if (info.subresource == "scale") co_return co_await handle_scale(server, context);
     const bool is_stream = info.subresource == "exec" || info.subresource == "attach" ||
@@ -122,7 +122,7 @@ base::Task<void> handle_subresource(ApiServer& server, std::shared_ptr<RequestCo
     if (info.subresource == "proxy") co_return co_await handle_proxy(server, context);
     if (is_stream || info.subresource == "log")
         co_return co_await handle_pod_stream(server, context);
-    if (info.verb == "create") {
+    if (info.verb == Verb::kCreate) {
         if (info.subresource == "token") co_return co_await handle_token_request(server, context);
         if (info.subresource == "binding") co_return co_await handle_binding(server, context);
         if (info.subresource == "eviction") co_return co_await handle_eviction(server, context);

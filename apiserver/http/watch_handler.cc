@@ -13,7 +13,7 @@
 #include "apiserver/operations/selection.h"
 #include "apiserver/operations/watch.h"
 #include "apiserver/proxy/headers.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "base/random.h"
 #include "net/connection.h"
 #include "net/websocket.h"
@@ -87,7 +87,7 @@ base::Awaitable<void> listen(std::shared_ptr<net::WebSocket> socket,
 
 }  // namespace
 
-base::Task<void> handle_watch(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_watch(Worker& server, std::shared_ptr<RequestContext> context) {
     if (context->accepted.format == Format::kYaml &&
         context->exchange->header("accept").find(',') == std::string_view::npos) {
         const std::vector<std::string> streams{"application/json;stream=watch",

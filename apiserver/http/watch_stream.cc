@@ -8,7 +8,7 @@
 #include "apiserver/flow/flow_control.h"
 #include "apiserver/flow/ticket.h"
 #include "apiserver/http/partial_metadata.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "base/clock.h"
 #include "kinds/table.h"
 #include "net/flush.h"
@@ -225,7 +225,7 @@ class WatchResponse final : public flow::Consumer {
 
 }  // namespace
 
-base::Awaitable<void> stream_watch(ApiServer& server, std::shared_ptr<RequestContext> context,
+base::Awaitable<void> stream_watch(Worker& server, std::shared_ptr<RequestContext> context,
                                    WatchSink sink,
                                    base::Result<std::shared_ptr<CacheWatch>> watch) {
     auto response = std::make_shared<WatchResponse>(server.watches(), *context, std::move(sink));

@@ -9,7 +9,7 @@
 
 namespace apiserver {
 
-class ApiServer;
+class Worker;
 
 // Where the events go: into the response body one after the other, or each into a message of a
 // WebSocket, as browsers ask for them.
@@ -22,7 +22,7 @@ struct WatchSink {
 // initial items have been sent, so that the request's seats, coroutines and context are freed;
 // later items are sent by callbacks and by tasks of the server's WatchSet. Takes over the context's
 // audit trail.
-base::Awaitable<void> stream_watch(ApiServer& server, std::shared_ptr<RequestContext> context,
+base::Awaitable<void> stream_watch(Worker& server, std::shared_ptr<RequestContext> context,
                                    WatchSink sink, base::Result<std::shared_ptr<CacheWatch>> watch);
 
 }  // namespace apiserver

@@ -19,7 +19,7 @@
 #include "apiserver/operations/remove_many.h"
 #include "apiserver/registry/empty_lists.h"
 #include "apiserver/registry/identity.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "kinds/kind_rules.h"
 #include "schema/custom_resource.h"
 
@@ -64,7 +64,7 @@ base::Result<std::unique_ptr<api::Message>> decode_replacement(RequestContext& c
     return std::move(decoded.object);
 }
 
-void allow_for_stored(ApiServer& server, RequestContext& context) {
+void allow_for_stored(Worker& server, RequestContext& context) {
     const auto& resource = *context.resource;
     const CachedPtr stored = server.caches().of(resource).find(
         resource.storage_key(context.info.namespace_, context.info.name));
@@ -80,7 +80,7 @@ void check_field_manager(const RequestContext& context, std::vector<api::FieldEr
         if (manager.empty())
             errors->push_back(
                 api::FieldError::required("fieldManager", "is required for apply patch"));
-    } else if (context.info.verb == "patch" && !context.info.param("force").empty()) {
+    } else if (context.info.verb == Verb::kPatch && !context.info.param("force").empty()) {
         errors->push_back(
             api::FieldError::forbidden("force", "may not be specified for non-apply patch"));
     }
@@ -108,9 +108,9 @@ base::Status check_options(const RequestContext& context) {
     }
     check_field_manager(context, &errors);
     if (errors.empty()) return {};
-    const std::string kind = info.verb == "create"   ? "CreateOptions"
-                             : info.verb == "update" ? "UpdateOptions"
-                             : info.verb == "patch"  ? "PatchOptions"
+    const std::string kind = info.verb == Verb::kCreate   ? "CreateOptions"
+                             : info.verb == Verb::kUpdate ? "UpdateOptions"
+                             : info.verb == Verb::kPatch  ? "PatchOptions"
                                                      : "DeleteOptions";
     return api::invalid(api::TypeMeta{"meta.k8s.io/v1", kind}, "", errors);
 }
@@ -173,11 +173,11 @@ base::Task<std::string> read_write(std::shared_ptr<RequestContext> context) {
         context->body_problems = std::move(converted.duplicates);
         *body = std::move(converted.json);
     }
-    if (context->trail && context->info.verb == "patch") context->trail->received_patch(*body);
+    if (context->trail && context->info.verb == Verb::kPatch) context->trail->received_patch(*body);
     co_return body;
 }
 
-base::Task<void> handle_create(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_create(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& resource = *context->resource;
     const auto& info = context->info;
     CO_TRY(std::string body, co_await read_write(context));
@@ -192,7 +192,7 @@ base::Task<void> handle_create(ApiServer& server, std::shared_ptr<RequestContext
 
 AccessRequest access_request(const RequestInfo& info) {
     AccessRequest out;
-    out.verb = info.verb;
+    out.verb = info.verb_name;
     out.is_resource = info.is_resource;
     out.api_group = info.api_group;
     out.resource = info.resource;
@@ -203,7 +203,7 @@ AccessRequest access_request(const RequestInfo& info) {
     out.api_version = info.api_version;
     // Other requests ignore selectors, so they must not look narrower to an authorizer.
     const bool selects =
-        info.verb == "list" || info.verb == "watch" || info.verb == "deletecollection";
+        info.verb == Verb::kList || info.verb == Verb::kWatch || info.verb == Verb::kDeleteCollection;
     if (selects && !has_watch_prefix(info)) {
         out.field_selector = info.param("fieldSelector");
         out.label_selector = info.param("labelSelector");
@@ -211,13 +211,13 @@ AccessRequest access_request(const RequestInfo& info) {
     return out;
 }
 
-base::Task<void> authorize_creation(const ApiServer& server, const RequestContext& context) {
+base::Task<void> authorize_creation(const Worker& server, const RequestContext& context) {
     AccessRequest request = access_request(context.info);
     request.verb = "create";
     return server.authorizer().check(context.user, request);
 }
 
-base::Task<void> handle_update(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_update(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& resource = *context->resource;
     const auto& info = context->info;
     allow_for_stored(server, *context);
@@ -270,7 +270,7 @@ base::Result<api::PatchType> patch_type_of(const RequestContext& context) {
     return api::unsupported_media_type(known);
 }
 
-base::Task<void> handle_patch(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_patch(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& resource = *context->resource;
     const auto& info = context->info;
     if (is_apply(*context)) {
@@ -307,7 +307,7 @@ void respond_deleted(RequestContext& context, const std::string& uid) {
     respond_object(context, 200, status, {"v1", "Status"});
 }
 
-base::Task<void> delete_corrupt(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> delete_corrupt(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& info = context->info;
     if (context->trail)
         context->trail->annotate("apiserver.k8s.io/unsafe-delete-ignore-read-error", "");
@@ -322,7 +322,7 @@ base::Task<void> delete_corrupt(ApiServer& server, std::shared_ptr<RequestContex
 
 }  // namespace
 
-base::Task<void> handle_delete(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_delete(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& resource = *context->resource;
     const auto& info = context->info;
     CO_TRY(std::string body, co_await read_write(context));
@@ -344,7 +344,7 @@ base::Task<void> handle_delete(ApiServer& server, std::shared_ptr<RequestContext
     co_return base::Status();
 }
 
-base::Task<void> handle_delete_collection(ApiServer& server,
+base::Task<void> handle_delete_collection(Worker& server,
                                           std::shared_ptr<RequestContext> context) {
     CO_TRY(std::string body, co_await read_write(context));
     RemoveOptions options;

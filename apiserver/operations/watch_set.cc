@@ -10,7 +10,7 @@ namespace apiserver {
 namespace {
 
 constexpr base::Millis kPaceInterval{10};
-// So a deferred event waits 10 ms for every 50 watches, but for about a second at most.
+// So a grouped event waits 10 ms for every 50 watches, but for about a second at most.
 constexpr std::size_t kWatchesPerInterval = 50;
 constexpr std::size_t kMaxIntervals = 100;
 // A saturated loop sends fewer and fuller packets, which leaves its time to requests.
@@ -95,14 +95,19 @@ bool WatchSet::should_defer(const CacheEvent& event) {
 }
 
 void WatchSet::defer(std::weak_ptr<CacheWatch> watch) {
-    if (deferred_.empty()) pace_timer_.after(kPaceInterval, [this] { run_deferred(); });
+    if (deferred_.empty()) schedule_deferred();
     deferred_.push_back(std::move(watch));
+}
+
+void WatchSet::schedule_deferred() {
+    const bool waits = flow::take(flow::Action::kGroupWatchEvents, pressure());
+    pace_timer_.after(waits ? kPaceInterval : base::Millis(0), [this] { run_deferred(); });
 }
 
 void WatchSet::run_deferred() {
     longest_round_ = std::max(longest_round_, deferred_.size());
     std::size_t left = std::max(kWatchesPerInterval, longest_round_ / kMaxIntervals);
-    if (loop_.is_saturated()) left /= kSaturatedSlowdown;
+    if (flow::take(flow::Action::kSlowWatchEvents, pressure())) left /= kSaturatedSlowdown;
     for (; left > 0 && !deferred_.empty(); --left) {
         const auto watch = deferred_.front().lock();
         deferred_.pop_front();
@@ -111,7 +116,7 @@ void WatchSet::run_deferred() {
     if (deferred_.empty())
         longest_round_ = 0;
     else
-        pace_timer_.after(kPaceInterval, [this] { run_deferred(); });
+        schedule_deferred();
 }
 
 }  // namespace apiserver

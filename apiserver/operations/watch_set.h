@@ -10,6 +10,7 @@
 #include <memory>
 
 #include "apiserver/cache/cached.h"
+#include "apiserver/flow/overload.h"
 #include "base/coro.h"
 
 namespace apiserver {
@@ -26,6 +27,9 @@ class WatchSet {
     // `lag_tick` is the unit in which CacheWatch measures the time that a client is behind.
     explicit WatchSet(base::Loop& loop, base::Millis lag_tick = base::Millis(1000))
         : loop_(loop), lag_tick_(lag_tick), tasks_(loop), due_timer_(loop), pace_timer_(loop) {}
+
+    // Tells whether deferred events wait for each other. By default they do not.
+    std::function<flow::Pressure()> pressure = [] { return flow::Pressure(); };
 
     std::size_t size() const { return due_.size(); }
     void cancel_if(const std::function<bool(const CacheWatch&)>& predicate);
@@ -60,6 +64,7 @@ class WatchSet {
     // Counts a recipient of `event`.
     bool should_defer(const CacheEvent& event);
     void defer(std::weak_ptr<CacheWatch> watch);
+    void schedule_deferred();
     void run_deferred();
 
     base::Loop& loop_;

@@ -17,7 +17,6 @@
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/pass_on.h"
 #include "base/metrics.h"
-#include "base/virtual_time.h"
 #include "net/websocket.h"
 #include "schema/custom_resource.h"
 
@@ -235,7 +234,7 @@ base::Task<void> ApiServices::reconcile(std::string name) {
     const auto& backend = service->spec().service();
     backends_[name] = backend.namespace_() + "/" + backend.name();
     // A probe without the client certificate would fail, and make it unavailable on all servers.
-    if (!now && !has_identity_ && !base::in_virtual_time()) co_return base::Status();
+    if (!now && !has_identity_) co_return base::Status();
     auto next = std::make_shared<RemoteDiscovery>(*discovery_of(name));
     next->is_current = false;
     if (!now) {
@@ -369,7 +368,7 @@ base::Task<void> ApiServices::pass_on(std::shared_ptr<RequestContext> context,
     passage.front_proxy = &front_proxy_.options();
     add_user(context->user, &passage.headers);
     const bool is_stream =
-        context->info.verb == "watch" || !net::wanted_upgrade(exchange->request()).empty();
+        context->info.verb == Verb::kWatch || !net::wanted_upgrade(exchange->request()).empty();
     if (!is_stream) passage.patience = kRequestTimeout;
     const auto passed = co_await apiserver::pass_on(exchange, std::move(passage));
     if (passed || exchange->started()) co_return base::Status();

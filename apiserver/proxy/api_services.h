@@ -53,6 +53,8 @@ class ApiServices final : public api::Controller {
     // Lets other servers know this one (front_proxy.h). To be called at the start, and now and
     // then.
     base::Task<void> refresh_identity();
+    // For a server that will never call that.
+    void probe_without_identity() { has_identity_ = true; }
 
     // Of "/apis/GROUP/VERSION" and all below it; null when no other server has it: this one may.
     api::Ptr<APIService> find(std::string_view path) const;

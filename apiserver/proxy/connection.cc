@@ -6,7 +6,7 @@
 #include "api/codec/types.h"
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 
 namespace apiserver {
 
@@ -57,7 +57,7 @@ base::Result<std::shared_ptr<api::Message>> connection_options(const api::Resour
     return out;
 }
 
-base::Task<boost::json::object> admit_connection(ApiServer& server,
+base::Task<boost::json::object> admit_connection(Worker& server,
                                                  std::shared_ptr<RequestContext> context,
                                                  std::string path) {
     const auto& info = context->info;

@@ -10,7 +10,7 @@
 
 namespace apiserver {
 
-class ApiServer;
+class Worker;
 
 // The options of the connection (PodExecOptions, …) from its query. The first value of a repeated
 // scalar parameter counts. `path` is the decoded path behind a proxy. BadRequest for invalid ports.
@@ -19,7 +19,7 @@ base::Result<std::shared_ptr<api::Message>> connection_options(const api::Resour
                                                                std::string_view path = "");
 // Runs admission and returns the admitted options as JSON. The request to the backend must be built
 // from them and not from the query, so that it is the request that policies saw.
-base::Task<boost::json::object> admit_connection(ApiServer& server,
+base::Task<boost::json::object> admit_connection(Worker& server,
                                                  std::shared_ptr<RequestContext> context,
                                                  std::string path = "");
 

@@ -13,7 +13,7 @@
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/kubelets.h"
 #include "apiserver/proxy/pass_on.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "base/bytes.h"
 #include "kinds/core/each_container.h"
 #include "net/websocket.h"
@@ -160,7 +160,7 @@ base::Task<void> send_log_messages(base::Loop* loop, std::shared_ptr<net::Exchan
     co_return base::Status();
 }
 
-base::Task<void> serve_log(ApiServer* server, std::shared_ptr<RequestContext> context,
+base::Task<void> serve_log(Worker* server, std::shared_ptr<RequestContext> context,
                            net::Endpoint kubelet, std::string target) {
     const auto& options = server->options().kubelets;
     const bool unchecked = context->info.flag("insecureSkipTLSVerifyBackend");
@@ -179,7 +179,7 @@ base::Task<void> serve_log(ApiServer* server, std::shared_ptr<RequestContext> co
     co_return co_await pass_back(context->exchange, *answer, std::move(headers));
 }
 
-base::Task<void> serve_upgrade(ApiServer* server, std::shared_ptr<RequestContext> context,
+base::Task<void> serve_upgrade(Worker* server, std::shared_ptr<RequestContext> context,
                                net::Endpoint kubelet, std::string target) {
     if (net::wanted_upgrade(context->exchange->request()).empty())
         co_return api::bad_request("Upgrade request required");
@@ -193,7 +193,7 @@ base::Task<void> serve_upgrade(ApiServer* server, std::shared_ptr<RequestContext
 
 }  // namespace
 
-base::Task<void> handle_pod_stream(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_pod_stream(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& info = context->info;
     const bool is_log = info.subresource == "log";
     std::string query;

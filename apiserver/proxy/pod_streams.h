@@ -11,10 +11,10 @@
 
 namespace apiserver {
 
-class ApiServer;
+class Worker;
 
 // pods/log, exec, attach and portforward.
-base::Task<void> handle_pod_stream(ApiServer& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_pod_stream(Worker& server, std::shared_ptr<RequestContext> context);
 
 // `asked`, or the only one there is. BadRequest, with upstream's words, for one that the pod has
 // not, and where there are several.

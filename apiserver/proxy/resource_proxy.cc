@@ -16,7 +16,7 @@
 #include "apiserver/proxy/headers.h"
 #include "apiserver/proxy/kubelets.h"
 #include "apiserver/proxy/pass_on.h"
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "base/random.h"
 #include "kinds/addresses.h"
 #include "net/websocket.h"
@@ -110,7 +110,7 @@ bool is_hollow_kubelet(CacheSet& caches, const std::string& node, const std::str
            ip->address.bytes[1] / 16 == 1 && is_hollow(caches, node);
 }
 
-base::Task<Destination> find_node(ApiServer* server, ProxyName name) {
+base::Task<Destination> find_node(Worker* server, ProxyName name) {
     const auto& options = server->options().kubelets;
     CO_TRY(const auto kubelet, find_kubelet(server->caches(), name.name, options));
     const bool is_kubelet = name.port.empty() || name.port == std::to_string(kubelet.port);
@@ -124,7 +124,7 @@ base::Task<Destination> find_node(ApiServer* server, ProxyName name) {
     co_return out;
 }
 
-base::Result<Destination> find_pod(ApiServer& server, const std::string& namespace_name,
+base::Result<Destination> find_pod(Worker& server, const std::string& namespace_name,
                                    const ProxyName& name) {
     const auto& pods = api::resource_of<Pod>();
     const auto found = server.caches().of(pods).find(pods.storage_key(namespace_name, name.name));
@@ -166,7 +166,7 @@ bool is_of_pod(CacheSet& caches, const std::string& namespace_name,
            std::any_of(ips.begin(), ips.end(), [&](const auto& ip) { return ip.ip() == address; });
 }
 
-base::Result<Destination> find_service(ApiServer& server, const std::string& namespace_name,
+base::Result<Destination> find_service(Worker& server, const std::string& namespace_name,
                                        const ProxyName& name) {
     const auto& services = api::resource_of<Service>();
     const auto found =
@@ -204,7 +204,7 @@ void redirect_to_slash(net::Exchange& exchange, std::string_view path, std::stri
 
 }  // namespace
 
-base::Task<void> handle_proxy(ApiServer& server, std::shared_ptr<RequestContext> context) {
+base::Task<void> handle_proxy(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& info = context->info;
     const auto name = parse_proxy_name(info.name);
     const std::string kind = info.resource.substr(0, info.resource.size() - 1);

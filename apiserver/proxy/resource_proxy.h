@@ -11,9 +11,9 @@
 
 namespace apiserver {
 
-class ApiServer;
+class Worker;
 
-base::Task<void> handle_proxy(ApiServer& server, std::shared_ptr<RequestContext> context);
+base::Task<void> handle_proxy(Worker& server, std::shared_ptr<RequestContext> context);
 
 // "name", "name:port" or "https:name:port", as such a path has it. The port may be a name.
 struct ProxyName {

@@ -152,7 +152,7 @@ base::Task<void> ensure_service_range(Registry& registry) {
     co_return base::Status();
 }
 
-base::Task<void> ensure_kubernetes_service(ApiServer& server) {
+base::Task<void> ensure_kubernetes_service(Worker& server) {
     auto service = std::make_shared<core::Service>();
     auto* m = service->mutable_metadata();
     m->set_name("kubernetes");
@@ -174,7 +174,7 @@ base::Task<void> ensure_kubernetes_service(ApiServer& server) {
 
 // By which authority API servers beside this one (metrics-server, …) know its users.
 // FrontProxy adds the requestheader keys (proxy/front_proxy.h).
-base::Task<void> ensure_authentication_config(ApiServer& server) {
+base::Task<void> ensure_authentication_config(Worker& server) {
     const auto& tls = server.options().http.tls;
     std::string authorities;
     if (tls)
@@ -236,7 +236,7 @@ base::Task<void> unless_rejected(const char* object, base::Task<void> step) {
 
 }  // namespace
 
-base::Task<void> bootstrap_cluster(ApiServer& server) {
+base::Task<void> bootstrap_cluster(Worker& server, MasterEndpoints& endpoints) {
     for (const char* name : {"default", "kube-system", "kube-public", "kube-node-lease"}) {
         auto ns = std::make_shared<core::Namespace>();
         ns->mutable_metadata()->set_name(name);
@@ -264,7 +264,7 @@ base::Task<void> bootstrap_cluster(ApiServer& server) {
     if (ensured = co_await sync_local_api_services(&server.registry()); !ensured)
         LOG_WARN("apiserver", "cannot update the local APIServices: {}", ensured.error().message);
     co_return co_await unless_rejected("the endpoints of the Service kubernetes",
-                                       server.endpoints().publish());
+                                       endpoints.publish());
 }
 
 }  // namespace apiserver

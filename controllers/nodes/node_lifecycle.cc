@@ -9,7 +9,6 @@
 #include "api/util.h"
 #include "base/clock.h"
 #include "base/metrics.h"
-#include "base/virtual_time.h"
 #include "controllers/patches.h"
 
 namespace controllers {
@@ -265,7 +264,7 @@ class NodeLifecycle final : public api::Controller {
             lease == nullptr ? health.lease_version : api::meta_of(*lease).resourceversion();
         const auto* ready = condition_of(node, "Ready");
         const std::int64_t heartbeat = ready == nullptr ? 0 : ready->lastheartbeattime().seconds();
-        health.has_standing_lease = base::in_virtual_time() && lease != nullptr &&
+        health.has_standing_lease = eviction_.honors_standing_leases && lease != nullptr &&
                                     !api::annotation(*lease, api::kStandingLease).empty();
         if (fresh || health.has_standing_lease || version != health.lease_version ||
             heartbeat != health.heartbeat) {

@@ -91,7 +91,7 @@ class ApiServicesTest : public testing::Test {
     }
     // "True Passed"
     std::string availability() {
-        const auto service = server_->api_services().find("/apis/things.example.com/v1");
+        const auto service = server_->sequencer().api_services().find("/apis/things.example.com/v1");
         if (service == nullptr || service->status().conditions_size() == 0) return "";
         const auto& condition = service->status().conditions(0);
         return condition.status() + " " + condition.reason();
@@ -152,7 +152,7 @@ TEST_F(ApiServicesTest, PassOnWhatAnotherServerHas) {
         co_await register_other();
         co_await expect_availability("False ServiceNotFound");
         const User jane{"jane", "", {std::string(kMastersGroup), "dev"}};
-        auto& services = server_->api_services();
+        auto& services = server_->sequencer().api_services();
         const std::string path = "/apis/things.example.com/v1/namespaces/default/things";
         const auto as_jane = server_->make_client(jane);
         const auto early = co_await as_jane->get_json(path);
@@ -211,7 +211,7 @@ TEST_F(ApiServicesTest, DiscoveryListsAGroupAsStaleUntilItIsProbed) {
         other_->hangs = true;
         co_await register_other();
         EXPECT_TRUE(co_await test::eventually([this] { return !other_->asked.empty(); }));
-        const auto versions = server_->api_services().versions();
+        const auto versions = server_->sequencer().api_services().versions();
         EXPECT_EQ(versions.size(), 1U);
         EXPECT_EQ(versions.at(0).group, "things.example.com");
         EXPECT_FALSE(versions.at(0).discovery->is_current);

@@ -206,7 +206,7 @@ TEST(Priorities, TheDefaultsClassifyAsUpstreamsDo) {
     base::Loop loop("test");
     test::MemoryStore store;
     CacheSet caches(loop, store);
-    Seats seats;
+    base::Guarded<Seats> seats;
     FairQueue cpu;
     Priorities priorities(caches, seats, cpu, 600);
     const std::string lease = "/apis/coordination.k8s.io/v1/namespaces/n/leases/l";

@@ -42,7 +42,7 @@ TEST(RequestInfo, ReadsWhatAPathAsksFor) {
     for (const auto& c : kCases) {
         auto info = parse_request(c.method, c.target);
         ASSERT_TRUE(info) << c.target;
-        const std::string got = info->verb + " " + info->api_group + "/" + info->api_version + " " +
+        const std::string got = info->verb_name + " " + info->api_group + "/" + info->api_version + " " +
                                 info->namespace_ + " " + (info->is_resource ? "" : " ") +
                                 info->resource + "/" + info->name + "/" + info->subresource;
         EXPECT_EQ(got, c.expected) << c.method << " " << c.target;

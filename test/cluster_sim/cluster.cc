@@ -75,6 +75,7 @@ apiserver::ApiServerOptions server_options() {
     auto admission = std::make_shared<apiserver::AdmissionConfig>();
     admission->node_ports = kNodePorts;
     out.admission = admission;
+    out.bootstrap_interval = 1h;
     return out;
 }
 
@@ -94,7 +95,7 @@ class Cluster {
         for (auto& invariant : workload_invariants(state_, faults_))
             invariants_.push_back(std::move(invariant));
         store_->observe([this](const auto& change) { observe(change); });
-        CHECK(server_.start().has_value());
+        CHECK(server_.start_in_process().has_value());
         CHECK(time_.run_until([this] { return server_.ready(); }, 1min));
         for (const char* role : {"controllers", "scheduler"})
             elect(role);

@@ -14,7 +14,6 @@ import time
 from harness import SOURCE, Cluster, Skip, contains, equal, eventually, free_port, main, run, scratch
 from https_server import Json
 
-os.environ["COXSWAIN_API_WORKERS"] = "2"  # they get discovery from the sequencer
 METRICS_SERVER = SOURCE / ".cache/metrics-server/metrics-server"
 c = Cluster("--members", "3", "--haproxy", "--hollow-nodes", "2")
 port = free_port()

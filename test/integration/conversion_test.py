@@ -8,7 +8,6 @@ import subprocess
 from harness import KUBECTL, Cluster, contains, equal, eventually, kubectl_env, main
 from https_server import Json, serve
 
-os.environ["COXSWAIN_API_WORKERS"] = "1"  # each worker calls the webhook itself, and the calls are counted
 c = Cluster("--members", "1")
 asked = []  # (desired version, number of objects), as they came
 trouble = None  # what is answered instead

@@ -16,7 +16,6 @@ from https_server import Json, serve
 sys.path.insert(0, str(SOURCE / "test/conformance"))
 from servers import api_of
 
-os.environ["COXSWAIN_API_WORKERS"] = "1"  # each worker has its own seats
 MEMORY_LIMIT = 256 << 20
 c = Cluster("--members", "1", "--set", "memory-limit: 256Mi", "--set", "slow-request-threshold: 200ms")
 api = api_of(c)

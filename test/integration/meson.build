@@ -1,6 +1,8 @@
 # Real processes and real clients. Each program makes a cluster of its own in a temporary directory and takes it down.
 integration_env = environment()
 integration_env.set('COXSWAIN_BUILD', meson.project_build_root())
+# As on a host with four cores, whatever this one has.
+integration_env.set('COXSWAIN_API_WORKERS', '3')
 integration_env.set('COXSWAIN_SOURCE', meson.project_source_root())
 in_own_network = find_program('in_own_network')
 # These start first, so that the run does not end with one of them alone.

@@ -16,7 +16,6 @@ from configured_api import ConfiguredApi, bearer, certificate, config, kubeconfi
 from harness import SOURCE, Cluster, Failure, contains, equal, eventually, free_port, kubectl, main
 from stores import spawn
 
-os.environ["COXSWAIN_API_WORKERS"] = "1"  # each worker fetches the keys itself, and the fetches are counted
 MODULE = SOURCE / ".cache/oidc/node_modules/oidc-provider/lib/index.js"
 CERT, KEY = certificate("provider")
 CALLBACK = "http://127.0.0.1/done"

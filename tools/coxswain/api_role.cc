@@ -170,6 +170,8 @@ struct ApiLoop {
         loop.start();
     }
 
+    apiserver::Worker& api() const { return server ? server->sequencer() : *own_worker; }
+
     // Calls `f` on the loop and waits for it.
     template <class F>
     base::Status run(F f) {
@@ -196,18 +198,19 @@ struct ApiLoop {
             tasks.spawn("compaction", kvstore::compact_history(store, interval));
         store = kvstore::make_prefixed_client(store, config.store_prefix);
         TRY_VOID(encrypt_store(sequencer));
-        auto options = common;
-        if (!config.host_dir.empty()) {
-            TRY_VOID(admit_hosts(&options));
+        if (sequencer == nullptr) {
+            server = std::make_unique<apiserver::ApiServer>(loop, store, common);
+            TRY_VOID(server->configure());
+        } else {
+            own_worker = std::make_unique<apiserver::Worker>(*sequencer->server, loop, store);
         }
-        server = std::make_unique<apiserver::ApiServer>(
-            loop, store, std::move(options), sequencer ? sequencer->server.get() : nullptr);
+        if (!config.host_dir.empty()) TRY_VOID(admit_hosts());
         if (local != nullptr && config.isolates_roles())
-            roles = std::make_unique<RoleListener>(*server, store,
+            roles = std::make_unique<RoleListener>(api(), store,
                                                    sequencer ? sequencer->roles.get() : nullptr);
         if (sequencer == nullptr) return {};
         if (encrypting) encrypting->start(tasks);
-        TRY_VOID(server->start());
+        TRY_VOID(own_worker->start());
         return roles ? roles->http().open() : base::Status();
     }
 
@@ -222,12 +225,12 @@ struct ApiLoop {
 
     // Of the sequencer.
     base::Status start(std::list<ApiLoop>& workers) {
-        std::vector<apiserver::ApiServer*> servers;
+        std::vector<apiserver::Worker*> servers;
         std::vector<net::Server*> role_servers;
         std::vector<EncryptingStore*> stores;
         for (ApiLoop& worker : workers) {
             stores.push_back(worker.encrypting);
-            servers.push_back(worker.server.get());
+            servers.push_back(&worker.api());
             if (roles) role_servers.push_back(&worker.roles->http());
         }
         if (encrypting) encrypting->start(tasks, stores);
@@ -238,14 +241,13 @@ struct ApiLoop {
     }
 
     // Those that want to become masters, too, ask here.
-    base::Status admit_hosts(apiserver::ApiServerOptions* options) {
+    base::Status admit_hosts() {
         TRY(const hosts::Lifetimes lives, lifetimes(config));
         hosts::JoinService::Options join{host_files(config), lives, {client_url(config)}};
         joins = std::make_unique<hosts::JoinService>(store, std::move(join));
-        options->other_paths = hosts::kPathPrefix;
-        options->serve_other_path = [this](std::shared_ptr<net::Exchange> exchange) {
+        api().mount(std::string(hosts::kPathPrefix), [this](std::shared_ptr<net::Exchange> exchange) {
             return joins->serve(std::move(exchange));
-        };
+        });
         return {};
     }
 
@@ -257,7 +259,8 @@ struct ApiLoop {
     }
 
     base::Awaitable<void> stop_server() {
-        if (server && !server->stopping()) co_await server->stop(kDrain);
+        if (server && !api().stopping()) co_await server->stop(kDrain);
+        if (own_worker && !api().stopping()) co_await own_worker->stop(kDrain);
     }
 
     void close() {
@@ -265,6 +268,7 @@ struct ApiLoop {
         loop.run_and_wait([this] {
             patience.cancel();
             roles.reset();
+            own_worker.reset();
             server.reset();
             joins.reset();
             store.reset();
@@ -280,7 +284,8 @@ struct ApiLoop {
     std::shared_ptr<kvstore::Client> store;
     EncryptingStore* encrypting = nullptr;  // `store`, if it encrypts
     std::unique_ptr<hosts::JoinService> joins;
-    std::unique_ptr<apiserver::ApiServer> server;
+    std::unique_ptr<apiserver::ApiServer> server;  // in the sequencer
+    std::unique_ptr<apiserver::Worker> own_worker;  // in the others
     std::unique_ptr<RoleListener> roles;
 };
 
@@ -349,7 +354,6 @@ base::Status ApiRole::check(Config config) {
     ApiLoop& main = role.impl_->main;
     return main.run([&]() -> base::Status {
         TRY_VOID(main.open(nullptr, options, nullptr));
-        TRY_VOID(main.server->configure());
         if (const auto& tls = main.server->options().http.tls)
             TRY_VOID(net::TlsContext::for_server(*tls));
         return {};

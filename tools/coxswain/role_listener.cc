@@ -29,7 +29,7 @@ apiserver::User role_user(const ElectedRole& role, std::string_view account) {
     return apiserver::component_user(role.component, account);
 }
 
-RoleListener::RoleListener(apiserver::ApiServer& server, std::shared_ptr<kvstore::Client> store,
+RoleListener::RoleListener(apiserver::Worker& server, std::shared_ptr<kvstore::Client> store,
                            const RoleListener* sequencer)
     : server_(server),
       store_(std::move(store)),

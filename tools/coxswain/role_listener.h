@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "apiserver/server.h"
+#include "apiserver/worker.h"
 #include "hosts/lifecycle/role_channel.h"
 
 namespace tools {
@@ -24,7 +24,7 @@ apiserver::User role_user(const ElectedRole& role, std::string_view account);
 class RoleListener {
   public:
     // `server` outlives it. That of an API worker accepts the secrets of its `sequencer`'s.
-    RoleListener(apiserver::ApiServer& server, std::shared_ptr<kvstore::Client> store,
+    RoleListener(apiserver::Worker& server, std::shared_ptr<kvstore::Client> store,
                  const RoleListener* sequencer);
 
     // As net::Server's.
@@ -39,7 +39,7 @@ class RoleListener {
     std::optional<apiserver::User> authenticate(std::string_view token) const;
     base::Awaitable<void> serve(std::shared_ptr<net::Exchange> exchange);
 
-    apiserver::ApiServer& server_;
+    apiserver::Worker& server_;
     std::shared_ptr<kvstore::Client> store_;
     const std::string controllers_secret_;
     const std::string scheduler_secret_;

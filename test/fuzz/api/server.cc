@@ -119,7 +119,7 @@ bool waits_for_backend(const net::Request& request) {
 
 base::Awaitable<void> serve(apiserver::ApiServer* api, std::shared_ptr<net::Exchange> exchange,
                             bool* ended) {
-    co_await api->serve(std::move(exchange), {});
+    co_await api->sequencer().serve(std::move(exchange), {});
     *ended = true;
 }
 
@@ -133,11 +133,12 @@ Server::Server()
         kAdministrator, kTenant, kNode);
     options.service_accounts = {.issuers = {kIssuer}, .signing_key = signing_key_};
     options.enabled_admission = {"NodeRestriction"};
+    options.bootstrap_interval = std::chrono::hours(1);
     store_->observe([this](const simulate::Store::Change& change) {
         undo_.try_emplace(std::string(change.key), change.before);
     });
     api_ = std::make_unique<apiserver::ApiServer>(time_.loop(), store_, std::move(options));
-    CHECK(api_->start().has_value());
+    CHECK(api_->start_in_process().has_value());
     CHECK(time_.run_until([this] { return api_->ready(); }, minutes(1)));
 }
 

@@ -1,0 +1,77 @@
+#include "apiserver/flow/overload.h"
+
+#include <algorithm>
+#include <array>
+#include <tuple>
+
+#include "base/metrics.h"
+
+namespace apiserver::flow {
+namespace {
+
+constexpr double kHighCores = 0.3;
+constexpr std::size_t kHighMemoryPercent = 80;
+constexpr std::size_t kCriticalMemoryPercent = 92;
+constexpr std::size_t kHighReconnects = 10;
+
+// An action, its label in the metric, and the pressure from which it applies.
+using OverloadRule = std::tuple<Action, const char*, Severity Pressure::*, Severity>;
+constexpr auto kOverloadRules = std::to_array<OverloadRule>({
+    {Action::kGroupWatchEvents, "group_watch_events", &Pressure::cpu, Severity::kHigh},
+    {Action::kSlowWatchEvents, "slow_watch_events", &Pressure::cpu, Severity::kCritical},
+    {Action::kLimitFanOut, "limit_fan_out", &Pressure::cpu, Severity::kHigh},
+    {Action::kFavorHandshakes, "favor_handshakes", &Pressure::reconnects, Severity::kHigh},
+    {Action::kAcceptSlowly, "accept_slowly", &Pressure::loading, Severity::kHigh},
+    {Action::kLimitNodeQueue, "limit_node_queue", &Pressure::memory, Severity::kHigh},
+    {Action::kShedBacklog, "shed_backlog", &Pressure::memory, Severity::kHigh},
+    {Action::kRejectHeavyWriters, "reject_heavy_writers", &Pressure::memory, Severity::kHigh},
+    {Action::kShedActive, "shed_active", &Pressure::memory, Severity::kCritical},
+    {Action::kRejectGrowth, "reject_growth", &Pressure::memory, Severity::kCritical},
+});
+static_assert(std::ranges::all_of(kOverloadRules, [](const OverloadRule& rule) {
+    return &kOverloadRules.at(static_cast<std::size_t>(std::get<Action>(rule))) == &rule &&
+           std::get<Severity>(rule) != Severity::kNone;
+}));
+
+}  // namespace
+
+Severity cpu_severity(double cores, bool is_saturated) {
+    if (is_saturated) return Severity::kCritical;
+    return cores > kHighCores ? Severity::kHigh : Severity::kNone;
+}
+
+std::size_t memory_target(std::size_t limit) {
+    return limit / 100 * kHighMemoryPercent;
+}
+
+Severity memory_severity(std::size_t used, std::size_t limit) {
+    if (used > limit / 100 * kCriticalMemoryPercent) return Severity::kCritical;
+    return used > memory_target(limit) ? Severity::kHigh : Severity::kNone;
+}
+
+Severity reconnect_severity(std::size_t kubelets_per_second) {
+    return kubelets_per_second >= kHighReconnects ? Severity::kHigh : Severity::kNone;
+}
+
+bool applies(Action action, const Pressure& pressure) {
+    const auto& [same, label, source, from] = kOverloadRules.at(static_cast<std::size_t>(action));
+    return pressure.*source >= from;
+}
+
+bool take(Action action, const Pressure& pressure) {
+    static const auto kCounters = [] {
+        std::array<base::Counter*, kOverloadRules.size()> out{};
+        std::ranges::transform(kOverloadRules, out.begin(), [](const OverloadRule& rule) {
+            return &base::metrics().counter(
+                "coxswain_overload_actions_total",
+                "Times that the API server has taken an action because of overload.",
+                {{"action", std::get<const char*>(rule)}});
+        });
+        return out;
+    }();
+    if (!applies(action, pressure)) return false;
+    kCounters.at(static_cast<std::size_t>(action))->add();
+    return true;
+}
+
+}  // namespace apiserver::flow

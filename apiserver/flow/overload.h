@@ -1,0 +1,46 @@
+#pragma once
+// The overload policy: which pressure there is, and what the server does about it. Code that delays
+// or rejects work because the server is loaded asks here, and has no threshold of its own. Without
+// pressure, no action applies. Any thread.
+
+#include <cstddef>
+#include <cstdint>
+
+namespace apiserver::flow {
+
+enum class Severity : std::uint8_t { kNone, kHigh, kCritical };
+
+struct Pressure {
+    Severity cpu = Severity::kNone;         // of one worker
+    Severity memory = Severity::kNone;      // of the process
+    Severity reconnects = Severity::kNone;  // of kubelets
+    Severity loading = Severity::kNone;     // of the watch cache, in a large cluster
+};
+
+// `cores` is the worker's CPU usage. A saturated worker is never idle, even if it gets less.
+Severity cpu_severity(double cores, bool is_saturated);
+Severity memory_severity(std::size_t used, std::size_t limit);
+// The most that may be in use without pressure.
+std::size_t memory_target(std::size_t limit);
+Severity reconnect_severity(std::size_t kubelets_per_second);
+
+// docs/internals/flow-control.md describes each.
+enum class Action : std::uint8_t {
+    kGroupWatchEvents,
+    kSlowWatchEvents,
+    kLimitFanOut,
+    kFavorHandshakes,
+    kAcceptSlowly,
+    kLimitNodeQueue,
+    kShedBacklog,
+    kRejectHeavyWriters,
+    kShedActive,
+    kRejectGrowth,
+};
+
+// Pure.
+bool applies(Action action, const Pressure& pressure);
+// As applies(), for a caller that then takes the action. Counts it in a metric.
+bool take(Action action, const Pressure& pressure);
+
+}  // namespace apiserver::flow

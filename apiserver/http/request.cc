@@ -1,0 +1,282 @@
+// One request's way to its handler: authentication, flow control, authorization and routing.
+
+#include <fmt/format.h>
+
+#include "api/status.h"
+#include "apiserver/audit/log.h"
+#include "apiserver/audit/trail.h"
+#include "apiserver/auth/impersonation.h"
+#include "apiserver/flow/debug_handlers.h"
+#include "apiserver/flow/flow_control.h"
+#include "apiserver/flow/ticket.h"
+#include "apiserver/http/handlers.h"
+#include "apiserver/http/routes.h"
+#include "apiserver/operations/reviews.h"
+#include "apiserver/proxy/api_services.h"
+#include "apiserver/server.h"
+#include "base/activity.h"
+#include "base/clock.h"
+#include "kinds/kind_rules.h"
+#include "net/flush.h"
+
+namespace apiserver {
+namespace {
+
+bool is_balancer_check(const RequestInfo& info) {
+    return info.path == "/readyz" && info.flag("balancer");
+}
+
+base::Status enforce_decision(const AccessDecision& decision, const AccessRequest& request,
+                              RequestContext& context) {
+    if (auto* trail = context.trail.get()) {
+        const bool failed = !decision.allowed && !decision.error.empty();
+        if (!failed)
+            trail->annotate("authorization.k8s.io/decision", decision.allowed ? "allow" : "forbid");
+        trail->annotate("authorization.k8s.io/reason", failed ? "internal error" : decision.reason);
+    }
+    return Authorizer::status_of(decision, context.user, request);
+}
+
+// Whether the request is for the object itself, or for a subresource that shows it as it is.
+bool is_whole_object(const api::ResourceInfo& resource, const RequestInfo& info) {
+    const auto* subresource = resource.subresource(info.subresource);
+    return info.subresource.empty() ||
+           (subresource != nullptr && subresource->kind == resource.kind &&
+            subresource->group_version.empty() && !is_long_running(info));
+}
+
+// Null if there is none. check_route() has matched the verb with the resource.
+auto handler_for(const api::ResourceInfo& resource, const RequestInfo& info)
+    -> decltype(&handle_get) {
+    if (!is_whole_object(resource, info)) return handle_subresource;
+    switch (info.verb) {
+        case Verb::kGet:
+            return handle_get;
+        case Verb::kList:
+            return handle_list;
+        case Verb::kWatch:
+            return handle_watch;
+        case Verb::kCreate:
+            if (!resource.storage_prefix.empty()) return handle_create;
+            return is_review(resource) ? handle_review : handle_binding;
+        case Verb::kUpdate:
+            return handle_update;
+        case Verb::kPatch:
+            return handle_patch;
+        case Verb::kDelete:
+            return handle_delete;
+        case Verb::kDeleteCollection:
+            return handle_delete_collection;
+        default:
+            return nullptr;
+    }
+}
+
+}  // namespace
+
+class Worker::Request {
+  public:
+    Request(Worker& worker, std::shared_ptr<RequestContext> context)
+        : worker_(worker), context_(std::move(context)) {}
+
+    // After an error, the caller sends the response.
+    base::Task<void> dispatch();
+
+  private:
+    // Authenticates and impersonates. Afterwards the context has the user that it acts as.
+    base::Task<void> identify();
+    base::Task<void> apply_impersonation();
+    // Null if there is none.
+    const api::ResourceInfo* resource_named(const RequestInfo& info);
+    base::Task<void> dispatch_resource();
+    base::Task<void> serve_other();
+
+    Worker& worker_;
+    const std::shared_ptr<RequestContext> context_;
+};
+
+base::Awaitable<void> Worker::serve_mounted(std::shared_ptr<net::Exchange> exchange) {
+    base::charge_to(net::account_of(*exchange));
+    std::shared_ptr<audit::Trail> trail;
+    const User anonymous{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
+    audit::Log* const log = server_.audit_log_.get();
+    if (const auto info = parse_request(exchange->method(), exchange->target()); info && log)
+        trail = audit::Trail::begin(*log, *exchange, *info, anonymous);
+    base::Status admitted;
+    if (trail) admitted = co_await trail->admit(exchange);
+    if (admitted)
+        co_await mounted_(exchange);
+    else if (!exchange->closed())
+        exchange->respond(net::Response::of(500, admitted.error().message));
+    if (trail) trail->end();
+}
+
+base::Awaitable<void> Worker::serve(std::shared_ptr<net::Exchange> exchange, User user) {
+    CHECK(loop_.on_loop());
+    const auto began = base::steady_now();
+    auto context = std::make_shared<RequestContext>();
+    context->exchange = exchange;
+    context->user = std::move(user);
+    context->workers = &aside_;
+    context->ticket = flow_->add_request(*context);
+    // Also when the coroutine is cancelled.
+    const std::unique_ptr<flow::Ticket, void (*)(flow::Ticket*)> finisher(
+        context->ticket.get(), [](flow::Ticket* ticket) { ticket->finish(); });
+    Request request(*this, context);
+    auto done = co_await request.dispatch();
+    if (!done) respond_error(*context, done.error());
+    // As upstream, a request holds no seat while it waits for the audit webhook.
+    if (context->trail && context->trail->is_blocking()) context->ticket->release_seats();
+    if (context->trail) co_await context->trail->finish(exchange);
+    base::charge_to(nullptr);
+    context->queue_time = context->ticket->time_in(flow::Phase::kQueue);
+    flow_->request_log().observe(*context->ticket);
+    request_metrics_.observe(*context, base::steady_now() - began);
+    // A watch outlasts its handler.
+    if (!exchange->closed()) net::release_request(*exchange);
+}
+
+base::Task<void> Worker::Request::dispatch() {
+    auto info = parse_request(context_->exchange->method(), context_->exchange->target());
+    if (!info) co_return api::bad_request(info.error().message);
+    context_->info = std::move(*info);
+    // A client that accepts protobuf gets its errors in it, even if nothing else is acceptable.
+    if (auto accepted = negotiate(context_->exchange->header("accept")))
+        context_->accepted = std::move(*accepted);
+    const bool was_ready = worker_.caches_.ready();
+    // A health check must not wait.
+    if (was_ready && worker_.caches_.lags() && !is_health_check(context_->info))
+        CO_TRY_VOID(co_await worker_.caches_.catch_up());
+    const base::Status has_deadline = context_->ticket->set_deadline();
+    CO_TRY_VOID(co_await identify());
+    CO_TRY_VOID(has_deadline);
+    base::check_failpoint();
+    // It costs less than a rejection, and must not wait behind a flood of other probes.
+    if (!is_balancer_check(context_->info)) {
+        const api::ResourceInfo* const resource = resource_named(context_->info);
+        std::string qualified = resource ? resource->qualified() : "";
+        CO_TRY_VOID(co_await context_->ticket->admit(std::move(qualified)));
+    }
+    // The load balancer's check needs no permission, and no check does while there are no roles.
+    const std::string& path = context_->info.path;
+    const bool is_probe =
+        is_health_check(context_->info) || path == "/version" || path == "/version/";
+    if (is_balancer_check(context_->info) ||
+        (is_probe && !(worker_.caches_.ready() && worker_.all_bootstrapped()))) {
+        const bool served = co_await serve_health(worker_, context_);
+        if (served) co_return base::Status();
+    }
+    if (!is_probe && !(was_ready && worker_.caches_.ready()))
+        CO_TRY_VOID(co_await worker_.wait_for_caches());
+    {
+        const AccessRequest request = access_request(context_->info);
+        auto decision = worker_.authorizer().decide(context_->user, request);
+        if (!decision) {
+            decision = co_await worker_.authorizer().authorize(context_->user, request);
+            CO_TRY_VOID(flow::check_deadline());
+        }
+        CO_TRY_VOID(enforce_decision(*decision, request, *context_));
+    }
+    if (auto other = worker_.api_services_->find(path)) {
+        if (context_->info.verb == Verb::kWatch) context_->ticket->release_seats();
+        co_return co_await worker_.api_services_->pass_on(
+            context_, std::move(other), std::string(context_->exchange->target()));
+    }
+    if (context_->info.is_resource) co_return co_await dispatch_resource();
+    co_return co_await serve_other();
+}
+
+base::Task<void> Worker::Request::identify() {
+    net::Exchange& exchange = *context_->exchange;
+    base::Result<User> user = std::exchange(context_->user, {});
+    if (user->name.empty())
+        user = co_await worker_.server_.authentication_.authenticate(&worker_, context_.get());
+    // The load balancer's health check has no credentials, also where anonymous access is off.
+    if (!user && is_balancer_check(context_->info))
+        user = User{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
+    if (user) context_->user = std::move(*user);
+    context_->ticket->identify(context_->user.name);
+    // If that check waited for a slow webhook, the load balancer would drop every server.
+    if (audit::Log* const log = worker_.server_.audit_log_.get();
+        log && !(log->is_blocking() && is_balancer_check(context_->info)))
+        context_->trail = audit::Trail::begin(*log, exchange, context_->info, context_->user);
+    if (!user) co_return user.error();
+    if (context_->trail) CO_TRY_VOID(co_await context_->trail->admit(context_->exchange));
+    if (has_impersonation(exchange.request().headers)) co_return co_await apply_impersonation();
+    co_return base::Status();
+}
+
+base::Task<void> Worker::Request::apply_impersonation() {
+    CO_TRY_VOID(co_await worker_.wait_for_caches());
+    // The request has no seat yet, so nothing else bounds its calls to authorization webhooks.
+    const Waiter waiter = Waiter::of_user(context_->user.name, context_->exchange->request());
+    const auto permit = worker_.server_.impersonating_.acquire(waiter.holder, waiter.bytes);
+    if (!permit) co_return too_many_waiting();
+    AccessChecks checks(worker_.authorizer());
+    const auto attempt = [&] {
+        return impersonate(checks, context_->user, access_request(context_->info),
+                           context_->exchange->request().headers);
+    };
+    CO_TRY(Impersonated result, co_await checks.run(attempt));
+    context_->user = std::move(result.user);
+    if (context_->trail && !context_->exchange->header("impersonate-user").empty())
+        context_->trail->impersonates(context_->user, result.constraint);
+    co_return base::Status();
+}
+
+const api::ResourceInfo* Worker::Request::resource_named(const RequestInfo& info) {
+    if (!info.is_resource) return nullptr;
+    const auto* built_in = api::find_resource(info.api_group, info.api_version, info.resource);
+    if (built_in != nullptr) return built_in;
+    return worker_.definitions_.find(info.api_group, info.api_version, info.resource);
+}
+
+base::Task<void> Worker::Request::serve_other() {
+    const bool health = co_await serve_health(worker_, context_);
+    if (health || serve_openid(worker_, *context_)) co_return base::Status();
+    CO_TRY(const bool served, co_await serve_discovery(worker_, context_));
+    if (served) co_return base::Status();
+    const bool is_load = co_await flow::serve_load(worker_, context_);
+    if (is_load) co_return base::Status();
+    const bool is_dump = co_await flow::serve_dump(worker_, context_);
+    if (is_dump) co_return base::Status();
+    co_return api::no_such_path();
+}
+
+base::Task<void> Worker::Request::dispatch_resource() {
+    const auto& info = context_->info;
+    context_->resource = resource_named(info);
+    if (context_->resource == nullptr) co_return api::no_such_path();
+    const auto& resource = *context_->resource;
+    const kinds::KindRules& rules = kinds::rules_of(resource);
+    CO_TRY_VOID(check_route(resource, info, context_->exchange->method()));
+    // A Namespace is authorized as if it were in itself.
+    if (!resource.namespaced) context_->info.namespace_.clear();
+    if (auto warning = rules.deprecation(resource); !warning.empty())
+        context_->warnings.push_back(std::move(warning));
+    worker_.request_metrics_.begin(*context_);
+    const Forms forms{rules.facts().protobuf, !is_review(resource)};
+    CO_TRY(context_->accepted, negotiate(context_->exchange->header("accept"), forms));
+    if (const auto shown = info.param("includeObject"); context_->accepted.as == "Table" &&
+                                                        !shown.empty() && shown != "Metadata" &&
+                                                        shown != "Object" && shown != "None")
+        co_return api::bad_request(fmt::format(
+            "Unable to convert to Table as requested: includeObject: Invalid value: {:?}: must be "
+            "'Metadata', 'Object', 'None', or empty",
+            shown));
+    if (!is_read(info.verb) && !resource.storage_prefix.empty() &&
+        is_whole_object(resource, info)) {
+        // Connections are spread evenly, so each worker has about as many.
+        const std::size_t watches =
+            worker_.serving_loops().size() *
+            worker_.caches_.of(resource).audience(resource.storage_key(info.namespace_, info.name));
+        if (watches > WatchSet::kImmediateWatches)
+            CO_TRY_VOID(co_await context_->ticket->pace_fan_out(watches));
+    }
+    const auto handler = handler_for(resource, info);
+    if (handler == nullptr)
+        co_return api::method_not_supported(resource.qualified(), info.verb_name);
+    co_return co_await handler(worker_, context_);
+}
+
+}  // namespace apiserver
