@@ -101,11 +101,10 @@ class Client {
     // `object`'s metadata says namespace and name. With a subresource (binding, eviction, …) the
     // object is of that one's kind and `name` is the parent's.
     virtual base::Task<ObjectPtr> create(const ResourceInfo& resource, ObjectPtr object) = 0;
-    // As create(), but returns only the object's name, which saves decoding the response.
-    virtual base::Task<std::string> create_and_name(const ResourceInfo& resource,
-                                                    ObjectPtr object) {
-        CO_TRY(const ObjectPtr made, co_await create(resource, std::move(object)));
-        co_return meta_of(*made).name();
+    // As create(), but only the metadata of the result may be read, which saves decoding the rest.
+    virtual base::Task<ObjectPtr> create_for_metadata(const ResourceInfo& resource,
+                                                      ObjectPtr object) {
+        return create(resource, std::move(object));
     }
     virtual base::Task<ObjectPtr> create_sub(const ResourceInfo& resource,
                                              std::string namespace_name, std::string name,

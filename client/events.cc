@@ -174,7 +174,7 @@ base::Task<void> EventRecorder::write(std::string key, std::shared_ptr<core::Eve
         // Events expire; this one then begins again.
         if (!is_not_found(counted.error())) co_return counted.error();
     }
-    CO_TRY_VOID(co_await client_->create_and_name(resource_of<core::Event>(), event));
+    CO_TRY_VOID(co_await client_->create_for_metadata(resource_of<core::Event>(), event));
     remember(key, *event);
     co_return base::Status();
 }

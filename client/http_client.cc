@@ -113,18 +113,19 @@ base::Result<std::unique_ptr<Message>> read_object(std::string_view body,
     return out;
 }
 
-base::Result<ObjectPtr> read_one(const ResourceInfo& r, std::string_view body,
+base::Result<ObjectPtr> read_one(std::string_view message_name, std::string_view body,
                                  const FieldFilter* filter) {
-    if (!r.has_own_message()) {
-        TRY(ObjectPtr custom, read_object(body, r.message_name));
+    if (!has_protobuf(message_name)) {
+        TRY(ObjectPtr custom, read_object(body, message_name));
         return custom;
     }
     TRY(const Envelope envelope, decode_envelope(body));
-    ObjectPtr out = filter != nullptr ? filter->decode(r.prototype(), envelope.raw)
-                                      : decode_shared(r.prototype(), envelope.raw);
+    const std::unique_ptr<Message> empty(new_message(message_name));
+    ObjectPtr out = filter != nullptr ? filter->decode(*empty, envelope.raw)
+                                      : decode_shared(*empty, envelope.raw);
     if (out) return out;
     return base::internal_error("cannot decode the API server's response as " +
-                                std::string(r.message_name));
+                                std::string(message_name));
 }
 
 // Moves the items out of `list`.
@@ -197,7 +198,7 @@ class HttpWatch final : public WatchStream {
     base::Result<WatchEvent> read(const RawEvent& event) const {
         if (event.type == "ERROR") return error_of(500, event.object);
         WatchEvent out;
-        TRY(ObjectPtr object, read_one(resource_, event.object, filter_.get()));
+        TRY(ObjectPtr object, read_one(resource_.message_name, event.object, filter_.get()));
         out.filtered = filter_ != nullptr && resource_.has_own_message();
         if (event.type == "ADDED") {
             out.type = EventType::kAdded;
@@ -351,16 +352,16 @@ class HttpClient final : public Client {
                       form_of(r));
     }
 
-    base::Task<std::string> create_and_name(const ResourceInfo& r, ObjectPtr o) override {
-        if (!r.has_own_message()) co_return co_await Client::create_and_name(r, std::move(o));
+    base::Task<ObjectPtr> create_for_metadata(const ResourceInfo& r, ObjectPtr o) override {
+        if (!r.has_own_message()) co_return co_await create(r, std::move(o));
         std::string target = path_of(r, meta_of(*o).namespace_(), "");
         std::string body = encode(r, *o);
         CO_TRY(const std::string response,
                co_await call(r, "POST", std::move(target), std::move(body), kProtobuf));
         // Every object starts with its metadata. The other fields stay undecoded.
-        CO_TRY(const auto made,
+        CO_TRY(ObjectPtr made,
                read_object(response, meta::PartialObjectMetadata::descriptor()->full_name()));
-        co_return meta_of(*made).name();
+        co_return made;
     }
 
     base::Task<ObjectPtr> create_sub(const ResourceInfo& r, std::string ns, std::string name,
@@ -464,8 +465,7 @@ class HttpClient final : public Client {
         const std::string_view name = r.message_name;
         CO_TRY(std::string answer, co_await call(r, std::move(method), std::move(target),
                                                  std::move(body), std::move(content_type)));
-        CO_TRY(auto message, read_object(answer, name));
-        co_return ObjectPtr(std::move(message));
+        co_return read_one(name, answer, nullptr);
     }
 
     std::shared_ptr<HttpTransport> transport_;

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "client/object_cache.h"
+#include "client/write_barrier.h"
 
 namespace api {
 namespace {
@@ -54,6 +55,7 @@ Informer::Informer(base::Loop& loop, std::shared_ptr<Client> client, const Resou
       options_(std::move(options)),
       tasks_(loop),
       cache_(std::make_unique<ObjectCache>(options_.max_decoded)),
+      barrier_(std::make_unique<WriteBarrier>(*cache_)),
       pack_timer_(loop) {}
 
 Informer::~Informer() {
@@ -119,6 +121,7 @@ base::Task<void> Informer::list_all() {
     for (;;) {
         if (options.continue_token.empty()) {
             cache_->begin_replace();
+            barrier_->begin_list();
             changed.clear();
         }
         auto page = co_await client_->list(resource_, options_.namespace_name, options);
@@ -151,6 +154,7 @@ base::Task<void> Informer::list_all() {
     // An aggregated API server may have no versions; "" would repeat the list without a pause.
     version_ = version.empty() ? "0" : version;
     synced_ = true;
+    barrier_->end_list(std::strtoll(version_.c_str(), nullptr, 10));
     co_return base::Status();
 }
 
@@ -179,7 +183,7 @@ base::Task<void> Informer::watch_on() {
         switch (event.type) {
             case EventType::kAdded:
             case EventType::kModified:
-                put(transformed(std::move(event.object), event.filtered));
+                put(transformed(event.object, event.filtered));
                 break;
             case EventType::kDeleted:
                 event.object = transformed(std::move(event.object), event.filtered);
@@ -188,6 +192,7 @@ base::Task<void> Informer::watch_on() {
             case EventType::kBookmark:
                 break;
         }
+        barrier_->on_event(*event.object);
     }
     stream_.reset();
     // A server that ends each watch at once must not make this loop hot.

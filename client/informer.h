@@ -17,6 +17,7 @@
 namespace api {
 
 class ObjectCache;
+class WriteBarrier;
 
 // What an informer does to each object before it caches it or shows it to handlers. It never
 // returns null, and keeps the type, namespace, name, UID and resourceVersion.
@@ -83,6 +84,8 @@ class Informer {
     void for_each(const std::function<void(const ObjectPtr&)>& visit) const;
     // For queries that avoid decoding objects.
     const ObjectCache& cache() const { return *cache_; }
+    // A controller reports its writes of this resource here.
+    WriteBarrier& barrier() { return *barrier_; }
 
     template <class T>
     Ptr<T> get_as(const std::string& key) const {
@@ -112,6 +115,7 @@ class Informer {
     InformerOptions options_;
     base::TaskGroup tasks_;
     std::unique_ptr<ObjectCache> cache_;
+    std::unique_ptr<WriteBarrier> barrier_;
     base::Timer pack_timer_;
     std::vector<Handler> handlers_;
     std::shared_ptr<WatchStream> stream_;

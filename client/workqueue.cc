@@ -23,7 +23,11 @@ void WorkQueue::add(const std::string& key) {
     if (!is_new) return;
     entry->second = base::steady_now();
     if (metrics_) metrics_->added();
-    if (processing_.count(key) != 0) return;
+    offer(key);
+}
+
+void WorkQueue::offer(const std::string& key) {
+    if (!dirty_.contains(key) || processing_.contains(key) || holds_.contains(key)) return;
     order_.push_back(key);
     wake_one();
 }
@@ -97,9 +101,17 @@ base::Awaitable<std::optional<std::string>> WorkQueue::get() {
 void WorkQueue::done(const std::string& key) {
     if (const auto entry = processing_.extract(key); entry && metrics_)
         metrics_->finished(base::steady_now() - entry.mapped());
-    if (shut_down_ || dirty_.count(key) == 0) return;
-    order_.push_back(key);
-    wake_one();
+    offer(key);
+}
+
+void WorkQueue::hold(const std::string& key) {
+    if (++holds_[key] == 1 && !processing_.contains(key)) std::erase(order_, key);
+}
+
+void WorkQueue::release(const std::string& key) {
+    if (--holds_.at(key) > 0) return;
+    holds_.erase(key);
+    offer(key);
 }
 
 void WorkQueue::shut_down() {

@@ -47,6 +47,9 @@ class WorkQueue {
     // Waits for a key; nullopt once the queue is shut down. Who got a key says done().
     base::Awaitable<std::optional<std::string>> get();
     void done(const std::string& key);
+    // get() does not return the key until each hold() of it has had its release().
+    void hold(const std::string& key);
+    void release(const std::string& key);
 
     // Drops what waits and wakes all who wait in get().
     void shut_down();
@@ -56,6 +59,7 @@ class WorkQueue {
     std::size_t delayed() const { return due_.size(); }
 
   private:
+    void offer(const std::string& key);
     void wake_one();
     void on_timer();
     void arm();
@@ -68,6 +72,7 @@ class WorkQueue {
     std::unordered_map<std::string, base::SteadyTime> processing_;
     std::unique_ptr<WorkQueueMetrics> metrics_;  // null without a name
     std::unordered_map<std::string, int> failures_;
+    std::unordered_map<std::string, int> holds_;
     std::unordered_map<std::string, base::SteadyTime> due_;
     std::multimap<base::SteadyTime, std::string> by_time_;
     std::deque<base::UniqueFunction<void(bool)>> waiters_;

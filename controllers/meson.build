@@ -1,6 +1,6 @@
 # controllers: one folder per subject. The manager and shared helpers are at the top.
 sources = files(
-  'all.cc', 'cache_options.cc', 'controller_accounts.cc', 'custom_resources.cc', 'manager.cc', 'own_writes.cc', 'patches.cc', 'pod_util.cc',
+  'all.cc', 'cache_options.cc', 'controller_accounts.cc', 'custom_resources.cc', 'manager.cc', 'patches.cc', 'pod_util.cc',
   'selector_index.cc', 'settings.cc',
   'auth/bootstrap_tokens.cc', 'auth/certificates.cc', 'auth/cluster_role_aggregation.cc', 'auth/legacy_tokens.cc', 'auth/root_ca.cc',
   'auth/service_account.cc', 'auth/token_secrets.cc', 'auth/trust_bundles.cc',
@@ -15,7 +15,7 @@ sources = files(
   'storage/volume_reclaim.cc',
   'workloads/autoscaler.cc', 'workloads/autoscaler_limits.cc', 'workloads/autoscaler_metrics.cc', 'workloads/autoscaler_usage.cc',
   'workloads/cron_plan.cc', 'workloads/cronjob.cc', 'workloads/daemon_plan.cc', 'workloads/daemonset.cc', 'workloads/deployment.cc',
-  'workloads/deployment_status.cc', 'workloads/disruption.cc', 'workloads/expectations.cc', 'workloads/job.cc', 'workloads/job_orphans.cc',
+  'workloads/deployment_status.cc', 'workloads/disruption.cc', 'workloads/job.cc', 'workloads/job_orphans.cc',
   'workloads/job_metrics.cc', 'workloads/job_plan.cc', 'workloads/job_pods.cc', 'workloads/job_status.cc', 'workloads/metrics_api.cc', 'workloads/owned_pods.cc',
   'workloads/owner_scale.cc', 'workloads/pods_to_delete.cc', 'workloads/replicas.cc', 'workloads/replicaset.cc', 'workloads/revisions.cc',
   'workloads/rollout.cc', 'workloads/scale_targets.cc', 'workloads/stateful_plan.cc', 'workloads/statefulset.cc',

@@ -8,7 +8,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
-#include "controllers/uncached.h"
+#include "client/write_barrier.h"
 #include "kinds/addresses.h"
 
 namespace controllers {
@@ -195,7 +195,6 @@ class Mirroring final : public api::Controller {
         Slices left;
         for (const auto& slice : slices_.by_index(kMirrored, key))
             if (!api::is_deleting(*slice)) left.push_back(api::as<EndpointSlice>(slice));
-        const std::size_t before = left.size();
         const auto endpoints = endpoints_.get_as<Endpoints>(key);
         MirroredSlices wanted;
         if (is_mirrored(key, endpoints)) wanted = mirrored_slices(*endpoints);
@@ -209,22 +208,16 @@ class Mirroring final : public api::Controller {
                             fmt::format("A max of {} addresses can be mirrored to EndpointSlices "
                                         "per Endpoints subset. {} addresses were skipped",
                                         kMaxMirroredEndpoints, wanted.over_limit));
-        std::size_t made = 0;
         for (auto& slice : wanted.slices) {
             const auto current = take(slice, &left);
             auto next = over(current, *endpoints, std::move(slice));
             if (current == nullptr) {
-                CO_TRY_VOID(co_await client_->create<EndpointSlice>(std::move(next)));
-                ++made;
-                recheck_uncached(queue(), api::key_of(*endpoints));
+                CO_TRY(const auto made, co_await client_->create<EndpointSlice>(std::move(next)));
+                slices_.barrier().wrote(queue(), api::key_of(*endpoints), *made);
             } else if (!api::equivalent(*next, *current)) {
                 CO_TRY_VOID(co_await client_->update<EndpointSlice>(std::move(next)));
             }
         }
-        // The cache must have them before the next round, or there would be too many.
-        for (int i = 0;
-             made > 0 && i < 400 && slices_.by_index(kMirrored, key).size() < before + made; ++i)
-            CO_TRY_VOID(co_await base::sleep_for(base::Millis(5)));
         for (const auto& slice : left) {
             const auto& m = slice->metadata();
             auto gone = co_await client_->remove<EndpointSlice>(m.namespace_(), m.name());

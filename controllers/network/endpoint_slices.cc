@@ -1,14 +1,13 @@
 #include <algorithm>
 #include <optional>
-#include <set>
 
 #include "api/status.h"
 #include "api/util.h"
 #include "client/batch.h"
+#include "client/write_barrier.h"
 #include "controllers/network/endpoints.h"
 #include "controllers/network/service_controller.h"
 #include "controllers/network/topology_hints.h"
-#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
@@ -42,7 +41,6 @@ class SliceController final : public ServiceController {
         index_by_node(pods_);
         slices_.add_index(kByService, managing_service);
         slices_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
-            if (now == nullptr) written_.forget(api::key_of(*before));
             for (const auto& slice : {before, now})
                 if (slice != nullptr)
                     for (const auto& key : managing_service(*slice))
@@ -105,7 +103,7 @@ class SliceController final : public ServiceController {
                 current[type];
         SliceList needless;
         for (const auto& object : slices_.by_index(kByService, key)) {
-            const auto slice = api::as<EndpointSlice>(written_.newest(object));
+            const auto slice = api::as<EndpointSlice>(object);
             if (api::is_deleting(*slice)) continue;
             // One of an earlier Service of the same name is about to be garbage-collected.
             const auto same_type = current.find(slice->addresstype());
@@ -190,7 +188,7 @@ class SliceController final : public ServiceController {
                 continue;
             stamp_trigger_time(key, next->mutable_metadata());
             CO_TRY(auto written, co_await client_->update<EndpointSlice>(std::move(next)));
-            written_.note(std::move(written));
+            slices_.barrier().wrote(queue(), key, *written);
         }
         co_return created;
     }
@@ -198,29 +196,20 @@ class SliceController final : public ServiceController {
     base::Task<void> create_all(std::string key,
                                 std::vector<std::shared_ptr<EndpointSlice>> slices) {
         if (slices.empty()) co_return base::Status();
-        std::set<std::string> unseen;
         std::vector<base::Task<void>> batch;
         for (auto& slice : slices) {
             stamp_trigger_time(key, slice->mutable_metadata());
-            batch.push_back(create(std::move(slice), &unseen));
+            batch.push_back(create(std::move(slice), key));
         }
         const auto results = co_await api::run_all(std::move(batch));
-        // The cache must have them before the next sync, or there would be too many.
-        for (int i = 0; i < 400; ++i) {
-            std::erase_if(unseen,
-                          [this](const auto& slice) { return slices_.get(slice) != nullptr; });
-            if (unseen.empty()) break;
-            CO_TRY_VOID(co_await base::sleep_for(base::Millis(5)));
-        }
-        if (!unseen.empty()) recheck_uncached(queue(), key);
         for (const auto& result : results)
             if (!result) co_return result.error();
         co_return base::Status();
     }
 
-    base::Task<void> create(std::shared_ptr<EndpointSlice> slice, std::set<std::string>* keys) {
+    base::Task<void> create(std::shared_ptr<EndpointSlice> slice, std::string key) {
         CO_TRY(const auto made, co_await client_->create<EndpointSlice>(std::move(slice)));
-        keys->insert(api::key_of(*made));
+        slices_.barrier().wrote(queue(), key, *made);
         co_return base::Status();
     }
 

@@ -4,6 +4,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
+#include "client/write_barrier.h"
 #include "controllers/network/service_controller.h"
 #include "controllers/uncached.h"
 
@@ -21,7 +22,6 @@ class EndpointsController final : public ServiceController {
           endpoints_(informers.of<Endpoints>()) {
         endpoints_.on_change([this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
             if (now != nullptr) return add_later(api::key_of(*now));
-            written_.forget(api::key_of(*before));
             widowed_.erase(api::key_of(*before));
             add_soon(api::key_of(*before));
         });
@@ -34,7 +34,7 @@ class EndpointsController final : public ServiceController {
   private:
     base::Task<void> sync(std::string key) override {
         const auto service = services_.get_as<Service>(key);
-        const auto current = api::as<Endpoints>(written_.newest(endpoints_.get(key)));
+        const auto current = endpoints_.get_as<Endpoints>(key);
         if (service == nullptr) {
             // Those that never had a Service (an old leader's lock, say) stay.
             if (current == nullptr || (!current->metadata().labels().contains(kManagedByLabel) &&
@@ -72,7 +72,7 @@ class EndpointsController final : public ServiceController {
             CO_TRY_VOID(co_await client_->create<Endpoints>(std::move(next)));
         } else {
             CO_TRY(auto written, co_await client_->update<Endpoints>(std::move(next)));
-            written_.note(std::move(written));
+            endpoints_.barrier().wrote(queue(), key, *written);
         }
         co_return base::Status();
     }

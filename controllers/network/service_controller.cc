@@ -55,8 +55,8 @@ ServiceController::ServiceController(std::string name, base::Loop& loop,
     });
 }
 
-// Every write goes to every node, so gains are batched. A loss, and a Service's first ready pod,
-// are not held back, and take the waiting gains along.
+// Every write goes to every node, so a burst of gains is batched. A loss, and a Service's first
+// ready pod, are not held back, and take the waiting gains along.
 void ServiceController::on_pod(const api::Ptr<Pod>& before, const api::Ptr<Pod>& now) {
     if (!has_address(before) && !has_address(now)) return;
     for (const auto& key : members_.on_change(before, now)) {
@@ -64,7 +64,7 @@ void ServiceController::on_pod(const api::Ptr<Pod>& before, const api::Ptr<Pod>&
             note_trigger(key, at);
         const auto steady_now = base::steady_now();
         const auto quiet = quiet_until_.find(key);
-        const bool gain = is_gain(before, now);
+        const bool gain = is_gain(before, now) && is_in_burst(key);
         if (gain && !is_ready(*now))
             add_later(key);
         else if (gain && quiet != quiet_until_.end() && steady_now < quiet->second)
@@ -72,6 +72,15 @@ void ServiceController::on_pod(const api::Ptr<Pod>& before, const api::Ptr<Pod>&
         else
             add_soon(key);
     }
+}
+
+bool ServiceController::is_in_burst(const std::string& key) {
+    constexpr int kBurst = 20;
+    const auto now = base::steady_now();
+    const base::Millis period = batch_period(key);
+    // A gain that waits counts too, so that a long rollout stays batched.
+    paid_until_ = std::min(std::max(paid_until_, now), now + (kBurst + 1) * period) + period;
+    return paid_until_ > now + kBurst * period;
 }
 
 base::Task<void> ServiceController::reconcile(std::string key) {

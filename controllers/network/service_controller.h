@@ -10,7 +10,6 @@
 #include "controllers/network/endpoints.h"
 #include "controllers/pod_util.h"
 #include "controllers/selector_index.h"
-#include "controllers/written.h"
 
 namespace controllers {
 
@@ -43,14 +42,17 @@ class ServiceController : public api::Controller {
 
     std::shared_ptr<api::Client> client_;
     api::Informer& services_;
-    Written written_;  // Endpoints or EndpointSlices
 
   private:
     base::Task<void> reconcile(std::string key) final;
     void on_pod(const api::Ptr<api::core::Pod>& before, const api::Ptr<api::core::Pod>& now);
+    // Whether an added endpoint is one of so many that it must wait for others.
+    bool is_in_burst(const std::string& key);
     void note_trigger(const std::string& key, std::int64_t seconds);
 
     Members members_;
+    // When the recently added endpoints would have been written, at one per batch period.
+    base::SteadyTime paid_until_;
     // By Service that had a ready pod at its last sync, until when further ready pods wait.
     std::map<std::string, base::SteadyTime> quiet_until_;
     // By Service, the time of the earliest change that waits for a sync, and of the running sync.

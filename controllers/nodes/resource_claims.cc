@@ -7,7 +7,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
-#include "controllers/own_writes.h"
+#include "client/write_barrier.h"
 #include "controllers/pod_util.h"
 #include "controllers/uncached.h"
 
@@ -50,8 +50,7 @@ class ResourceClaims final : public api::Controller {
           events_(events),
           pods_(informers.of<Pod>()),
           claims_(informers.of<ResourceClaim>()),
-          templates_(informers.of<ResourceClaimTemplate>()),
-          own_writes_(claims_) {
+          templates_(informers.of<ResourceClaimTemplate>()) {
         add_indexes();
         claims_.index_by_controller();
         pods_.on_change([this](const auto& before, const auto& now) {
@@ -118,10 +117,6 @@ class ResourceClaims final : public api::Controller {
         }
         const auto pod = pods_.get_as<Pod>(name);
         if (pod == nullptr || api::is_deleting(*pod) || is_done(*pod)) co_return base::Status();
-        if (own_writes_.are_unseen(name)) {
-            queue().add_after(key, OwnWrites::kPatience);
-            co_return base::Status();
-        }
         CO_TRY_VOID(co_await make_claims(pod));
         // Of a pod that has none yet, the scheduler does this.
         if (!pod->spec().nodename().empty()) co_return co_await reserve_claims(pod);
@@ -182,7 +177,7 @@ class ResourceClaims final : public api::Controller {
                 .with_context("resource claim template \"" + from + "\"");
         CO_TRY(const auto made, co_await client_->create<ResourceClaim>(
                                     claim_from_template(*pod, claim.name(), *of)));
-        own_writes_.note(api::key_of(*pod), *made);
+        claims_.barrier().wrote(queue(), kPod + api::key_of(*pod), *made);
         co_return made->metadata().name();
     }
 
@@ -280,7 +275,6 @@ class ResourceClaims final : public api::Controller {
     api::Informer& pods_;
     api::Informer& claims_;
     api::Informer& templates_;
-    OwnWrites own_writes_;
 };
 
 }  // namespace

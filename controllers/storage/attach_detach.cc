@@ -18,10 +18,10 @@
 #include "api/volume_binding.h"
 #include "base/clock.h"
 #include "base/planted_cluster.h"
+#include "client/write_barrier.h"
 #include "controllers/storage/attachment_view.h"
 #include "controllers/storage/volumes.h"
 #include "controllers/uncached.h"
-#include "controllers/written.h"
 
 namespace controllers {
 namespace {
@@ -147,8 +147,7 @@ class AttachDetach final : public api::Controller {
 
     base::Task<void> reconcile(std::string name) override {
         if (unconfirmed_.contains(name)) co_await confirm_attachments(name);
-        const auto node = api::as<Node>(reported_.newest(nodes_.get(name)));
-        if (node == nullptr) reported_.forget(name);
+        const auto node = nodes_.get_as<Node>(name);
         const Plan plan = make_plan(name, node.get());
         // One volume that fails must not hold up the others.
         base::Status result;
@@ -325,7 +324,7 @@ class AttachDetach final : public api::Controller {
         CO_TRY(auto written, co_await client_->patch(
                                  api::resource_of<Node>(), "", node->metadata().name(),
                                  api::PatchType::kMerge, std::move(body), std::string("status")));
-        reported_.note(std::move(written));
+        nodes_.barrier().wrote(queue(), api::key_of(*written), *written);
         for (const auto& [unique_name, wanted] : plan->demand.volumes)
             if (added.contains(unique_name))
                 for (const auto& pod : wanted.pods)
@@ -358,7 +357,6 @@ class AttachDetach final : public api::Controller {
     const bool force_after_timeout_;
     api::Informer& nodes_;
     AttachmentView view_;
-    Written reported_;
     std::map<std::string, States> states_;  // by node; none is empty
     // The node that gets an unshared volume, until the caches show that or no pod wants it there.
     std::map<std::string, std::string> reserved_;

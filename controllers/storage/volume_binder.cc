@@ -13,11 +13,11 @@
 #include "api/util.h"
 #include "api/volume_binding.h"
 #include "base/planted_cluster.h"
+#include "client/write_barrier.h"
 #include "controllers/pod_util.h"
 #include "controllers/storage/volume_reclaim.h"
 #include "controllers/storage/volumes.h"
 #include "controllers/uncached.h"
-#include "controllers/written.h"
 #include "kinds/default_class.h"
 
 namespace controllers {
@@ -106,9 +106,8 @@ class VolumeBinder final : public api::Controller {
     base::Task<void> reconcile(std::string key) override {
         const std::string name = key.substr(kClaim.size());
         if (key.starts_with(kClaim)) {
-            const auto claim = api::as<Claim>(written_.newest(claims_.get(name)));
+            const auto claim = claims_.get_as<Claim>(name);
             if (claim != nullptr) co_return co_await sync_claim(claim);
-            written_.forget(name);
         } else if (const auto volume = volumes_.get_as<Volume>(name)) {
             co_return co_await sync_volume(volume);
         }
@@ -266,7 +265,8 @@ class VolumeBinder final : public api::Controller {
             annotations[api::kBindCompleted] = "yes";
             next->mutable_spec()->set_volumename(volume->metadata().name());
             CO_TRY(claim, co_await client_->update<Claim>(std::move(next)));
-            written_.note(claim);
+            // It must not get a second PV.
+            claims_.barrier().wrote(queue(), kClaim + api::key_of(*claim), *claim);
         }
         auto next = api::copy(*claim);
         set_bound_status(*volume, next->mutable_status());
@@ -407,7 +407,6 @@ class VolumeBinder final : public api::Controller {
     api::Informer& classes_;
     api::Informer& nodes_;
     api::Informer& pods_;
-    Written written_;  // PVCs just bound, which must not get a second PV
 };
 
 }  // namespace

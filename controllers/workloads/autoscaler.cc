@@ -8,10 +8,10 @@
 #include "api/selector.h"
 #include "api/util.h"
 #include "base/log.h"
+#include "client/write_barrier.h"
 #include "controllers/selector_index.h"
 #include "controllers/workloads/autoscaler_limits.h"
 #include "controllers/workloads/autoscaler_metrics.h"
-#include "controllers/written.h"
 
 namespace controllers {
 namespace {
@@ -87,11 +87,10 @@ class Autoscalers final : public api::Controller {
 
   private:
     base::Task<void> reconcile(std::string key) override {
-        const auto scaler = api::as<Scaler>(written_.newest(scalers_.get(key)));
+        const auto scaler = scalers_.get_as<Scaler>(key);
         if (scaler == nullptr || api::is_deleting(*scaler)) {
             histories_.erase(key);
             pods_.erase(key);
-            written_.forget(key);
             co_return base::Status();
         }
         queue().add_after(key, options_.sync_period);
@@ -110,7 +109,7 @@ class Autoscalers final : public api::Controller {
             events_.warning(*scaler, "FailedUpdateStatus", written.error().message);
             co_return written.error();
         }
-        written_.note(std::move(*written));
+        scalers_.barrier().wrote(queue(), key, **written);
         co_return base::Status();
     }
 
@@ -307,7 +306,6 @@ class Autoscalers final : public api::Controller {
     AutoscalerMetrics metrics_;
     Members pods_;
     std::map<std::string, ScaleHistory> histories_;
-    Written written_;
 };
 
 }  // namespace

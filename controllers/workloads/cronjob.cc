@@ -8,10 +8,10 @@
 #include "api/util.h"
 #include "base/later.h"
 #include "base/metrics.h"
+#include "client/write_barrier.h"
 #include "controllers/uncached.h"
 #include "controllers/workloads/cron_plan.h"
 #include "controllers/workloads/job_status.h"
-#include "controllers/written.h"
 
 namespace controllers {
 namespace {
@@ -86,7 +86,6 @@ class CronJobs final : public api::Controller {
     api::Informer& crons_;
     api::Informer& jobs_;
     api::EventRecorder& events_;
-    Written written_;
 };
 
 void CronJobs::on_cron(const api::ObjectPtr& before, const api::ObjectPtr& now) {
@@ -112,10 +111,8 @@ void CronJobs::look_at(const std::string& key, std::optional<WallTime> time) {
 }
 
 base::Task<void> CronJobs::reconcile(std::string key) {
-    const auto cached = crons_.get(key);
-    const auto cron = api::as<CronJob>(written_.newest(cached));
+    const auto cron = crons_.get_as<CronJob>(key);
     if (cron == nullptr) {
-        written_.forget(key);
         co_return base::Status();
     }
     const Jobs jobs = api::Informer::all_as<Job>(controlled_by(jobs_, *cron));
@@ -134,7 +131,7 @@ base::Task<void> CronJobs::reconcile(std::string key) {
     *next->mutable_status() = std::move(status);
     if (!api::equivalent(next->status(), cron->status())) {
         CO_TRY(auto written, co_await client_->update_status<CronJob>(std::move(next)));
-        written_.note(written);
+        crons_.barrier().wrote(queue(), key, *written);
     }
     co_return started;
 }

@@ -6,10 +6,10 @@
 
 #include "api/util.h"
 #include "base/clock.h"
+#include "client/write_barrier.h"
 #include "controllers/workloads/daemon_plan.h"
 #include "controllers/workloads/owned_pods.h"
 #include "controllers/workloads/revisions.h"
-#include "controllers/written.h"
 
 namespace controllers {
 namespace {
@@ -109,16 +109,13 @@ class DaemonSets final : public api::Controller {
     api::EventRecorder& events_;
     OwnedPods owned_;
     Revisions revisions_;
-    Written written_;
     Backoffs backoffs_;
 };
 
 base::Task<void> DaemonSets::reconcile(std::string key) {
-    const auto cached = sets_.get(key);
-    const auto set = api::as<DaemonSet>(written_.newest(cached));
+    const auto set = sets_.get_as<DaemonSet>(key);
     if (set == nullptr) {
         owned_.forget(key);
-        written_.forget(key);
         backoffs_.forget(key + "/");
         co_return base::Status();
     }
@@ -129,7 +126,6 @@ base::Task<void> DaemonSets::reconcile(std::string key) {
                         "This daemon set is selecting all pods. A non-empty selector is required.");
         co_return base::Status();
     }
-    const bool may_act = owned_.settled(key);
     const RevisionWish wish{set, selector, &set->spec().template_(),
                             set->status().collisioncount()};
     CO_TRY(RevisionHistory history, co_await revisions_.sync(wish));
@@ -141,18 +137,16 @@ base::Task<void> DaemonSets::reconcile(std::string key) {
     view.hash = api::label(*history.present, kRevisionHash);
     view.now = api::wall_now();
     base::Status done;
-    if (may_act) {
-        const DaemonNodes nodes = daemon_nodes(view);
-        DaemonStep step = place_daemons(view, nodes);
-        // A failed pod that is in back-off does not hold up the rollout on other nodes.
-        for (auto& pod : to_replace(key, *set, std::exchange(step.ended, {})))
-            step.remove.push_back(std::move(pod));
-        if (step.empty()) step = update_daemons(view, nodes);
-        done = co_await act(key, view, std::move(step));
-    }
+    const DaemonNodes nodes = daemon_nodes(view);
+    DaemonStep step = place_daemons(view, nodes);
+    // A failed pod that is in back-off does not hold up the rollout on other nodes.
+    for (auto& pod : to_replace(key, *set, std::exchange(step.ended, {})))
+        step.remove.push_back(std::move(pod));
+    if (step.empty()) step = update_daemons(view, nodes);
+    done = co_await act(key, view, std::move(step));
     const int collisions = history.collisions;
     CO_TRY_VOID(co_await clean_up(view, std::move(history)));
-    CO_TRY_VOID(co_await report(std::move(view), collisions, may_act && done));
+    CO_TRY_VOID(co_await report(std::move(view), collisions, done.has_value()));
     co_return done;
 }
 
@@ -224,7 +218,7 @@ base::Task<void> DaemonSets::report(DaemonView view, int collisions, bool manage
         queue().add_after(api::key_of(*view.set), *wait);
     if (api::equivalent(next->status(), view.set->status())) co_return base::Status();
     CO_TRY(auto written, co_await client_->update_status<DaemonSet>(std::move(next)));
-    written_.note(written);
+    sets_.barrier().wrote(queue(), api::key_of(*written), *written);
     co_return base::Status();
 }
 

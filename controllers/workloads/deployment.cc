@@ -7,13 +7,12 @@
 #include "api/selector.h"
 #include "api/status.h"
 #include "api/util.h"
-#include "controllers/own_writes.h"
+#include "client/write_barrier.h"
 #include "controllers/pod_util.h"
 #include "controllers/selector_index.h"
 #include "controllers/uncached.h"
 #include "controllers/workloads/deployment_status.h"
 #include "controllers/workloads/rollout.h"
-#include "controllers/written.h"
 
 namespace controllers {
 namespace {
@@ -73,7 +72,6 @@ class Deployments final : public api::Controller {
           sets_(informers.of<ReplicaSet>()),
           pods_(informers.of<api::core::Pod>()),
           orphans_(sets_, Members::Which::kOrphans),
-          own_writes_(sets_),
           events_(events) {
         sets_.index_by_controller();
         pods_.index_by_controller();
@@ -133,8 +131,6 @@ class Deployments final : public api::Controller {
     api::Informer& sets_;
     api::Informer& pods_;
     Members orphans_;  // ReplicaSets that a Deployment may adopt
-    OwnWrites own_writes_;
-    Written written_;
     api::EventRecorder& events_;
 };
 
@@ -151,16 +147,8 @@ void replace(ReplicaSets* all, const ReplicaSetPtr& one) {
 }
 
 base::Task<void> Deployments::reconcile(std::string key) {
-    auto d = api::as<Deployment>(written_.newest(deployments_.get(key)));
-    if (d == nullptr) {
-        written_.forget(key);
-        co_return base::Status();
-    }
-    if (own_writes_.are_unseen(key)) {
-        constexpr base::Millis kLook{1000};
-        queue().add_after(key, kLook);  // mostly the ReplicaSets' changes come first
-        co_return base::Status();
-    }
+    auto d = deployments_.get_as<Deployment>(key);
+    if (d == nullptr) co_return base::Status();
     CO_TRY(ReplicaSets all, co_await claim(d));
     if (api::is_deleting(*d)) co_return co_await report(d, all, find_new(*d, all));
     // Recreate knows no sizes in between: it sees to the new one itself.
@@ -336,7 +324,7 @@ base::Task<ReplicaSetPtr> Deployments::create_new(DeploymentPtr d, std::int64_t 
     recheck_uncached(queue(), api::key_of(*d));
     auto made = co_await client_->create<ReplicaSet>(rs);
     if (made) {
-        own_writes_.note(api::key_of(*d), **made);
+        sets_.barrier().wrote(queue(), api::key_of(*d), **made);
         if (replicas > 0)
             events_.normal(
                 *d, "ScalingReplicaSet",
@@ -375,13 +363,13 @@ base::Task<DeploymentPtr> Deployments::say_revision(DeploymentPtr d, std::int64_
     auto next = api::copy(*d);
     (*next->mutable_metadata()->mutable_annotations())[kRevision] = text;
     CO_TRY(auto written, co_await client_->update_status<Deployment>(std::move(next)));
-    written_.note(written);
+    deployments_.barrier().wrote(queue(), api::key_of(*written), *written);
     co_return written;
 }
 
 base::Task<ReplicaSetPtr> Deployments::write(DeploymentPtr d, std::shared_ptr<ReplicaSet> rs) {
     CO_TRY(auto written, co_await client_->update<ReplicaSet>(std::move(rs)));
-    own_writes_.note(api::key_of(*d), *written);
+    sets_.barrier().wrote(queue(), api::key_of(*d), *written);
     co_return written;
 }
 
@@ -427,7 +415,7 @@ base::Task<void> Deployments::report(DeploymentPtr d, ReplicaSets all, ReplicaSe
     }
     if (api::equivalent(next->status(), d->status())) co_return base::Status();
     CO_TRY(auto written, co_await client_->update_status<Deployment>(std::move(next)));
-    written_.note(std::move(written));
+    deployments_.barrier().wrote(queue(), api::key_of(*written), *written);
     co_return base::Status();
 }
 

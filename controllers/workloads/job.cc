@@ -9,11 +9,11 @@
 #include "base/clock.h"
 #include "base/planted_cluster.h"
 #include "client/batch.h"
+#include "client/write_barrier.h"
 #include "controllers/patches.h"
 #include "controllers/workloads/job_metrics.h"
 #include "controllers/workloads/job_status.h"
 #include "controllers/workloads/owned_pods.h"
-#include "controllers/written.h"
 
 namespace controllers {
 namespace {
@@ -89,7 +89,6 @@ class Jobs final : public api::Controller {
     api::Informer& namespaces_;
     api::EventRecorder& events_;
     OwnedPods owned_;
-    Written written_;
     JobMetrics metrics_;
     std::unordered_map<std::string, JobFailures> failures_;  // by the job's uid
     // By the job's key: pods whose finalizer was taken away. Only reconcile() forgets one, when its
@@ -98,11 +97,9 @@ class Jobs final : public api::Controller {
 };
 
 base::Task<void> Jobs::reconcile(std::string key) {
-    const auto cached = jobs_.get(key);
-    const auto job = api::as<Job>(written_.newest(cached));
+    const auto job = jobs_.get_as<Job>(key);
     if (job == nullptr) {
         owned_.forget(key);
-        written_.forget(key);
         let_go_.erase(key);
         co_return base::Status();
     }
@@ -118,7 +115,6 @@ base::Task<void> Jobs::reconcile(std::string key) {
         co_return base::Status();
     }
     const auto began = base::steady_now();
-    const bool may_act = owned_.settled(key);
     CO_TRY(auto selector, api::LabelSelector::from(job->spec().selector()));
     CO_TRY(Pods pods, co_await owned_.claim(job, std::move(selector)));
     Uids& released = let_go_[key];
@@ -129,7 +125,7 @@ base::Task<void> Jobs::reconcile(std::string key) {
     const auto known = failures_.find(job->metadata().uid());
     const JobFailures failures =
         failures_after(known == failures_.end() ? JobFailures() : known->second, tally);
-    JobStep step = next_step(view, tally, failures, may_act);
+    JobStep step = next_step(view, tally, failures);
     // No replacement can be created, and the namespace deletes the Job only after its pods.
     if (const auto ns = namespaces_.get(job->metadata().namespace_()); ns && api::is_deleting(*ns))
         tally.kept.clear();
@@ -140,7 +136,7 @@ base::Task<void> Jobs::reconcile(std::string key) {
     Acted acted = co_await act(key, view, tally, step);
     const base::Status done = acted.status;
     if (!done || acted.removed.size() != step.remove.size()) step.end.reset();
-    const bool managed = may_act && !step.end && !api::is_deleting(*job);
+    const bool managed = !step.end && !api::is_deleting(*job);
     using Action = JobMetrics::Action;
     const Action action = !managed               ? Action::kReconciling
                           : !step.remove.empty() ? Action::kPodsDeleted
@@ -209,7 +205,7 @@ base::Task<JobPtr> Jobs::write(JobPtr job, api::batch::JobStatus status) {
     auto next = api::copy(*job);
     *next->mutable_status() = std::move(status);
     CO_TRY(auto written, co_await client_->update_status<Job>(std::move(next)));
-    written_.note(written);
+    jobs_.barrier().wrote(queue(), api::key_of(*written), *written);
     metrics_.status_written(*job, *written);
     co_return written;
 }

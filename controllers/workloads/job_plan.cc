@@ -274,24 +274,19 @@ WallTime retry_time(const JobFailures& failures) {
     return failures.last + std::min<std::chrono::seconds>(wait, kMaxBackoff);
 }
 
-JobStep next_step(const JobView& view, const JobTally& tally, const JobFailures& failures,
-                  bool may_act) {
+JobStep next_step(const JobView& view, const JobTally& tally, const JobFailures& failures) {
     JobStep out;
     out.end = early_end(view, tally);
     if (out.end) {
-        // Not declared before all that run are asked to end.
-        if (may_act)
-            out.remove = tally.active;
-        else
-            out.end.reset();
+        out.remove = tally.active;
         return out;
     }
     out.again = deadline(view);
-    if (is_complete(*view.job, tally) && (may_act || api::is_deleting(*view.job))) {
+    if (is_complete(*view.job, tally)) {
         out.end = JobEnd{true, "CompletionsReached", "Reached expected number of succeeded pods"};
         return out;
     }
-    if (!may_act || api::is_deleting(*view.job)) return out;
+    if (api::is_deleting(*view.job)) return out;
     const std::size_t wanted = wanted_pods(*view.job, tally);
     out.remove = too_many(view, tally, wanted);
     if (out.remove.empty()) choose_new(view, tally, failures, wanted, &out);

@@ -68,8 +68,6 @@ struct JobStep {
     std::vector<std::int64_t> indexes;  // of an indexed job's new pods
     std::optional<WallTime> again;      // when there is something to do without any change
 };
-// `may_act`: false while the cache lacks what was done last.
-JobStep next_step(const JobView& view, const JobTally& tally, const JobFailures& failures,
-                  bool may_act);
+JobStep next_step(const JobView& view, const JobTally& tally, const JobFailures& failures);
 
 }  // namespace controllers

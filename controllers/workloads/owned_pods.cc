@@ -5,19 +5,15 @@
 #include "api/status.h"
 #include "base/clock.h"
 #include "client/batch.h"
+#include "client/write_barrier.h"
 #include "controllers/patches.h"
 #include "controllers/pod_util.h"
-#include "controllers/uncached.h"
 
 namespace controllers {
 namespace {
 
 using api::core::Pod;
 constexpr int kProvenBatch = 250;
-
-Expectations::Time steady_now() {
-    return base::steady_now();
-}
 
 std::string plain_text(const std::string& pod, bool made, const base::Error* error) {
     if (error != nullptr) return (made ? "Error creating: " : "Error deleting: ") + error->message;
@@ -51,14 +47,7 @@ void OwnedPods::on_owner(const api::ObjectPtr& before, const api::ObjectPtr& now
 }
 
 void OwnedPods::forget(const std::string& key) {
-    expectations_.forget(key);
     proven_.erase(key);
-}
-
-bool OwnedPods::settled(const std::string& key) const {
-    if (expectations_.satisfied(key, steady_now())) return true;
-    recheck_uncached(queue_, key);
-    return false;
 }
 
 void OwnedPods::look_soon(const std::string& key, const std::string& owner_uid) {
@@ -82,22 +71,15 @@ void OwnedPods::on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) 
     const auto* was = owner_of(before);
     const auto* is = owner_of(now);
     if (was != nullptr && (is == nullptr || is->uid() != was->uid()))
-        on_pod_of(*was, *before, false, true);
+        on_pod_of(*was, *before);
     else if (was != nullptr && options_.matters != nullptr &&
              !options_.matters(api::as<Pod>(*before), api::as<Pod>(*now)))
         return;
-    if (is != nullptr) on_pod_of(*is, *now, before == nullptr, api::is_deleting(*now));
+    if (is != nullptr) on_pod_of(*is, *now);
 }
 
-void OwnedPods::on_pod_of(const api::meta::OwnerReference& owner, const api::Message& pod,
-                          bool came, bool goes) {
-    const std::string key = api::key_of(api::meta_of(pod).namespace_(), owner.name());
-    const bool waited = !settled(key);
-    if (came) expectations_.creation_observed(key);
-    if (goes) expectations_.deletion_observed(key, api::key_of(pod));
-    // Who waited for this one goes on at once.
-    if (waited && settled(key)) return queue_.add(key);
-    look_soon(key, owner.uid());
+void OwnedPods::on_pod_of(const api::meta::OwnerReference& owner, const api::Message& pod) {
+    look_soon(api::key_of(api::meta_of(pod).namespace_(), owner.name()), owner.uid());
 }
 
 base::Task<Pods> OwnedPods::claim(api::ObjectPtr owner, api::LabelSelector selector) {
@@ -169,8 +151,6 @@ void OwnedPods::Done::add(const std::vector<base::Status>& results) {
 base::Awaitable<OwnedPods::Done> OwnedPods::create(std::string key, api::ObjectPtr owner, int count,
                                                    Make make) {
     Done done;
-    expectations_.expect_creations(key, count, steady_now());
-    recheck_uncached(queue_, key);
     int tried = 0;
     for (int size = proven_.erase(key) > 0 ? kProvenBatch : 1; tried < count; size *= 2) {
         std::vector<base::Task<void>> batch;
@@ -178,7 +158,6 @@ base::Awaitable<OwnedPods::Done> OwnedPods::create(std::string key, api::ObjectP
             batch.push_back(create_one(key, owner, make(tried)));
         done.add(co_await api::run_all(std::move(batch)));
         if (done.status) continue;
-        expectations_.creations_failed(key, count - tried);
         if (is_ending_namespace(done.status.error())) done.status = base::Status();
         co_return done;
     }
@@ -189,12 +168,12 @@ base::Awaitable<OwnedPods::Done> OwnedPods::create(std::string key, api::ObjectP
 base::Task<void> OwnedPods::create_one(std::string key, api::ObjectPtr owner,
                                        std::shared_ptr<Pod> pod) {
     const std::string name = pod->metadata().name();
-    const auto made = co_await client_->create_and_name(pods_.resource(), std::move(pod));
+    const auto made = co_await client_->create_for_metadata(pods_.resource(), std::move(pod));
     if (made) {
-        tell(*owner, *made, true, nullptr);
+        pods_.barrier().wrote(queue_, key, **made);
+        tell(*owner, api::meta_of(**made).name(), true, nullptr);
         co_return base::Status();
     }
-    expectations_.creations_failed(key, 1);
     if (!is_ending_namespace(made.error())) tell(*owner, name, true, &made.error());
     co_return made.error();
 }
@@ -202,16 +181,6 @@ base::Task<void> OwnedPods::create_one(std::string key, api::ObjectPtr owner,
 base::Awaitable<OwnedPods::Done> OwnedPods::remove(std::string key, api::ObjectPtr owner,
                                                    Pods pods) {
     Done done;
-    std::set<std::string> keys;
-    // `pods` may be stale. No event will report a deletion that the cache has seen already, or that
-    // of a pod which has left its owner since.
-    for (const auto& pod : pods) {
-        const auto cached = pods_.get(api::key_of(*pod));
-        if (cached != nullptr && !api::is_deleting(*cached) &&
-            (cached == pod || api::is_controlled_by(*cached, api::meta_of(*owner).uid())))
-            keys.insert(api::key_of(*pod));
-    }
-    expectations_.expect_deletions(key, std::move(keys), steady_now());
     for (std::size_t at = 0; at < pods.size();) {
         std::vector<base::Task<void>> batch;
         for (const auto end = std::min<std::size_t>(at + kBurst, pods.size()); at < end; ++at)
@@ -228,10 +197,10 @@ base::Task<void> OwnedPods::remove_one(std::string key, api::ObjectPtr owner, Po
     const auto removed =
         co_await client_->remove<Pod>(m.namespace_(), m.name(), std::move(options));
     if (removed) {
+        pods_.barrier().deleted(queue_, key, *pod);
         tell(*owner, m.name(), false, nullptr);
         co_return base::Status();
     }
-    expectations_.deletion_observed(key, api::key_of(*pod));
     if (api::is_not_found(removed.error())) co_return base::Status();
     tell(*owner, m.name(), false, &removed.error());
     co_return removed.error();

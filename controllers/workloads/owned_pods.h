@@ -1,7 +1,7 @@
 #pragma once
 // OwnedPods: the pods of all owners of one kind. It knows whose each is, adopts those that an owner
 // selects and releases those that it no longer does, makes and deletes pods many at a time, tells
-// users of it, and remembers what it did until the cache shows it. Used on the controller's loop.
+// users of it, and holds the owner back until the cache shows it. Used on the controller's loop.
 
 #include <functional>
 #include <memory>
@@ -16,7 +16,6 @@
 #include "client/workqueue.h"
 #include "controllers/pod_util.h"
 #include "controllers/selector_index.h"
-#include "controllers/workloads/expectations.h"
 
 namespace controllers {
 
@@ -50,9 +49,6 @@ class OwnedPods {
     void on_owner(const api::ObjectPtr& before, const api::ObjectPtr& now,
                   const base::Result<api::LabelSelector>& selector);
     void forget(const std::string& key);
-    // Whether the cache shows all that was done for this owner: before, what it lacks may be under
-    // way.
-    bool settled(const std::string& key) const;
     // Queues the owner after a while that grows with the number of its pods.
     void look_soon(const std::string& key, const std::string& owner_uid);
 
@@ -73,8 +69,7 @@ class OwnedPods {
 
   private:
     void on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now);
-    void on_pod_of(const api::meta::OwnerReference& owner, const api::Message& pod, bool came,
-                   bool goes);
+    void on_pod_of(const api::meta::OwnerReference& owner, const api::Message& pod);
     const api::meta::OwnerReference* owner_of(const api::ObjectPtr& pod) const;
     base::Task<void> adopt(api::ObjectPtr owner, PodPtr pod);
     base::Task<void> release(api::ObjectPtr owner, PodPtr pod);
@@ -92,7 +87,6 @@ class OwnedPods {
     api::EventRecorder& events_;
     api::WorkQueue& queue_;
     OwnedPodsOptions options_;
-    Expectations expectations_;
     std::set<std::string> proven_;  // owners whose last burst of pods was made whole
 };
 

@@ -5,6 +5,7 @@
 
 #include "api/util.h"
 #include "base/clock.h"
+#include "client/write_barrier.h"
 #include "controllers/workloads/pods_to_delete.h"
 
 namespace controllers {
@@ -80,15 +81,14 @@ std::vector<api::ObjectPtr> ReplicaController::siblings(const api::ObjectPtr& ow
 }
 
 base::Task<void> ReplicaController::reconcile(std::string key) {
-    const auto owner = written_.newest(owners_.get(key));
+    const auto owner = owners_.get(key);
     if (owner == nullptr) {
         owned_.forget(key);
-        written_.forget(key);
         quiet_until_.erase(key);
         co_return base::Status();
     }
     CO_TRY(ReplicaWish wish, wish_of(*owner));
-    const bool may_act = owned_.settled(key) && !api::is_deleting(*owner);
+    const bool may_act = !api::is_deleting(*owner);
     CO_TRY(Claimed mine, co_await claim(owner, wish.selector));
     base::Status managed;
     if (may_act) managed = co_await manage(key, owner, wish, mine.pods);
@@ -171,7 +171,7 @@ base::Task<void> ReplicaController::report(std::string key, api::ObjectPtr owner
     api::ObjectPtr next = with_status(*owner, status);
     CO_TRY(auto written,
            co_await client_->update(resource_, std::move(next), std::string("status")));
-    written_.note(std::move(written));
+    owners_.barrier().wrote(queue(), key, *written);
     quiet_until_[key] = steady_now + time_between_progress(static_cast<std::size_t>(wish.replicas));
     co_return base::Status();
 }

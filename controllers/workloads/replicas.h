@@ -11,7 +11,6 @@
 #include "client/controller.h"
 #include "client/events.h"
 #include "controllers/workloads/owned_pods.h"
-#include "controllers/written.h"
 
 namespace controllers {
 
@@ -76,7 +75,6 @@ class ReplicaController : public api::Controller {
     std::shared_ptr<api::Client> client_;
     api::Informer& pods_;
     OwnedPods owned_;
-    Written written_;
     // By key, until when a status that shows only progress is not written.
     std::map<std::string, base::SteadyTime> quiet_until_;
 };

@@ -8,11 +8,11 @@
 #include "api/util.h"
 #include "base/planted_cluster.h"
 #include "client/batch.h"
+#include "client/write_barrier.h"
 #include "controllers/patches.h"
 #include "controllers/workloads/owned_pods.h"
 #include "controllers/workloads/revisions.h"
 #include "controllers/workloads/stateful_plan.h"
-#include "controllers/written.h"
 
 namespace controllers {
 namespace {
@@ -116,20 +116,17 @@ class StatefulSets final : public api::Controller {
     api::EventRecorder& events_;
     OwnedPods owned_;
     Revisions revisions_;
-    Written written_;
 };
 
 base::Task<void> StatefulSets::reconcile(std::string key) {
-    const auto cached = sets_.get(key);
-    const auto set = api::as<StatefulSet>(written_.newest(cached));
+    const auto set = sets_.get_as<StatefulSet>(key);
     if (set == nullptr) {
         owned_.forget(key);
-        written_.forget(key);
         co_return base::Status();
     }
     CO_TRY(const auto selector, selector_of(*set));
     if (selector.empty()) co_return base::Status();
-    const bool may_act = owned_.settled(key) && !api::is_deleting(*set);
+    const bool may_act = !api::is_deleting(*set);
     const RevisionWish wish{set, selector, &set->spec().template_(),
                             set->status().collisioncount()};
     CO_TRY(RevisionHistory history, co_await revisions_.sync(wish));
@@ -285,7 +282,7 @@ base::Task<void> StatefulSets::report(StatefulView view, int collisions) {
     complete_update(view, status);
     if (api::equivalent(next->status(), view.set->status())) co_return base::Status();
     CO_TRY(auto written, co_await client_->update_status<StatefulSet>(std::move(next)));
-    written_.note(written);
+    sets_.barrier().wrote(queue(), api::key_of(*written), *written);
     co_return base::Status();
 }
 

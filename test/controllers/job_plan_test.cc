@@ -88,9 +88,9 @@ std::string names(const Pods& pods) {
 
 const std::unordered_set<std::string> kNone;
 
-std::string step_in_words(const JobView& view, bool may_act = true) {
+std::string step_in_words(const JobView& view) {
     const JobTally tally = tally_of(view);
-    const JobStep step = next_step(view, tally, failures_after({}, tally), may_act);
+    const JobStep step = next_step(view, tally, failures_after({}, tally));
     std::string out;
     const auto say = [&](const std::string& text) { out += (out.empty() ? "" : ", ") + text; };
     if (!step.remove.empty()) say("remove " + names(step.remove));
@@ -207,13 +207,6 @@ TEST(JobPlan, DecidesWhatIsNext) {
         const JobView view{job_of(c.spec, c.status), pods_of(c.pods), &kNone, kNow};
         EXPECT_EQ(step_in_words(view), c.step) << c.spec << " | " << c.pods << " | " << c.status;
     }
-}
-
-TEST(JobPlan, DoesNothingWhileTheCacheIsBehind) {
-    EXPECT_EQ(step_in_words({job_of(""), {}, &kNone, kNow}, false), "");
-    EXPECT_EQ(
-        step_in_words({job_of("backoffLimit: 0"), pods_of("Failed Running"), &kNone, kNow}, false),
-        "");
 }
 
 TEST(JobPlan, WaitsLongerWithEachFailure) {
@@ -368,7 +361,7 @@ TEST(JobStatus, TellsOfSuspensionOnlyWhoWasSuspended) {
 
 TEST(JobPlan, ADeadlineOfZeroFailsTheJobBeforeItHasPods) {
     const JobView view{job_of("activeDeadlineSeconds: 0"), {}, &kNone, kNow};
-    const JobStep step = next_step(view, tally_of(view), {}, true);
+    const JobStep step = next_step(view, tally_of(view), {});
     EXPECT_EQ(step.create, 0);
     EXPECT_EQ(step.end.value_or(JobEnd()).reason, "DeadlineExceeded");
 }
@@ -378,7 +371,7 @@ TEST(JobPlan, RestartsOfATerminatingPodCountTowardsTheBackoffLimit) {
     pod->mutable_status()->add_containerstatuses()->set_restartcount(3);
     const auto job = job_of("backoffLimit: 3, template: {spec: {restartPolicy: OnFailure}}");
     const JobView view{job, {pod}, &kNone, kNow};
-    EXPECT_EQ(next_step(view, tally_of(view), {}, true).end.value_or(JobEnd()).reason,
+    EXPECT_EQ(next_step(view, tally_of(view), {}).end.value_or(JobEnd()).reason,
               "BackoffLimitExceeded");
 }
 
