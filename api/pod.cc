@@ -74,7 +74,8 @@ class PodTotals {
         for (const auto* all :
              {&pod.status().containerstatuses(), &pod.status().initcontainerstatuses()})
             for (const auto& status : *all)
-                statuses_.emplace(status.name(), &status);
+                if (status.has_resources() || !status.allocatedresources().empty())
+                    statuses_.emplace(status.name(), &status);
     }
 
     ResourceTotals compute() const {

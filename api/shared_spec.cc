@@ -7,6 +7,7 @@
 
 #include "api/codec/types.h"
 #include "api/codec/wire.h"
+#include "base/crc32c.h"
 #include "base/shared_cache.h"
 
 namespace api {
@@ -55,11 +56,18 @@ ObjectPtr decode_alone(const Message& prototype, std::string_view bytes) {
 }
 
 ObjectPtr decode_spec(const Message& prototype, std::string_view bytes) {
-    static const auto& recent = *new base::SharedCache<ObjectPtr>(kRecentSpecBytes);
-    if (const auto known = recent.find(bytes))
-        if (const Message& spec = **known; typeid(spec) == typeid(prototype)) return *known;
+    using Decoded = std::pair<std::string, ObjectPtr>;
+    // By checksum, which is several times faster than hashing the bytes.
+    static const auto& recent =
+        *new base::SharedCache<std::shared_ptr<const Decoded>>(kRecentSpecBytes);
+    std::string key = std::to_string(base::crc32c(bytes));
+    if (const auto known = recent.find(key); known && (*known)->first == bytes)
+        if (const Message& spec = *(*known)->second; typeid(spec) == typeid(prototype))
+            return (*known)->second;
     ObjectPtr out = decode_alone(prototype, bytes);
-    if (out) recent.put(std::string(bytes), out, decoded_bytes(out));
+    if (out)
+        recent.put(std::move(key), std::make_shared<Decoded>(bytes, out),
+                   bytes.size() + decoded_bytes(out));
     return out;
 }
 

@@ -63,16 +63,16 @@ constexpr std::string_view kUrlAlphabet =
 }
 
 std::string base64url_encode(std::string_view bytes) {
-    std::string out;
-    out.reserve((bytes.size() * 4 + 2) / 3);
+    std::string out((bytes.size() * 4 + 2) / 3, '\0');
+    char* next = out.data();
     std::uint32_t held = 0;
     int bits = 0;
     for (const char c : bytes) {
         held = held << 8 | static_cast<unsigned char>(c);
         for (bits += 8; bits >= 6; bits -= 6)
-            out.push_back(kUrlAlphabet[held >> (bits - 6) & 63]);
+            *next++ = kUrlAlphabet[held >> (bits - 6) & 63];
     }
-    if (bits > 0) out.push_back(kUrlAlphabet[held << (6 - bits) & 63]);
+    if (bits > 0) *next++ = kUrlAlphabet[held << (6 - bits) & 63];
     return out;
 }
 

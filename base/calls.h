@@ -4,6 +4,7 @@
 #include <atomic>
 #include <list>
 #include <memory>
+#include <optional>
 
 #include "base/activity.h"
 #include "base/coro.h"
@@ -18,16 +19,16 @@ class Calls {
     Task<T> wait(Start start) {
         auto call = std::make_shared<CallOf<T>>();
         auto begin = [call,
-                      start = std::move(start)](UniqueFunction<void(Result<T>)> resolve) mutable {
+                      start = std::move(start)](UniqueFunction<void(int)> resolve) mutable {
             call->resolve = std::move(resolve);
             start(UniqueFunction<void(Result<T>)>(
                 [call](Result<T> result) { call->answer(std::move(result)); }));
         };
         const ActivityPause pause;
         const auto entry = calls_.insert(calls_.end(), call.get());
-        auto result = co_await suspend<Result<T>>(std::move(begin));
+        co_await suspend<int>(std::move(begin));
         calls_.erase(entry);
-        co_return result;
+        co_return std::move(*call->result);
     }
     // On the loop that waits.
     void give_up() {
@@ -43,12 +44,15 @@ class Calls {
     template <class T>
     struct CallOf final : Call {
         // From either loop: the first answer counts.
-        void answer(Result<T> result) {
-            if (!answered.exchange(true)) resolve(std::move(result));
+        void answer(Result<T>&& given) {
+            if (answered.exchange(true)) return;
+            result.emplace(std::move(given));
+            resolve(0);
         }
         void give_up() override { answer(cancelled("the caller cancelled the request")); }
 
-        UniqueFunction<void(Result<T>)> resolve;
+        UniqueFunction<void(int)> resolve;
+        std::optional<Result<T>> result;  // Asio would move it some thirty times
         std::atomic<bool> answered{false};
     };
 

@@ -1,9 +1,11 @@
 #include "kinds/custom.h"
 
+#include <array>
 #include <set>
 
 #include "api/codec/duplicates.h"
 #include "api/codec/json.h"
+#include "api/proto/custom.pb.h"
 #include "api/status.h"
 #include "kinds/object_type.h"
 #include "kinds/scale.h"
@@ -21,6 +23,37 @@ void take_member(boost::json::object* object, const boost::json::object& from, c
         (*object)[name] = *value;
     else
         object->erase(name);
+}
+
+using coxswain::api::CustomObject;
+
+// The length of the leading members that both objects have in the same text, with the brace or the
+// comma after them. The status usually comes last, so that covers an unchanged spec.
+std::size_t common_members(std::string_view a, std::string_view b) {
+    const auto common = static_cast<std::size_t>(std::ranges::mismatch(a, b).in1 - a.begin());
+    std::size_t out = 1;
+    int depth = 0;
+    for (std::size_t i = 0; i <= common && i < std::min(a.size(), b.size()); ++i) {
+        const auto ends_member = [](char c) { return c == ',' || c == '}'; };
+        if (depth == 1 && ends_member(a[i]) && ends_member(b[i])) out = i + 1;
+        if (a[i] == '{' || a[i] == '[') ++depth;
+        if (a[i] == '}' || a[i] == ']') --depth;
+        if (a[i] != '"') continue;
+        for (++i; i < common && a[i] != '"'; ++i)
+            if (a[i] == '\\') ++i;
+    }
+    return out;
+}
+
+// Both objects without those members and without managedFields, which are most of their JSON.
+std::array<CustomObject, 2> differing_parts(const api::Message& a, const api::Message& b) {
+    std::array out{api::as<CustomObject>(a), api::as<CustomObject>(b)};
+    const std::size_t common = common_members(out[0].fields(), out[1].fields());
+    for (CustomObject& one : out) {
+        one.mutable_metadata()->clear_managedfields();
+        one.set_fields(common < one.fields().size() ? "{" + one.fields().substr(common) : "");
+    }
+    return out;
 }
 
 bool has_status(const api::ResourceInfo& resource) {
@@ -77,6 +110,12 @@ class CustomRules final : public KindRules {
 
     void prepare_update(const Resource& resource, api::Message* object, const api::Message& old,
                         std::string_view subresource) const override {
+        const auto is_status = [](const CustomObject& part) {
+            const auto members = api::custom_fields(part);
+            return members.size() == members.count("status");
+        };
+        if (subresource == "status" && std::ranges::all_of(differing_parts(*object, old), is_status))
+            return;
         auto fields = api::custom_fields(*object);
         auto before = api::custom_fields(old);
         auto* m = api::mutable_meta(object);
@@ -153,7 +192,8 @@ class CustomRules final : public KindRules {
 
     api::apply::Difference compare(const Resource& resource, const api::Message& before,
                                    const api::Message& after) const override {
-        return api::apply::compare(before, after, type(resource));
+        const auto parts = differing_parts(before, after);
+        return api::apply::compare(parts[0], parts[1], type(resource));
     }
 
     std::string fields_of_new(const Resource& resource, const api::Message& object,

@@ -218,14 +218,15 @@ class LocalClient final : public Client {
 
     template <class Method, class Request, class T>
     base::Task<T> call_on(Method method, Request request) {
-        auto start = [this, method, request = std::move(request)](
+        // On the heap, because moving a message is slow.
+        auto start = [this, method, request = std::make_unique<Request>(std::move(request))](
                          base::UniqueFunction<void(base::Result<T>)> resolve) mutable {
             send([node = &node_, method, request = std::move(request),
                   r = std::move(resolve)]() mutable {
                 if constexpr (std::is_same_v<Method, WithCaller<Request, T>>)
-                    (node->*method)(std::move(request), std::move(r), Caller());  // trusted
+                    (node->*method)(std::move(*request), std::move(r), Caller());  // trusted
                 else
-                    (node->*method)(std::move(request), std::move(r));
+                    (node->*method)(std::move(*request), std::move(r));
             });
         };
         return calls_.wait<T>(std::move(start));

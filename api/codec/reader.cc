@@ -283,8 +283,9 @@ bool Reader::unescape(std::string_view raw, std::string* out) {
     for (std::size_t i = 0; i < raw.size();) {
         const char c = raw[i];
         if (!kSpecial[static_cast<unsigned char>(c)]) {
-            out->push_back(c);
-            ++i;
+            const std::size_t end = skip_plain(raw, i);
+            out->append(raw.substr(i, end - i));
+            i = end;
             continue;
         }
         if (c != '\\') {
@@ -350,12 +351,9 @@ bool Reader::take_string(std::string* out) {
     bool plain = true;
     if (!scan_string(&raw, &plain)) return false;
     if (budget_ != nullptr && !budget_->draw_bytes(raw.size())) return fail(budget_->reason());
-    if (plain) {
-        out->assign(raw);
-        return true;
-    }
     out->clear();
-    return unescape(raw, out);
+    if (plain) out->append(raw);
+    return plain || unescape(raw, out);
 }
 
 bool Reader::enter() {

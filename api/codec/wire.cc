@@ -109,7 +109,7 @@ bool is_well_formed_within(const Descriptor& type, std::string_view message, int
 
 }  // namespace
 
-bool take_field(std::string_view* in, Field* out) {
+bool take_any_field(std::string_view* in, Field* out) {
     return next_field(in, out);
 }
 

@@ -21,8 +21,19 @@ struct Field {
     std::string_view varint;    // its encoding, if it is one
 };
 
+// take_field() for all but short strings and messages.
+bool take_any_field(std::string_view* in, Field* out);
 // Takes one field off the front of `in`. False at the end, on malformed input and on a group.
-bool take_field(std::string_view* in, Field* out);
+inline bool take_field(std::string_view* in, Field* out) {
+    if (in->size() < 2) return false;
+    const auto tag = static_cast<unsigned char>((*in)[0]);
+    const auto size = static_cast<unsigned char>((*in)[1]);
+    if ((tag & 0x87) != 2 || tag == 2 || size >= 0x80 || size > in->size() - 2)
+        return take_any_field(in, out);
+    *out = {.number = tag >> 3, .is_delimited = true, .bytes = in->substr(2, size)};
+    in->remove_prefix(2 + size);
+    return true;
+}
 // Appends a length-delimited field.
 void append_field(std::string* out, int number, std::string_view bytes);
 

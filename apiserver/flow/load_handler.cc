@@ -99,7 +99,7 @@ json::object memory_of(MemoryGuard& memory, const std::vector<LoadReport>& repor
     for (const LoadReport& report : reports)
         for (const Load& load : report.loads)
             held += load.holdings.bytes;
-    const char* pressure = memory.pressure() == Pressure::kNone ? "none" : "clients";
+    const char* pressure = memory.severity() == Severity::kNone ? "none" : "clients";
     return {{"limitBytes", memory.budget().limit()},
             {"usedBytes", memory.budget().used()},
             {"clientBytes", std::llround(held)},

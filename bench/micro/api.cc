@@ -8,6 +8,9 @@
 #include "api/object.h"
 #include "api/patch/patch.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/sections.h"
+#include "api/shared_spec.h"
+#include "api/util.h"
 
 namespace api {
 namespace {
@@ -157,7 +160,35 @@ void patch_pod(benchmark::State& state, std::string_view patch, Apply apply) {
     CHECK(to_json(patched) == to_json(expected));
 }
 
+// What the watch cache does with a replica of a pod that it holds.
+void split_pod(benchmark::State& state) {
+    const std::string bytes = stable_bytes(SamplePod().message);
+    const auto replica = Sections::of_message(*core::Pod::descriptor(), bytes);
+    for (auto _ : state)
+        CHECK(Sections::of_message(*core::Pod::descriptor(), bytes).value().spec() ==
+              replica.value().spec());
+}
+
+void join_pod(benchmark::State& state) {
+    const std::string bytes = stable_bytes(SamplePod().message);
+    const auto sections = Sections::of_message(*core::Pod::descriptor(), bytes).value();
+    for (auto _ : state)
+        CHECK(sections.join(184467) == bytes);
+}
+
+// A revision whose spec has been decoded before.
+void decode_revision(benchmark::State& state) {
+    const std::string bytes = stable_bytes(SamplePod().message);
+    const auto first = decode_shared(core::Pod::default_instance(), bytes);
+    for (auto _ : state)
+        CHECK(shares_spec(*first, *decode_shared(core::Pod::default_instance(), bytes)));
+}
+
 }  // namespace
+
+BENCHMARK(split_pod);
+BENCHMARK(join_pod);
+BENCHMARK(decode_revision);
 
 BENCHMARK_CAPTURE(encode_pod, json, &SamplePod::json,
                   [](const auto& pod, const auto& type) { return to_json(pod, type); });

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/codec/equal.h"
 #include "api/proto/apps_v1.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/selector.h"
@@ -290,11 +291,17 @@ base::Task<ReplicaSetPtr> Deployments::ensure_new(DeploymentPtr* d, ReplicaSets*
         const int replicas = new_replicas(**d, *all, 0);
         CO_TRY(fresh, co_await create_new(*d, revision, replicas));
     } else {
-        auto next = api::copy(*fresh);
-        annotate_new(**d, revision, true, next.get());
-        if (next->spec().minreadyseconds() != (*d)->spec().minreadyseconds())
-            next->mutable_spec()->set_minreadyseconds((*d)->spec().minreadyseconds());
-        if (!api::same(*next, *fresh)) {
+        ReplicaSet annotated;
+        *annotated.mutable_metadata()->mutable_annotations() = fresh->metadata().annotations();
+        const ReplicaSet before = annotated;
+        annotate_new(**d, revision, true, &annotated);
+        const int min_ready = (*d)->spec().minreadyseconds();
+        if (!api::codec::is_equal(annotated, before) ||
+            fresh->spec().minreadyseconds() != min_ready) {
+            auto next = api::copy(*fresh);
+            *next->mutable_metadata()->mutable_annotations() = annotated.metadata().annotations();
+            if (next->spec().minreadyseconds() != min_ready)
+                next->mutable_spec()->set_minreadyseconds(min_ready);
             CO_TRY(fresh, co_await write(*d, std::move(next)));
         }
     }

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <map>
 
+#include "api/codec/equal.h"
 #include "api/quantity.h"
 #include "api/util.h"
 #include "kinds/defaults.h"
@@ -119,12 +120,13 @@ void sort_by_age(ReplicaSets* sets) {
 
 static bool same_template(const api::core::PodTemplateSpec& a,
                           const api::core::PodTemplateSpec& b) {
-    if (!api::same(a.spec(), b.spec())) return template_bytes(a) == template_bytes(b);
+    if (!api::codec::is_equal(a.spec(), b.spec())) return template_bytes(a) == template_bytes(b);
     // Equal specs need no normalizing, which would be most of the cost of a sync.
     const auto metadata_bytes = [](const api::core::PodTemplateSpec& whole) {
-        api::core::PodTemplateSpec part;
-        *part.mutable_metadata() = whole.metadata();
-        return template_bytes(part);
+        api::meta::ObjectMeta plain = whole.metadata();
+        plain.mutable_labels()->erase(kTemplateHash);
+        (void)api::canonicalize(&plain);
+        return api::stable_bytes(plain);
     };
     return metadata_bytes(a) == metadata_bytes(b);
 }

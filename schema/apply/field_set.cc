@@ -161,10 +161,14 @@ std::weak_ordering operator<=>(const PathElement& a, const PathElement& b) {
 
 FieldSet FieldSet::of(std::vector<Node> nodes) {
     const auto in_order = [](const Node& a, const Node& b) { return a.element < b.element; };
-    if (!std::is_sorted(nodes.begin(), nodes.end(), in_order))
-        std::stable_sort(nodes.begin(), nodes.end(), in_order);
     FieldSet out;
-    out.nodes_.reserve(nodes.size());
+    const auto is_void = [](const Node& node) { return !node.member && node.below.empty(); };
+    std::erase_if(nodes, is_void);
+    if (std::ranges::adjacent_find(nodes, std::not_fn(in_order)) == nodes.end()) {
+        out.nodes_ = std::move(nodes);
+        return out;
+    }
+    std::stable_sort(nodes.begin(), nodes.end(), in_order);
     for (Node& node : nodes)
         out.add(std::move(node.element), node.member, std::move(node.below));
     return out;

@@ -1,0 +1,163 @@
+#!/usr/bin/env python3
+"""Counts the instructions that one member executes for each kind of request, with callgrind.
+
+The counts cover all threads in user space, the controllers and the scheduler included. What the member executes at rest
+in the same time is subtracted, so they barely depend on the machine's speed or load."""
+
+import argparse
+import copy
+import dataclasses
+import json
+import pathlib
+import re
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "test/conformance"))
+from custom import SPEC, widget
+from harness import COXSWAIN, Cluster, eventually, run
+from servers import Api, api_of
+from writes import DEFINITION, WIDGETS
+
+CORE = "/api/v1/namespaces/default"
+LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
+MERGE = "application/merge-patch+json"
+STRATEGIC = "application/strategic-merge-patch+json"
+
+
+@dataclasses.dataclass
+class Request:
+    """In the path and the body, # stands for the number of the request."""
+
+    method: str
+    path: str
+    body: object = None
+    content_type: str = "application/json"
+
+    def send(self, api: Api, number: int) -> None:
+        headers = {
+            "Content-Type": self.content_type,
+            "Accept": "application/vnd.kubernetes.protobuf,application/json",
+            "User-Agent": "kubelet" if self.path.endswith("/status") else "controller",
+        }
+        body = None if self.body is None else json.dumps(self.body).replace("#", f"{number:03}")
+        status, _, response = api.send(self.method, self.path.replace("#", f"{number:03}"), headers, body)
+        if status not in (200, 201):
+            sys.exit(f"{self.method} {self.path}: {status} {response!r}")
+
+
+def pod_requests(size: str, containers: int, variables: int) -> dict[str, Request]:
+    container = {
+        "image": "registry.example/app:v1",
+        "resources": {"requests": {"cpu": "100m", "memory": "64Mi"}},
+        "env": [{"name": f"SETTING_{n}", "value": f"value-{n}"} for n in range(variables)],
+    }
+    metadata = {"name": f"{size}-#", "labels": {"app": size, "tier": "web"}}
+    spec = {"schedulerName": "none", "containers": [{"name": f"c{i}", **container} for i in range(containers)]}
+    path = f"{CORE}/pods/{size}-#"
+
+    def ready(value: str) -> Request:
+        return Request(
+            "PATCH", path + "/status", {"status": {"conditions": [{"type": "Ready", "status": value}]}}, STRATEGIC
+        )
+
+    steps = {
+        "create": Request("POST", CORE + "/pods", {"metadata": metadata, "spec": spec}),
+        "bind": Request("POST", path + "/binding", {"metadata": {"name": f"{size}-#"}, "target": {"name": "node"}}),
+        "get": Request("GET", path),
+        "first status patch": ready("False"),
+        "later status patch": ready("True"),
+        "label patch": Request("PATCH", path, {"metadata": {"labels": {"tier": "old"}}}, MERGE),
+        "delete": Request("DELETE", path + "?gracePeriodSeconds=0"),
+    }
+    return {f"{size} pod: {step}": request for step, request in steps.items()}
+
+
+def all_requests() -> dict[str, Request]:
+    """In the order in which they must run."""
+    event = {"metadata": {"name": "e-#"}, "involvedObject": {"kind": "Pod", "namespace": "default", "name": "p-#"}}
+    apply = WIDGETS + "/w#?fieldManager=bench&force=true"
+    return {
+        **pod_requests("small", 1, 3),
+        **pod_requests("large", 5, 50),
+        "Event: create": Request("POST", CORE + "/events", event),
+        "token: create": Request("POST", CORE + "/serviceaccounts/default/token", {"spec": {}}),
+        "Lease: create": Request("POST", LEASES, {"metadata": {"name": "l-#"}}),
+        "Lease: patch": Request("PATCH", LEASES + "/l-#", {"spec": {"holderIdentity": "node-#"}}, MERGE),
+        "Leases: list": Request("GET", LEASES),
+        "custom resource: create": Request("POST", WIDGETS, json.loads(widget(1))),
+        "custom resource: status patch": Request("PATCH", WIDGETS + "/w#/status", {"status": {"size": 1}}, MERGE),
+        "custom resource: apply": Request("PATCH", apply, json.loads(widget(2)), "application/apply-patch+yaml"),
+    }
+
+
+def prepare(api: Api) -> None:
+    definition = copy.deepcopy(DEFINITION)
+    version = definition["spec"]["versions"][0]
+    part = {"type": "object", "properties": SPEC}
+    version["schema"]["openAPIV3Schema"]["properties"] = {"spec": part, "status": part}
+    version["subresources"] = {"status": {}}
+    api.expect(201, "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
+    api.expect(201, "POST", "/api/v1/nodes", {"metadata": {"name": "node"}})
+
+
+class Counter:
+    """Reads the count of a process under callgrind."""
+
+    def __init__(self, pid: int, directory: pathlib.Path) -> None:
+        self.pid, self.directory, self.dumps, self.since = pid, directory, 0, time.monotonic()
+
+    def take(self) -> tuple[int, float]:
+        """The instructions and the seconds since the last call."""
+        run("callgrind_control", "--dump", self.pid)
+        self.dumps += 1
+        seconds, self.since = time.monotonic() - self.since, time.monotonic()
+        profile = (self.directory / f"profile.{self.dumps}").read_text(errors="replace")
+        return int(re.findall(r"^totals: (\d+)", profile, re.MULTILINE)[0]), seconds
+
+
+def measure(api: Api, counter: Counter, count: int) -> None:
+    requests = all_requests()
+    # The first use of a type builds its tables.
+    for request in requests.values():
+        request.send(api, count)
+    run("callgrind_control", "--instr=on", counter.pid)
+    counter.take()
+    time.sleep(10)
+    at_rest, rest_seconds = counter.take()
+    print("| Request | Thousand instructions |\n|---|---|")
+    for name, request in requests.items():
+        for number in range(count):
+            request.send(api, number)
+        instructions, seconds = counter.take()
+        print(f"| {name} | {(instructions - at_rest * seconds / rest_seconds) / count / 1000:,.0f} |", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--count", type=int, default=50, help="requests of each kind")
+    parser.add_argument("--out", type=pathlib.Path, help="keep the profiles in this directory, one for each row")
+    options = parser.parse_args()
+    cluster = Cluster("--members", "1", "--hollow-nodes", "0")
+    api, directory = api_of(cluster), options.out or pathlib.Path(cluster.root)
+    prepare(api)
+    cluster.cluster("down")
+    directory.mkdir(parents=True, exist_ok=True)
+    # Valgrind 3.19 cannot read Clang's DWARF 5.
+    run("objcopy", "--strip-debug", COXSWAIN, directory / "coxswain")
+    valgrind = ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--fair-sched=yes"]
+    valgrind += [f"--callgrind-out-file={directory}/profile", f"{directory}/coxswain"]
+    flags = ["--config", f"{cluster.dir}/m1/config.yaml", "--role-isolation=none", "--api-workers=1"]
+    log = directory / "log"
+    with log.open("w") as output, subprocess.Popen([*valgrind, "server", *flags], stderr=output) as server:
+        try:
+            eventually("the controllers start", lambda: "controllers started" in log.read_text(), 300)
+            eventually("the CRD is served", lambda: api.answers(WIDGETS), 60)
+            measure(api, Counter(server.pid, directory), options.count)
+        finally:
+            server.kill()
+
+
+if __name__ == "__main__":
+    main()

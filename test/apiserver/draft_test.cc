@@ -1,0 +1,215 @@
+// Sections and shared specs against plain messages, on seeded random objects and writes.
+
+#include <boost/json.hpp>
+
+#include "api/codec/envelope.h"
+#include "api/codec/wire.h"
+#include "api/proto/core_v1_pod.pb.h"
+#include "api/shared_spec.h"
+#include "api/util.h"
+#include "apiserver/admission/write.h"
+#include "apiserver/operations/patch.h"
+#include "apiserver/registry/field_managers.h"
+#include "base/virtual_time.h"
+#include "kinds/kind.h"
+#include "test/api/all_messages.h"
+#include "test/apiserver/registry_fixture.h"
+
+namespace apiserver {
+namespace {
+
+// Keeps about `percent` of the fields at each level, and changes some strings.
+void thin_out(api::Message* message, base::Random& random, std::uint64_t percent) {
+    const auto& type = api::codec::type_info(*message);
+    if (type.form != api::codec::Form::kObject) return;
+    for (const auto& f : type) {
+        if (!random.chance(percent, 100))
+            f.reflection->ClearField(message, f.field);
+        else if (f.message != nullptr)
+            f.for_each_message(message, [&](auto* part) { thin_out(part, random, percent); });
+        else if (f.type == api_test::FieldDescriptor::TYPE_STRING && !f.repeated && !f.map)
+            f.reflection->SetString(message, f.field, "s" + std::to_string(random.below(200)));
+    }
+}
+
+std::unique_ptr<api::Message> random_object(const api::Message& full, base::Random& random,
+                                            std::uint64_t percent) {
+    auto out = api::clone(full);
+    thin_out(out.get(), random, percent);
+    api::mutable_meta(out.get());
+    return out;
+}
+
+std::unique_ptr<api::Message> full_object(const api::ResourceInfo& resource) {
+    auto out = api::clone(resource.prototype());
+    api_test::fill(out.get());
+    return out;
+}
+
+TEST(Sections, AgreeWithTheWholeMessageOfEveryKind) {
+    base::Random random(1);
+    const std::size_t sections_before = api::Section::count();
+    for (const auto& resource : api::all_resources()) {
+        if (resource.storage_prefix.empty()) continue;
+        SCOPED_TRACE(resource.kind);
+        const auto full = full_object(resource);
+        std::vector<std::pair<std::string, api::Sections>> all;
+        for (std::uint64_t percent = 30; percent <= 100; percent += 10) {
+            const auto object = random_object(*full, random, percent);
+            auto* m = api::mutable_meta(object.get());
+            for (auto i = random.below(16); i > 0; --i)
+                m->add_managedfields()->mutable_time()->set_seconds(static_cast<int>(i) - 3);
+            const std::string bytes = api::stable_bytes(*object);
+            const auto sections =
+                api::Sections::of_message(*object->GetDescriptor(), bytes).value();
+            EXPECT_EQ(sections.find(std::array{1, 5}).value_or(""), m->uid());
+            m->set_resourceversion("1234");
+            EXPECT_EQ(sections.join(1234), api::stable_bytes(*object));
+            EXPECT_GE(sections.decoded_bytes(), api::Budget::size_of(*object).bytes);
+            EXPECT_EQ(api::stable_bytes(*api::decode_shared(resource.prototype(), bytes)), bytes);
+            all.emplace_back(bytes, sections);
+            all.emplace_back(api::to_json(*object), api::Sections::of_text(api::to_json(*object)));
+        }
+        for (const auto& [bytes, sections] : all)
+            EXPECT_EQ(sections.join(), bytes);
+    }
+    EXPECT_EQ(api::Section::count(), sections_before);
+}
+
+TEST(Sections, ReplicasShareAllOfThem) {
+    const auto replica = [](char digit) {
+        std::string json = R"({"metadata":{"name":"web-#","uid":"#","labels":{"app":"web"},
+            "managedFields":[{"time":"2030-01-01T00:00:0#Z",
+              "fieldsV1":{"f:podIPs":{"k:{\"ip\":\"10.0.0.#\"}":{}}}}]},
+            "spec":{"nodeName":"node-#","volumes":[{"name":"token-#"}],
+              "containers":[{"name":"c","volumeMounts":[{"name":"token-#"}]}]},
+            "status":{"podIP":"10.0.0.#","containerStatuses":[{"containerID":"#"}]}})";
+        std::ranges::replace(json, '#', digit);
+        api::core::Pod pod;
+        EXPECT_TRUE(api::from_json(json, &pod));
+        auto out = api::Sections::of_message(*api::core::Pod::descriptor(), api::stable_bytes(pod));
+        EXPECT_EQ(out.value().join(), api::stable_bytes(pod));
+        return out.value();
+    };
+    const auto first = replica('1');
+    const std::size_t sections = api::Section::count();
+    const auto second = replica('2');
+    EXPECT_EQ(api::Section::count(), sections);
+    EXPECT_EQ(first.find(std::array{2, 10}), "node-1");
+    EXPECT_EQ(second.find(std::array{2, 10}), "node-2");
+}
+
+TEST(SharedSpec, IsNotChangedByAMutatingWebhook) {
+    api::core::Pod pod;
+    pod.mutable_metadata();
+    pod.mutable_spec()->set_hostname(std::string(200, 'h'));
+    const auto old = api::decode_shared(api::core::Pod(), api::stable_bytes(pod));
+    EXPECT_TRUE(
+        api::shares_spec(*old, *api::decode_shared(api::core::Pod(), api::stable_bytes(pod))));
+    const AdmittedWrite write{.object = api::with_spec_of(old, api::clone(pod)), .old = old};
+    api::core::Pod mutated;
+    mutated.mutable_spec()->set_hostname("other");
+    write.replace_object(mutated);
+    EXPECT_TRUE(api::same(*write.object, mutated));
+    EXPECT_TRUE(api::same(*old, pod));
+}
+
+class StatusUpdates : public RegistryTest {
+  protected:
+    void load(const api::ResourceInfo& resource) {
+        const auto& kv = store_.keys().at(resource.storage_key("n", "x"));
+        caches_.of(resource).load(Cached::make(resource, kv.key(), kv.mod_revision(), kv.value()));
+    }
+
+    // As an earlier release may have: not validated, and sometimes without defaults.
+    void store_random(const api::ResourceInfo& resource, const api::Message& full) {
+        const auto object = random_object(full, random_, 60);
+        const auto& type = api::codec::type_info(full);
+        type.reflection->ClearField(object.get(), type.slots.at("status").field->field);
+        auto* m = api::mutable_meta(object.get());
+        ASSERT_TRUE(api::from_json(R"({"name":"x","namespace":"n","uid":"u",
+            "creationTimestamp":"2020-01-01T00:00:00Z"})",
+                                   m));
+        ASSERT_TRUE(api::from_json(api::to_json(*object), object.get()));
+        if (random_.chance(2, 3)) kinds::set_defaults(resource, object.get());
+        own_created(resource, WriteContext::own(), object.get());
+        store_.set(resource.storage_key("n", "x"),
+                   kinds::rules_of(resource).encode(resource, *object));
+        load(resource);
+    }
+
+    std::string random_patch(const api::Message& full) {
+        constexpr auto kPatches = std::to_array<const char*>({
+            R"({})",
+            R"({"status":null})",
+            R"({"status":{"conditions":[{"type":"A","status":"True"}]}})",
+            R"({"status":{"conditions":[{"type":"B","status":"False"}],"observedGeneration":1}})",
+            R"({"status":{"podIP":"10.0.0.1","replicas":3}})",
+            R"({"status":{"conditions":7}})",
+            R"({"metadata":{"labels":{"a":"b"},"annotations":{"c":"d"}},"unknown":1})",
+            R"({"metadata":{"uid":"other"}})",
+            R"({"spec":{"hostname":"h","replicas":9}})",
+            R"({"sp\u0065c":7})",
+        });
+        if (random_.chance(2, 3)) return kPatches.at(random_.below(kPatches.size()));
+        auto all = api::to_value(*random_object(full, random_, 40)).as_object();
+        return R"({"status":)" + api::json_text(all["status"]) + "}";
+    }
+
+    // Returns whether the write shared the spec.
+    bool expect_same_as_whole(const api::ResourceInfo& resource, const std::string& body) {
+        SCOPED_TRACE(body);
+        const auto type =
+            random_.chance(1, 2) ? api::PatchType::kMerge : api::PatchType::kStrategic;
+        const auto patch = patch_with(resource, type, body, nullptr);
+        // A spec that differs is not shared, and the update then copies the stored one.
+        const auto whole = [&](const api::Message& current) {
+            auto out = patch(current);
+            if (out)
+                current.GetReflection()->ClearField(out->get(),
+                                                    api::spec_field(*current.GetDescriptor()));
+            return out;
+        };
+        const CachedPtr before = registry_.get_cached(resource, "n", "x").value();
+        const api::ObjectPtr old = before->object();
+        WriteContext context{.dry_run = true, .manager = random_.chance(1, 2) ? "a" : "b"};
+        const auto expected = run(registry_.update(resource, "n", "x", "status", whole, context));
+        context.dry_run = false;
+        context.ignores_spec = random_.chance(3, 4) && ignores_spec(type, body);
+        const auto got = run(registry_.update(resource, "n", "x", "status", patch, context));
+        EXPECT_EQ(api::stable_bytes(*old), before->message()) << "the shared spec was changed";
+        if (!got || !expected) {
+            EXPECT_EQ(told(got), told(expected));
+            return false;
+        }
+        EXPECT_FALSE(api::shares_spec(**expected, *old));
+        const auto wanted = api::clone(**expected);
+        api::mutable_meta(wanted.get())->set_resourceversion(api::meta_of(**got).resourceversion());
+        EXPECT_EQ(told(got), api::to_json(*wanted));
+        api::mutable_meta(wanted.get())->clear_resourceversion();
+        EXPECT_EQ(store_.keys().at(before->key()).value(),
+                  kinds::rules_of(resource).encode(resource, *wanted));
+        load(resource);
+        return api::shares_spec(**got, *old);
+    }
+
+    base::VirtualTime frozen_{1};
+    base::Random random_{2};
+};
+
+TEST_F(StatusUpdates, GiveTheBytesAndErrorsOfWholeObjects) {
+    for (const auto& resource : api::all_resources()) {
+        if (!kinds::rules_of(resource).facts().independent_status) continue;
+        SCOPED_TRACE(resource.kind);
+        const auto full = full_object(resource);
+        int shared = 0;
+        for (int round = 0; round < 120 && !HasFailure(); ++round) {
+            if (round % 10 == 0) store_random(resource, *full);
+            shared += expect_same_as_whole(resource, random_patch(*full)) ? 1 : 0;
+        }
+        EXPECT_GT(shared, 20);
+    }
+}
+
+}  // namespace
+}  // namespace apiserver
