@@ -4,7 +4,6 @@
 import base64
 import http.server
 import json
-import os
 import pathlib
 import ssl
 import subprocess

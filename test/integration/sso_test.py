@@ -5,7 +5,6 @@ import base64
 import concurrent.futures
 import http.client
 import json
-import os
 import pathlib
 import signal
 import ssl
