@@ -1,0 +1,1 @@
+test('facts', python, args: files('facts_test.py'), suite: 'tidy', protocol: 'tap')
