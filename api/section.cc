@@ -1,14 +1,15 @@
 #include "api/section.h"
 
+#include <absl/container/btree_set.h>
+
 #include <algorithm>
 #include <array>
-#include <boost/unordered/unordered_flat_map.hpp>
-#include <mutex>
 
 #include "api/codec/types.h"
 #include "api/codec/wire.h"
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/guarded.h"
 
 namespace api {
 namespace {
@@ -126,28 +127,48 @@ struct Blanker {
     }
 };
 
-// All shared sections, by size and checksum. Of two that collide, the later one is not shared.
-struct SectionTable {
-    static SectionTable& instance() {
-        static auto* const kTable = new SectionTable;  // sections may outlive static destructors
-        return *kTable;
-    }
-    static std::uint64_t key(std::string_view pattern, std::uint32_t checksum) {
-        return std::uint64_t{pattern.size()} << 32 | checksum;
-    }
-
-    std::mutex mutex;
-    boost::unordered_flat_map<std::uint64_t, const Section*> sections;
-};
+// What a further reference to the section counts in bytes_of_large_copies().
+std::int64_t bytes_of_copy(const Section& section) {
+    constexpr std::size_t kLargeSectionBytes = 16 << 10;
+    return section.pattern().size() > kLargeSectionBytes ? std::ssize(section.pattern()) : 0;
+}
 
 }  // namespace
 
-Section::Section(const Descriptor* type, std::string pattern, std::span<const Blank> blanks,
-                 std::uint32_t checksum)
+// All sections. It is ordered, so that equal checksums, which a client can forge, do no harm.
+struct Section::Table {
+    struct Entry {
+        explicit Entry(const Section* of) : checksum(of->checksum_), section(of) {}
+        auto content() const {
+            return std::tie(section->type_, section->pattern_, section->blanks_);
+        }
+
+        std::uint32_t checksum;
+        const Section* section;
+    };
+    struct Order {
+        absl::weak_ordering operator()(const Entry& a, const Entry& b) const {
+            if (a.section == b.section) return absl::weak_ordering::equivalent;
+            const auto order =
+                a.checksum != b.checksum ? a.checksum <=> b.checksum : a.content() <=> b.content();
+            if (std::is_eq(order)) return absl::weak_ordering::equivalent;
+            return std::is_lt(order) ? absl::weak_ordering::less : absl::weak_ordering::greater;
+        }
+    };
+    static Table& instance() {
+        static auto* const kTable = new Table;  // sections may outlive static destructors
+        return *kTable;
+    }
+
+    base::Guarded<absl::btree_set<Entry, Order>> entries;
+    std::atomic<std::int64_t> bytes_of_large_copies = 0;
+};
+
+Section::Section(const Descriptor* type, std::string pattern, std::vector<Blank> blanks)
     : type_(type),
       pattern_(std::move(pattern)),
-      blanks_(blanks.begin(), blanks.end()),
-      checksum_(checksum) {
+      blanks_(std::move(blanks)),
+      checksum_(base::crc32c(pattern_)) {
     for (const Blank& blank : blanks_)
         value_bytes_ += blank.size;
 }
@@ -159,40 +180,49 @@ SectionPtr Section::of(const Descriptor* type, std::string_view bytes, std::stri
         blanker.blank_fields(blank_plan(type), blanker.pattern);
     else if (bytes.starts_with(R"("managedFields")"))
         blanker.blank_after(R"("time":")", blanker.pattern);
-    const std::uint32_t checksum = base::crc32c(blanker.pattern);
-    const std::uint64_t key = SectionTable::key(blanker.pattern, checksum);
-
-    SectionTable& table = SectionTable::instance();
-    SectionPtr out;
+    std::unique_ptr<Section> made(
+        new Section(type, std::move(blanker.pattern), std::move(blanker.blanks)));
+    const Table::Entry entry(made.get());
     {
-        const std::scoped_lock lock(table.mutex);
-        if (const auto it = table.sections.find(key); it != table.sections.end()) out = it->second;
+        const auto entries = Table::instance().entries.lock();
+        if (const auto known = entries->find(entry); known != entries->end()) return known->section;
     }
-    if (out && out->type_ == type && out->pattern_ == blanker.pattern &&
-        out->blanks_ == blanker.blanks)
-        return out;
     if (type != nullptr && !wire::is_well_formed(*type, bytes)) return nullptr;
-    out = new Section(type, std::move(blanker.pattern), blanker.blanks, checksum);
-    const std::scoped_lock lock(table.mutex);
-    table.sections.emplace(key, out.get());
-    return out;
+    made->blanks_.shrink_to_fit();
+    const auto entries = Table::instance().entries.lock();
+    const auto [place, is_new] = entries->insert(entry);
+    return is_new ? made.release() : place->section;
+}
+
+void intrusive_ptr_add_ref(const Section* section) {
+    if (++section->references_ > 1 && bytes_of_copy(*section) > 0)
+        Section::Table::instance().bytes_of_large_copies += bytes_of_copy(*section);
 }
 
 void intrusive_ptr_release(const Section* section) {
-    for (auto count = section->references_.load(); count > 1;)
-        if (section->references_.compare_exchange_weak(count, count - 1)) return;
-    SectionTable& table = SectionTable::instance();
-    std::unique_lock lock(table.mutex);
-    if (--section->references_ > 0) return;
-    const auto it = table.sections.find(SectionTable::key(section->pattern_, section->checksum_));
-    if (it != table.sections.end() && it->second == section) table.sections.erase(it);
-    lock.unlock();
-    delete section;
+    Section::Table& table = Section::Table::instance();
+    const std::int64_t bytes = bytes_of_copy(*section);
+    auto count = section->references_.load();
+    while (count > 1 && !section->references_.compare_exchange_weak(count, count - 1)) {
+    }
+    if (count == 1) {
+        // Another thread may be finding it in the table.
+        const auto entries = table.entries.lock();
+        count = section->references_--;
+        if (count == 1) entries->erase(Section::Table::Entry(section));
+    }
+    if (count == 1)
+        delete section;
+    else if (bytes > 0)
+        table.bytes_of_large_copies -= bytes;
 }
 
 std::size_t Section::count() {
-    const std::scoped_lock lock(SectionTable::instance().mutex);
-    return SectionTable::instance().sections.size();
+    return Table::instance().entries.lock()->size();
+}
+
+std::size_t Section::bytes_of_large_copies() {
+    return std::max<std::int64_t>(Table::instance().bytes_of_large_copies, 0);
 }
 
 void Section::fill(std::string_view values, std::string* out) const {

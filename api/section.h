@@ -25,7 +25,7 @@ class Section {
     struct Blank {
         std::uint32_t offset = 0;
         std::uint32_t size = 0;
-        bool operator==(const Blank&) const = default;
+        auto operator<=>(const Blank&) const = default;
     };
 
     // The section for some fields of a message of `type`, or for JSON or any other bytes if `type`
@@ -34,6 +34,9 @@ class Section {
                          std::string* values);
     // How many sections the process holds.
     static std::size_t count();
+    // The bytes that sharing saves in large sections. Every reader and the disk expand them again,
+    // so the memory budget must not let a tenant store any number of copies.
+    static std::size_t bytes_of_large_copies();
 
     // The bytes with their blanks. They are a valid message.
     std::string_view pattern() const { return pattern_; }
@@ -51,14 +54,16 @@ class Section {
     void note_defaults() const { has_defaults_ = true; }
 
   private:
+    struct Table;
+
     Section(const google::protobuf::Descriptor* type, std::string pattern,
-            std::span<const Blank> blanks, std::uint32_t checksum);
-    friend void intrusive_ptr_add_ref(const Section* section) { ++section->references_; }
+            std::vector<Blank> blanks);
+    friend void intrusive_ptr_add_ref(const Section* section);
     friend void intrusive_ptr_release(const Section* section);
 
     const google::protobuf::Descriptor* const type_;
-    const std::string pattern_;
-    const std::vector<Blank> blanks_;
+    std::string pattern_;
+    std::vector<Blank> blanks_;
     const std::uint32_t checksum_;
     std::uint32_t value_bytes_ = 0;
     mutable std::atomic<std::uint32_t> references_ = 0;     // reaches 0 only under the table's lock

@@ -10,6 +10,7 @@ import dataclasses
 import json
 import pathlib
 import re
+import statistics
 import subprocess
 import sys
 import time
@@ -20,6 +21,7 @@ from harness import COXSWAIN, Cluster, eventually, run
 from servers import Api, api_of
 from writes import DEFINITION, WIDGETS
 
+ROUNDS = 3  # their median leaves out periodic work
 CORE = "/api/v1/namespaces/default"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 MERGE = "application/merge-patch+json"
@@ -116,28 +118,35 @@ class Counter:
         profile = (self.directory / f"profile.{self.dumps}").read_text(errors="replace")
         return int(re.findall(r"^totals: (\d+)", profile, re.MULTILINE)[0]), seconds
 
+    def rate_over(self, seconds: float) -> float:
+        time.sleep(seconds)
+        instructions, elapsed = self.take()
+        return instructions / elapsed
+
 
 def measure(api: Api, counter: Counter, count: int) -> None:
     requests = all_requests()
     # The first use of a type builds its tables.
     for request in requests.values():
-        request.send(api, count)
+        request.send(api, ROUNDS * count)
     run("callgrind_control", "--instr=on", counter.pid)
     counter.take()
-    time.sleep(10)
-    at_rest, rest_seconds = counter.take()
+    at_rest = statistics.median(counter.rate_over(seconds=3) for _ in range(ROUNDS))
     print("| Request | Thousand instructions |\n|---|---|")
     for name, request in requests.items():
-        for number in range(count):
-            request.send(api, number)
-        instructions, seconds = counter.take()
-        print(f"| {name} | {(instructions - at_rest * seconds / rest_seconds) / count / 1000:,.0f} |", flush=True)
+        rounds = []
+        for first in range(0, ROUNDS * count, count):
+            for number in range(first, first + count):
+                request.send(api, number)
+            instructions, seconds = counter.take()
+            rounds.append((instructions - at_rest * seconds) / count)
+        print(f"| {name} | {statistics.median(rounds) / 1000:,.0f} |", flush=True)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--count", type=int, default=50, help="requests of each kind")
-    parser.add_argument("--out", type=pathlib.Path, help="keep the profiles in this directory, one for each row")
+    parser.add_argument("--count", type=int, default=20, help="requests in each round")
+    parser.add_argument("--out", type=pathlib.Path, help="keep the profiles in this directory, one for each round")
     options = parser.parse_args()
     cluster = Cluster("--members", "1", "--hollow-nodes", "0")
     api, directory = api_of(cluster), options.out or pathlib.Path(cluster.root)

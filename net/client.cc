@@ -202,7 +202,7 @@ bool HttpClient::Impl::place(const std::shared_ptr<ClientCall>& call) {
 
 bool HttpClient::Impl::may_connect() const {
     if (waiting.empty()) return false;
-    if (speaks_h2.value_or(true)) return connecting == 0;
+    if (speaks_h2.value_or(options.protocol != Protocol::kHttp1)) return connecting == 0;
     return connecting < waiting.size() && connecting + h1.size() < options.max_connections;
 }
 

@@ -1,8 +1,11 @@
 #include "apiserver/custom/converter.h"
 
+#include <absl/cleanup/cleanup.h>
+
 #include <algorithm>
 
 #include "api/codec/json.h"
+#include "base/guarded.h"
 #include "base/random.h"
 #include "kinds/kind_rules.h"
 #include "schema/custom_resource.h"
@@ -15,6 +18,12 @@ namespace {
 constexpr std::size_t kMostAtOnce = 500;
 constexpr std::size_t kMostBytesAtOnce = std::size_t{4} << 20;
 constexpr base::Millis kPatience{30'000};
+
+// The objects that a webhook is converting to a version, and the requests that wait for each. All
+// workers share the objects, and so this table.
+using Waiting = std::vector<base::UniqueFunction<void(base::Status)>>;
+using Wanted = std::pair<const Cached*, std::string>;
+base::Guarded<std::map<Wanted, Waiting>> g_under_way;
 
 }  // namespace
 
@@ -70,9 +79,6 @@ base::Task<void> Converter::fetch_some(std::vector<CachedPtr> objects,
 
 base::Task<void> Converter::fetch(std::vector<CachedPtr> objects,
                                   const api::ResourceInfo& resource) {
-    const auto batch = std::make_shared<Batch>();
-    for (const auto& object : objects)
-        under_way_.emplace(Wanted(object.get(), &resource), batch);
     base::Status done;
     for (auto next = objects.begin(); next != objects.end() && done;) {
         std::vector<CachedPtr> some;
@@ -81,10 +87,6 @@ base::Task<void> Converter::fetch(std::vector<CachedPtr> objects,
             bytes += some.emplace_back(*next)->size();
         done = co_await fetch_some(std::move(some), resource);
     }
-    for (const auto& object : objects)
-        under_way_.erase(Wanted(object.get(), &resource));
-    for (auto& resolve : batch->waiting)
-        resolve(done);
     co_return done;
 }
 
@@ -99,22 +101,35 @@ base::Task<std::vector<CachedPtr>> Converter::show(std::vector<CachedPtr> object
     }
     for (;;) {
         std::vector<CachedPtr> missing;
-        std::shared_ptr<Batch> other;
+        std::optional<Wanted> other;
         for (std::size_t i = 0; i < objects.size(); ++i) {
             if (out[i] != nullptr || objects[i] == nullptr) continue;
+            const auto under_way = g_under_way.lock();
             out[i] = Cached::in_version(objects[i], resource);
             if (out[i] != nullptr) continue;
-            const auto asked = under_way_.find(Wanted(objects[i].get(), &resource));
-            if (asked == under_way_.end())
+            if (Wanted wanted(objects[i].get(), resource.version); under_way->contains(wanted)) {
+                other = std::move(wanted);
+            } else {
+                under_way->try_emplace(std::move(wanted));
                 missing.push_back(objects[i]);
-            else
-                other = asked->second;
+            }
         }
         if (!missing.empty()) {
-            CO_TRY_VOID(co_await fetch(std::move(missing), resource));
-        } else if (other != nullptr) {
-            auto wait = [other](base::UniqueFunction<void(base::Status)> resolve) {
-                other->waiting.push_back(std::move(resolve));
+            base::Status done;
+            const absl::Cleanup tell = [&, version = std::string(resource.version)] {
+                for (const auto& object : missing) {
+                    const auto entry = g_under_way.lock()->extract(Wanted(object.get(), version));
+                    for (auto& resolve : entry.mapped())
+                        resolve(done);
+                }
+            };
+            done = co_await fetch(missing, resource);
+            if (!done) co_return done.error();
+        } else if (other) {
+            auto wait = [&other](base::UniqueFunction<void(base::Status)> resolve) {
+                const auto under_way = g_under_way.lock();
+                if (!under_way->contains(*other)) return resolve({});
+                under_way->at(*other).push_back(std::move(resolve));
             };
             CO_TRY_VOID(co_await base::suspend<base::Status>(std::move(wait)));
         } else {

@@ -1,7 +1,7 @@
 #pragma once
 // Converter: custom objects in the version that is asked for, where a webhook converts them. What
 // it answered is kept with the object as long as its definition stays the same, and is asked for
-// once however many wait for it. API loop.
+// once however many wait for it, on any worker. API loop.
 
 #include <map>
 #include <memory>
@@ -33,22 +33,15 @@ class Converter {
     base::Task<api::ObjectPtr> to_stored(api::ObjectPtr object, const api::ResourceInfo& from);
 
   private:
-    // Objects that a webhook is being asked for.
-    struct Batch {
-        std::vector<base::UniqueFunction<void(base::Status)>> waiting;
-    };
-    using Wanted = std::pair<const Cached*, const api::ResourceInfo*>;
-
     base::Task<std::vector<api::ObjectPtr>> ask(std::vector<Versioned> objects,
                                                 const api::ResourceInfo& to);
-    // Has them converted, some at a time; then Cached::converted() has them.
+    // Has them converted, some at a time; then Cached::in_version() has them.
     base::Task<void> fetch(std::vector<CachedPtr> objects, const api::ResourceInfo& resource);
     base::Task<void> fetch_missing(std::vector<CachedPtr> objects,
                                    const api::ResourceInfo& resource);
     base::Task<void> fetch_some(std::vector<CachedPtr> objects, const api::ResourceInfo& resource);
 
     WebhookCalls calls_;
-    std::map<Wanted, std::shared_ptr<Batch>> under_way_;
 };
 
 }  // namespace apiserver

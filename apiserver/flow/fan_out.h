@@ -13,8 +13,8 @@ namespace apiserver::flow {
 
 class FanOut {
   public:
-    // 5,000 events per second. On a busy server, the watches have only their level's share.
-    static constexpr std::chrono::microseconds kPerEvent{200};
+    // 50,000 events per second, which take about a quarter of a core.
+    static constexpr std::chrono::microseconds kPerEvent{20};
     static constexpr std::chrono::seconds kBurst{2};
 
     // How long the write must wait. Nullopt, and nothing is reserved, if that is more than `limit`.

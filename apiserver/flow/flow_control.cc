@@ -36,7 +36,8 @@ FairQueue::NodePtr internal_level(Turns& turns, const char* name, double weight)
 // counts too, because they hold objects decoded, which can take many times the stored size.
 std::size_t budgeted_bytes(std::size_t limit) {
     const std::size_t children = base::g_child_memory_bytes;
-    return base::anonymous_memory_bytes() + (children - std::min(children, limit / 3));
+    return base::anonymous_memory_bytes() + api::Section::bytes_of_large_copies() +
+           (children - std::min(children, limit / 3));
 }
 
 std::size_t memory_limit(const Options& options) {

@@ -20,6 +20,7 @@ constexpr auto kOverloadRules = std::to_array<OverloadRule>({
     {Action::kGroupWatchEvents, "group_watch_events", &Pressure::cpu, Severity::kHigh},
     {Action::kSlowWatchEvents, "slow_watch_events", &Pressure::cpu, Severity::kCritical},
     {Action::kLimitFanOut, "limit_fan_out", &Pressure::cpu, Severity::kHigh},
+    {Action::kTightenFanOut, "tighten_fan_out", &Pressure::cpu, Severity::kCritical},
     {Action::kFavorHandshakes, "favor_handshakes", &Pressure::reconnects, Severity::kHigh},
     {Action::kAcceptSlowly, "accept_slowly", &Pressure::loading, Severity::kHigh},
     {Action::kLimitNodeQueue, "limit_node_queue", &Pressure::memory, Severity::kHigh},

@@ -29,6 +29,7 @@ enum class Action : std::uint8_t {
     kGroupWatchEvents,
     kSlowWatchEvents,
     kLimitFanOut,
+    kTightenFanOut,
     kFavorHandshakes,
     kAcceptSlowly,
     kLimitNodeQueue,

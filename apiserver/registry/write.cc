@@ -230,11 +230,11 @@ base::Task<api::ObjectPtr> Registry::Write::result_at(std::int64_t revision) {
         if (stored == nullptr) co_return undecodable_value(key_);
         CO_TRY(const CachedPtr shown, co_await registry_.converter().show(stored, asked_));
         if (revision != 0) co_return shown->object();
+        // A dry run's new object has no revision.
         draft_ = Draft(api::clone(*shown->object()));
         draft_.meta()->clear_resourceversion();
+        co_return draft_.object();
     }
-    // A dry run's new object has no revision.
-    if (revision == 0) co_return draft_.object();
     if (returns_envelope()) {
         *context_.envelope = api::encode_envelope_raw(
             {.api_version = asked_.api_version(), .kind = std::string(asked_.kind)},
@@ -273,6 +273,7 @@ base::Task<api::ObjectPtr> Registry::Write::create(std::string namespace_name,
     kinds::prepare_create(resource_, request_.object.get());
     CO_TRY(const auto revision, co_await run(try_create()));
     if (!revision) co_return name_is_taken(asked_, *m, current_ ? current_->object() : nullptr);
+    if (context_.dry_run && !asked_.converted_by_webhook) co_return draft_.object();
     co_return co_await result_at(*revision);
 }
 

@@ -47,6 +47,7 @@ void OwnedPods::on_owner(const api::ObjectPtr& before, const api::ObjectPtr& now
 }
 
 void OwnedPods::forget(const std::string& key) {
+    paused_until_.erase(key);
     proven_.erase(key);
 }
 
@@ -151,6 +152,12 @@ void OwnedPods::Done::add(const std::vector<base::Status>& results) {
 base::Awaitable<OwnedPods::Done> OwnedPods::create(std::string key, api::ObjectPtr owner, int count,
                                                    Make make) {
     Done done;
+    if (const auto pause = paused_until_.find(key); pause != paused_until_.end()) {
+        const auto left = std::chrono::ceil<base::Millis>(pause->second - base::steady_now());
+        queue_.add_after(key, left);
+        if (left > base::Millis(0)) co_return done;
+        paused_until_.erase(pause);
+    }
     int tried = 0;
     for (int size = proven_.erase(key) > 0 ? kProvenBatch : 1; tried < count; size *= 2) {
         std::vector<base::Task<void>> batch;
@@ -171,6 +178,9 @@ base::Task<void> OwnedPods::create_one(std::string key, api::ObjectPtr owner,
     const auto made = co_await client_->create_for_metadata(pods_.resource(), std::move(pod));
     if (made) {
         pods_.barrier().wrote(queue_, key, **made);
+        if (!api::is_controlled_by(**made, api::meta_of(*owner).uid()))
+            paused_until_[key] = base::steady_now() + std::chrono::minutes(5);
+        queue_.add(key);
         tell(*owner, api::meta_of(**made).name(), true, nullptr);
         co_return base::Status();
     }
@@ -198,6 +208,7 @@ base::Task<void> OwnedPods::remove_one(std::string key, api::ObjectPtr owner, Po
         co_await client_->remove<Pod>(m.namespace_(), m.name(), std::move(options));
     if (removed) {
         pods_.barrier().deleted(queue_, key, *pod);
+        if (!api::is_deleting(*pod)) queue_.add(key);
         tell(*owner, m.name(), false, nullptr);
         co_return base::Status();
     }

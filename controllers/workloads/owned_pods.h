@@ -4,6 +4,7 @@
 // users of it, and holds the owner back until the cache shows it. Used on the controller's loop.
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -87,6 +88,8 @@ class OwnedPods {
     api::EventRecorder& events_;
     api::WorkQueue& queue_;
     OwnedPodsOptions options_;
+    // Admission has taken a new pod away from these owners. Each sync would create another.
+    std::map<std::string, base::SteadyTime> paused_until_;
     std::set<std::string> proven_;  // owners whose last burst of pods was made whole
 };
 

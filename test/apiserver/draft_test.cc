@@ -10,6 +10,7 @@
 #include "apiserver/admission/write.h"
 #include "apiserver/operations/patch.h"
 #include "apiserver/registry/field_managers.h"
+#include "base/crc32c.h"
 #include "base/virtual_time.h"
 #include "kinds/kind.h"
 #include "test/api/all_messages.h"
@@ -97,6 +98,21 @@ TEST(Sections, ReplicasShareAllOfThem) {
     EXPECT_EQ(api::Section::count(), sections);
     EXPECT_EQ(first.find(std::array{2, 10}), "node-1");
     EXPECT_EQ(second.find(std::array{2, 10}), "node-2");
+}
+
+TEST(Sections, AForgedChecksumDoesNotEndSharing) {
+    const std::string text(20'000, '\0');
+    const std::string forged = "\xf1\x76\xec\x05\x01" + text.substr(5);
+    ASSERT_EQ(base::crc32c(text), base::crc32c(forged));
+    std::string values;
+    const auto first = api::Section::of(nullptr, forged, &values);
+    const auto second = api::Section::of(nullptr, text, &values);
+    auto third = api::Section::of(nullptr, text, &values);
+    EXPECT_NE(first, second);
+    EXPECT_EQ(second, third);
+    EXPECT_EQ(api::Section::bytes_of_large_copies(), text.size());
+    third.reset();
+    EXPECT_EQ(api::Section::bytes_of_large_copies(), 0U);
 }
 
 TEST(SharedSpec, IsNotChangedByAMutatingWebhook) {

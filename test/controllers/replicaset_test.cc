@@ -38,7 +38,7 @@ TEST_F(ReplicaSetTest, MakesPodsAndReportsThem) {
                    s.fullylabeledreplicas() == 7 && s.observedgeneration() == 1;
         };
         EXPECT_TRUE(co_await test::eventually(reported));
-        // Exactly so many: expectations kept it from creating twice.
+        // Exactly so many: the write barrier kept it from creating twice.
         EXPECT_EQ(server_->count("create", "pods"), 7);
         const auto pod = pods("web")[0];
         EXPECT_TRUE(api::is_controlled_by(*pod, web()->metadata().uid()));

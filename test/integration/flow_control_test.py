@@ -188,6 +188,7 @@ def clients_that_never_read_are_shed_at_the_memory_limit():
     equal(send("alice", "GET", MAPS + "/big-1")[0], 200)
     eventually("the server is within its budget", lambda: metric("coxswain_memory_used_bytes") < MEMORY_LIMIT)
     contains(log(), "shedding load")
+    equal(metric('coxswain_overload_actions_total{action="shed_') > 0, True)
     for connection in connections:
         connection.close()
 

@@ -54,6 +54,34 @@ def every_worker_serves_requests():
         equal(used[f"api-{i}"] > 1e6, True, f"nanoseconds by thread: {used}")
 
 
+def pods_that_admission_takes_from_their_owner_are_created_once():
+    config_maps("taken")
+    policies = "/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolic"
+    rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}
+    labels = {"taken": "yes"}
+    patch = '["ownerReferences", "labels"].map(name, JSONPatch{op: "remove", path: "/metadata/" + name})'
+    spec = {
+        "reinvocationPolicy": "Never",
+        "matchConstraints": {"resourceRules": [rule], "objectSelector": {"matchLabels": labels}},
+        "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": patch}}],
+    }
+    first.expect(201, "POST", policies + "ies", {"metadata": {"name": "take"}, "spec": spec})
+    first.expect(201, "POST", policies + "ybindings", {"metadata": {"name": "take"}, "spec": {"policyName": "take"}})
+    sets = "/apis/apps/v1/namespaces/taken/replicasets"
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
+    spec = {"replicas": 2, "selector": {"matchLabels": labels}, "template": template}
+    first.expect(201, "POST", sets, {"metadata": {"name": "a"}, "spec": spec})
+
+    def is_synced():
+        found = first.expect(200, "GET", sets + "/a")
+        return found["status"]["observedGeneration"] == found["metadata"]["generation"]
+
+    for seconds in (1, 2):
+        first.expect(200, "PATCH", sets + "/a", {"spec": {"minReadySeconds": seconds}})
+        eventually("the ReplicaSet is synced", is_synced)
+    equal(len(first.expect(200, "GET", "/api/v1/namespaces/taken/pods")["items"]), 2)
+
+
 def a_request_sees_what_another_worker_acknowledged():
     maps = config_maps("seen")
     bindings = RBAC + "/namespaces/seen/rolebindings"
@@ -158,6 +186,7 @@ def watches_end_cleanly_and_a_restart_loads_many_keys():
 main(
     [
         every_worker_serves_requests,
+        pods_that_admission_takes_from_their_owner_are_created_once,
         a_request_sees_what_another_worker_acknowledged,
         all_watchers_get_all_events_in_order,
         a_crd_that_one_worker_shows_as_established_is_served_by_all,
