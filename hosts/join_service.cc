@@ -38,6 +38,10 @@ int status_of(const base::Error& error) {
 
 }  // namespace
 
+std::string served_by(std::string_view client_url) {
+    return base::hex_encode(base::sha256(client_url));
+}
+
 base::Awaitable<void> JoinService::serve(std::shared_ptr<net::Exchange> exchange) {
     const std::string target(exchange->target());
     const std::string method(exchange->method());
@@ -48,7 +52,9 @@ base::Awaitable<void> JoinService::serve(std::shared_ptr<net::Exchange> exchange
         if (!certificates)
             co_return exchange->respond(net::Response::of(500, certificates.error().message));
         answer.certificates = std::move(*certificates);
-        co_return exchange->respond(net::Response::of(200, encode(answer), kJson));
+        auto response = net::Response::of(200, encode(answer), kJson);
+        response.headers.add(kServedByHeader, served_by(options_.stores.front()));
+        co_return exchange->respond(std::move(response));
     }
     if (target != kJoinPath)
         co_return exchange->respond(net::Response::of(404, "no such path: " + target));

@@ -14,6 +14,11 @@
 
 namespace hosts {
 
+// In the response to kAuthorityPath. It tells `coxctl doctor` which node a load balancer has chosen.
+inline constexpr std::string_view kServedByHeader = "coxswain-served-by";
+// Its value on the node with this datastore URL.
+std::string served_by(std::string_view client_url);
+
 class JoinService {
   public:
     struct Options {

@@ -15,6 +15,14 @@ sources = files(
   'lifecycle/own_address.cc', 'lifecycle/recovery.cc', 'lifecycle/role_channel.cc', 'lifecycle/runbook.cc', 'lifecycle/standby.cc', 'lifecycle/systemd_notify.cc',
   'lifecycle/systemd_unit.cc', 'lifecycle/role_serving.cc', 'lifecycle/role_supervisor.cc', 'lifecycle/secret_rotation.cc', 'lifecycle/secrets.cc', 'lifecycle/settings.cc', 'lifecycle/wake_clients.cc',
   'lifecycle/config_check.cc', 'lifecycle/cluster_relocation.cc', 'lifecycle/manifests.cc')
+sources += files(
+  'lifecycle/kubeadm_config.cc', 'lifecycle/spec/spec.cc', 'lifecycle/spec/trial.cc',
+  'lifecycle/agent/cluster_lock.cc', 'lifecycle/agent/configuration.cc', 'lifecycle/agent/inspection.cc',
+  'lifecycle/agent/node_agent.cc', 'lifecycle/agent/node_call.cc', 'lifecycle/agent/server_probe.cc',
+  'lifecycle/backup/restore_in_place.cc', 'lifecycle/backup/s3_bucket.cc', 'lifecycle/backup/s3_signature.cc',
+  'lifecycle/backup/staged_restore.cc', 'lifecycle/backup/uploader.cc', 'lifecycle/backup/remote_snapshots.cc',
+  'lifecycle/doctor/api_facts.cc', 'lifecycle/doctor/diagnose.cc', 'lifecycle/doctor/gather.cc', 'lifecycle/doctor/output.cc',
+  'lifecycle/spec/plan.cc', 'lifecycle/spec/rollout.cc', 'lifecycle/vip.cc')
 lifecycle_lib = static_library('hosts_lifecycle', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   link_with: secretbox_lib, override_options: cold, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml])
 lifecycle_dep = declare_dependency(link_with: lifecycle_lib, dependencies: [hosts_dep, kv_admin_dep, client_dep])

@@ -25,6 +25,7 @@ find "%{buildroot}" -type f -printf '/%%P\n' >files
 
 %files -f files
 %dir /usr/share/doc/coxswain
+%dir /usr/share/coxswain
 
 %post
 if [ "$1" = 1 ]; then set -- configure ""; else set -- configure earlier; fi

@@ -44,6 +44,7 @@ endif
 
 # What the programs say of themselves, and the unit that starts the master once coxctl init or join has made one.
 datadir = get_option('datadir')
+install_data('monitoring/alerts.yaml', 'monitoring/dashboard.json', install_dir: datadir / 'coxswain', install_tag: 'runtime')
 made = [custom_target('coxswain.service', output: 'coxswain.service', capture: true,
   command: [coxctl_exe, '__unit', get_option('prefix') / get_option('bindir')],
   install: true, install_dir: get_option('prefix') / 'lib/systemd/system', install_tag: 'runtime')]

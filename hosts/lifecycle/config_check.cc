@@ -1,6 +1,5 @@
 #include "hosts/lifecycle/config_check.h"
 
-#include <absl/cleanup/cleanup.h>
 #include <fmt/format.h>
 
 #include <array>
@@ -12,6 +11,7 @@
 #include "base/random.h"
 #include "base/seal.h"
 #include "hosts/lifecycle/shell.h"
+#include "hosts/lifecycle/temporary_directory.h"
 
 namespace tools {
 
@@ -21,8 +21,9 @@ std::string server_program() {
 }
 
 base::Status check_config(const std::string& file, const std::string& data) {
-    const std::string command = fmt::format("{} __check-config {} {}", shell_word(server_program()),
-                                            shell_word(file), shell_word(data));
+    const std::string command =
+        fmt::format("exec {} __check-config {} {}", shell_word(server_program()), shell_word(file),
+                    shell_word(data));
     // NOLINTNEXTLINE(bugprone-command-processor): every word is quoted.
     std::FILE* output = ::popen(command.c_str(), "r");
     if (output == nullptr) return base::errno_error(errno, command);
@@ -37,15 +38,8 @@ base::Status check_config(const std::string& file, const std::string& data) {
 
 base::Status check_adopted_config(HostOptions options, const AdoptedSettings& settings,
                                   const std::string& data) {
-    std::error_code ec;
-    std::string directory = std::filesystem::temp_directory_path(ec) / "coxswain-check-XXXXXX";
-    if (ec) return base::errno_error(ec.value(), "the temporary directory");
-    if (::mkdtemp(directory.data()) == nullptr) return base::errno_error(errno, directory);
-    const absl::Cleanup remove_directory = [&directory] {
-        std::error_code ignored;
-        std::filesystem::remove_all(directory, ignored);
-    };
-    options.directory = directory;
+    TRY(const TemporaryDirectory directory, make_temporary_directory());
+    options.directory = *directory;
     options.state.clear();
     TRY(const MasterHost host, MasterHost::plan(std::move(options), settings.shared, ""));
     TRY(hosts::Keyring keyring, hosts::make_keyring(host.lifetimes()));

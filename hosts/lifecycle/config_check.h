@@ -14,6 +14,8 @@ std::string server_program();
 
 // For `data` below: this node's running member, or etcd during a migration.
 inline constexpr const char* kRunningDatastore = "datastore";
+// Before a snapshot's path: the keys for Secrets are those of this node's running member.
+inline constexpr const char* kWithRunningKeys = "running-keys:";
 
 // InvalidArgument, with the server's reason, if it rejects `file` or a file that this names. It
 // must also be able to decrypt the objects in `data`: kRunningDatastore, a snapshot's path, or

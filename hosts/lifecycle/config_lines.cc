@@ -19,7 +19,8 @@ std::string without_key(const std::string& yaml, const std::string& key) {
     std::string out;
     bool skipping = false;
     for (std::string line; std::getline(lines, line);) {
-        if (!line.starts_with(' ')) skipping = line.starts_with(key + ":");
+        if (!line.starts_with(' ') && !line.starts_with("- "))
+            skipping = line.starts_with(key + ":");
         if (!skipping) out += line + "\n";
     }
     return out;

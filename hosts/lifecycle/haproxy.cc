@@ -7,6 +7,8 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "base/file.h"
+
 namespace tools {
 
 namespace {
@@ -136,6 +138,12 @@ std::string backend(const HaproxyOptions& options, const char* name, const char*
 }
 
 }  // namespace
+
+// In a user namespace that maps a single ID, HAProxy fails to start if it is told to switch users.
+std::string default_haproxy_user() {
+    const auto map = base::read_file("/proc/self/uid_map");
+    return map && map->ends_with(" 1\n") && std::ranges::count(*map, '\n') == 1 ? "" : "haproxy";
+}
 
 std::string haproxy_config(const HaproxyOptions& options) {
     using fmt::arg;

@@ -39,6 +39,9 @@ struct HaproxyOptions {
 // stays as in `defaults`. InvalidArgument for another file.
 base::Result<HaproxyOptions> read_haproxy_options(const std::string& text, HaproxyOptions defaults);
 
+// For HaproxyOptions::user on this host.
+std::string default_haproxy_user();
+
 // All of haproxy.cfg. API servers are active-active: connections are spread over those that say
 // that they are ready.
 std::string haproxy_config(const HaproxyOptions& options);

@@ -12,8 +12,13 @@ namespace json = boost::json;
 
 base::Result<json::value> call_api(const MasterHost& host, const std::string& method,
                                    const std::string& path, const json::value& body) {
-    TRY(const auto response, http_call(host.api_url() + path, host.api_tls(), base::Millis(15'000),
-                                       body.is_null() ? "" : json::serialize(body), method));
+    return ApiEndpoint{host.api_url(), host.api_tls()}.call(method, path, body);
+}
+
+base::Result<json::value> ApiEndpoint::call(const std::string& method, const std::string& path,
+                                            const json::value& body) const {
+    TRY(const auto response,
+        http_call(url + path, tls, timeout, body.is_null() ? "" : json::serialize(body), method));
     boost::system::error_code ec;
     json::value out = json::parse(response.text(), ec);
     if (response.status / 100 == 2 && !ec) return out;
@@ -23,16 +28,31 @@ base::Result<json::value> call_api(const MasterHost& host, const std::string& me
                                  (ec ? std::string(response.text()) : string_at(out, "/message")));
 }
 
-std::string string_at(const json::value& root, std::string_view pointer) {
+const json::value& value_at(const json::value& root, std::string_view pointer) {
+    static const json::value null;
     boost::system::error_code ec;
     const json::value* found = root.find_pointer(pointer, ec);
-    return found != nullptr && found->is_string() ? std::string(found->get_string()) : "";
+    return found != nullptr ? *found : null;
+}
+
+double number_at(const json::value& root, std::string_view pointer) {
+    const json::value& found = value_at(root, pointer);
+    return found.is_number() ? found.to_number<double>() : 0;
+}
+
+json::object object_at(const json::value& root, std::string_view pointer) {
+    const json::value& found = value_at(root, pointer);
+    return found.is_object() ? found.get_object() : json::object();
+}
+
+std::string string_at(const json::value& root, std::string_view pointer) {
+    const json::value& found = value_at(root, pointer);
+    return found.is_string() ? std::string(found.get_string()) : "";
 }
 
 json::array array_at(const json::value& root, std::string_view pointer) {
-    boost::system::error_code ec;
-    const json::value* found = root.find_pointer(pointer, ec);
-    return found != nullptr && found->is_array() ? found->get_array() : json::array();
+    const json::value& found = value_at(root, pointer);
+    return found.is_array() ? found.get_array() : json::array();
 }
 
 void bind_administrators(const MasterHost& host) {

@@ -8,11 +8,28 @@
 
 namespace tools {
 
-// A PATCH is a merge patch. NotFound for 404, Aborted for 409, and Unavailable for other failures.
+struct ApiEndpoint {
+    std::string url;
+    net::ClientTls tls;
+    base::Millis timeout{15'000};
+
+    // A PATCH is a merge patch. NotFound for 404, Aborted for 409, and Unavailable for other
+    // failures. Any thread.
+    base::Result<boost::json::value> call(const std::string& method, const std::string& path,
+                                          const boost::json::value& body = nullptr) const;
+};
+
+// ApiEndpoint::call() on this node.
 base::Result<boost::json::value> call_api(const MasterHost& host, const std::string& method,
                                           const std::string& path,
                                           const boost::json::value& body = nullptr);
 
+// The value at a JSON pointer, or null. It lives as long as `root`.
+const boost::json::value& value_at(const boost::json::value& root, std::string_view pointer);
+// The number at a JSON pointer, or 0.
+double number_at(const boost::json::value& root, std::string_view pointer);
+// The object at a JSON pointer, or an empty one.
+boost::json::object object_at(const boost::json::value& root, std::string_view pointer);
 // The string at a JSON pointer, or "".
 std::string string_at(const boost::json::value& root, std::string_view pointer);
 // The array at a JSON pointer, or an empty one.

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "hosts/join.h"
+#include "hosts/lifecycle/haproxy.h"
 #include "hosts/lifecycle/master_host.h"
 #include "kvstore/admin/store_call.h"
 
@@ -20,6 +21,8 @@ base::Result<Target> host_target(const MasterHost& host, std::vector<std::string
 // Who is in it, as of now: it takes a majority.
 base::Result<etcdserverpb::MemberListResponse> members_of(const Target& store);
 base::Status remove_member(const Target& store, std::uint64_t id);
+// Sets the cluster's ID and the voters' API servers, as this node's member knows them.
+base::Status add_backends(const MasterHost& host, base::Millis timeout, HaproxyOptions* options);
 // Tells the cluster where this host's master listens to the others.
 base::Status update_peer_url(const MasterHost& host);
 // Whether the cluster tells its clients where this host's master listens to them; NotFound.

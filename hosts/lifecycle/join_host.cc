@@ -9,11 +9,15 @@
 
 #include "base/file.h"
 #include "hosts/join.h"
+#include "hosts/lifecycle/agent/node_call.h"
 #include "hosts/lifecycle/config_check.h"
+#include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/http_call.h"
+#include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/standby.h"
+#include "hosts/lifecycle/vip.h"
 #include "kvstore/errors.h"
 #include "kvstore/proto/rpc.pb.h"
 
@@ -109,7 +113,18 @@ base::Result<hosts::JoinAnswer> ask(const MasterHost& host, const std::string& a
     return hosts::decode_join_answer(answer.text());
 }
 
-base::Status write_files(const MasterHost& host, const hosts::JoinAnswer& answer,
+// The wildcard address on which the API server of the node at `client_url` listens, or "". A VIP
+// that moves between the nodes, as with kube-vip, needs the same on all of them.
+base::Result<std::string> api_wildcard_of(const MasterHost& host, const std::string& client_url) {
+    const auto other = call_node(host, {client_url, client_url}, "config-read");
+    if (!other && other.error().code == base::Code::kUnimplemented) return "";
+    if (!other) return other.error();
+    TRY(const Spec settings, parse_spec(string_at(*other, "/config"), client_url + ": config.yaml"));
+    TRY(const auto api, net::Endpoint::parse(setting_of(settings, "listen-api")));
+    return is_everywhere(api.host) ? api.host : "";
+}
+
+base::Status write_files(MasterHost& host, const hosts::JoinAnswer& answer,
                          const std::string& key, bool standby) {
     TRY(const hosts::Keyring keyring, hosts::open_keyring(answer.keyring, answer.cluster_key));
     std::string how = "join:";
@@ -117,6 +132,13 @@ base::Status write_files(const MasterHost& host, const hosts::JoinAnswer& answer
         how += "\n  - " + url;
     how += standby ? "\nstandby: true\n" : "\n";
     TRY_VOID(base::write_file_atomic(host.files().master(), key + answer.certificate, 0600));
+    TRY_VOID(host.write(keyring, answer.cluster_key, how));
+    TRY(const Spec settings, host.settings());
+    TRY_VOID(check_vip(settings));
+    // With the credentials that it has just written.
+    TRY(const std::string wildcard, api_wildcard_of(host, answer.stores.front()));
+    if (wildcard.empty()) return {};
+    host.set_api_wildcard(wildcard);
     return host.write(keyring, answer.cluster_key, how);
 }
 
@@ -234,7 +256,7 @@ base::Status join_host(const JoinOptions& options) {
     TRY(const std::string api, api_of(options.api));
     HostOptions wanted = options.host;
     if (options.standby) wanted.follows.emplace();
-    TRY(const MasterHost host, MasterHost::plan(std::move(wanted), {}, api));
+    TRY(MasterHost host, MasterHost::plan(std::move(wanted), {}, api));
     TRY(const std::string authority, find_authority(api, options.ca_hash));
     say("{} at {} {} the cluster at {}", host.name(), host.address(),
         options.standby ? "is becoming a standby of" : "is joining", api);

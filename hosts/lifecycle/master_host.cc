@@ -12,6 +12,7 @@
 
 #include "api/codec/quote.h"
 #include "base/file.h"
+#include "base/program.h"
 #include "hosts/api_names.h"
 #include "hosts/fence.h"
 #include "hosts/join.h"
@@ -21,6 +22,7 @@
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/settings.h"
 #include "hosts/lifecycle/systemd_unit.h"
+#include "hosts/lifecycle/vip.h"
 #include "kvstore/admin/known_peers.h"
 
 namespace tools {
@@ -167,9 +169,15 @@ base::Result<MasterHost> MasterHost::open(const std::string& directory) {
     o.peer_port = peer.port;
     o.client_port = endpoint("advertise-client").port;
     o.api_port = endpoint("listen-api").port;
+    if (is_everywhere(endpoint("listen-api").host)) o.api_wildcard = endpoint("listen-api").host;
     TRY(o.lifetimes, lifetimes_in(config));
     if (config.is_true("standby")) o.follows = config.list("join");
     return MasterHost(std::move(o));
+}
+
+base::Result<Spec> MasterHost::settings() const {
+    TRY(const std::string text, base::read_file(config_file()));
+    return parse_spec(text, config_file());
 }
 
 std::vector<std::string> MasterHost::stores() const {
@@ -214,11 +222,17 @@ std::vector<std::pair<std::string, std::string>> MasterHost::address_lines() con
     const auto at = [&](std::uint16_t port) {
         return api::json_quote(net::Endpoint{host, port}.to_string());
     };
-    return {{"listen-peer", at(options_.peer_port)},
-            {"advertise-peer", api::json_quote(peer_url())},
-            {"listen-client", at(options_.client_port)},
-            {"advertise-client", api::json_quote(client_url())},
-            {"listen-api", at(options_.api_port)}};
+    const std::string& wildcard = options_.api_wildcard;
+    const net::Endpoint listen_api{wildcard.empty() ? host : wildcard, options_.api_port};
+    std::vector<std::pair<std::string, std::string>> out{
+        {"listen-peer", at(options_.peer_port)},
+        {"advertise-peer", api::json_quote(peer_url())},
+        {"listen-client", at(options_.client_port)},
+        {"advertise-client", api::json_quote(client_url())},
+        {"listen-api", api::json_quote(listen_api.to_string())}};
+    if (!wildcard.empty() && !is_everywhere(host))
+        out.emplace_back("advertise-address", api::json_quote(host));
+    return out;
 }
 
 base::Status MasterHost::write_configuration(const hosts::Keyring& keyring,
@@ -239,18 +253,12 @@ base::Status MasterHost::write_configuration(const hosts::Keyring& keyring,
     if (keyring.is_adopted)
         for (const auto& [flag, file] : files_.adopted_settings())
             text += flag + ": " + api::json_quote(file) + "\n";
-    const std::pair<std::string, std::string> defaults[] = {
-        {"service-account-issuer:", "https://kubernetes.default.svc.cluster.local"},
-        {"snapshot-dir:", api::json_quote(options_.state + "/snapshots")},
-        {"snapshot-schedule:", "0 */12 * * *"},
-        // Load balancers notice, and clients go elsewhere.
-        {"shutdown-delay-duration:", "2s"}};
-    for (const auto& [flag, value] : defaults)
-        if (std::ranges::none_of(keyring.settings,
-                                 [&](const auto& line) { return line.starts_with(flag); }))
-            text += flag + " " + value + "\n";
-    for (const auto& line : keyring.settings)
-        text += line + "\n";
+    TRY(const Spec spec, spec_from_lines(keyring.settings));
+    TRY_VOID(install_spec_files(spec, options_.directory));
+    Spec shared = resolve_spec(spec, {options_.directory, options_.state});
+    // Earlier releases accepted these in --set, and ignored them.
+    std::erase_if(shared, [](const auto& entry) { return is_per_host(entry.first); });
+    text += spec_text(shared);
     return base::write_file_atomic(config_file(), text, 0600);
 }
 
@@ -391,7 +399,36 @@ base::Status MasterHost::restart_with(const std::string& config) const {
     return daemon().start({server_program(), "server", "--config", config_file()});
 }
 
+base::Status MasterHost::set_vip_service(bool is_wanted) const {
+    const std::string coxctl = fs::path(server_program()).replace_filename("coxctl");
+    if (has_systemd()) {
+        const std::string name = unit() + "-vip.service", file = kUnits + name;
+        if (is_wanted) {
+            TRY_VOID(base::write_file_atomic(file, vip_unit(coxctl, options_.directory)));
+            return run_in_shell("systemctl enable --quiet --now " + name);
+        }
+        if (::access(file.c_str(), F_OK) != 0) return {};
+        TRY_VOID(run_in_shell("systemctl disable --quiet --now " + name));
+        return ::unlink(file.c_str()) == 0 ? base::Status() : base::errno_error(errno, file);
+    }
+    const Daemon service("coxctl vip", vip_directory(*this));
+    if (!is_wanted) {
+        TRY_VOID(service.stop(SIGTERM));
+        return release_vip(*this);
+    }
+    if (service.pid() != 0) return {};
+    TRY_VOID(base::make_directories(vip_directory(*this), 0700));
+    return service.start({coxctl, "vip", "--dir", options_.directory});
+}
+
 base::Status MasterHost::start() const {
+    TRY_VOID(start_server());
+    TRY(const std::string text, base::read_file(config_file()));
+    TRY(const Settings config, parse_settings(text, config_file()));
+    return set_vip_service(!is_standby() && !config.text("vip").empty());
+}
+
+base::Status MasterHost::start_server() const {
     if (!has_systemd() && daemon().pid() != 0) return {};
     if (has_systemd() && !has_own_unit()) TRY_VOID(write_unit(server_program()));
     TRY_VOID(configure_service());
@@ -416,8 +453,10 @@ base::Status MasterHost::forget() const {
     for (const auto& entry : fs::directory_iterator(options_.directory, ignored))
         if (entry.path().filename().string().starts_with("cluster.key.before-"))
             fs::remove(entry.path(), ignored);
+    remove_unused_spec_files(options_.directory, "");
     for (const char* name : {"config.yaml", "cluster.key", "keyring", "ca.crt", "users-ca.crt",
                              "master.pem", "kubelet-client.pem", "sa.key", "admin.kubeconfig",
+                             "config.trial", "config.previous", "config.rejected",
                              "revoked", "node.key", kKnownPeersFile, hosts::kMigrationFile}) {
         std::error_code ec;
         fs::remove(files_.path(name), ec);
@@ -431,6 +470,18 @@ base::Status MasterHost::forget() const {
 
 base::Status MasterHost::forget(const std::string& directory) {
     return MasterHost({.directory = directory, .state = directory + "/state"}).forget();
+}
+
+base::Result<std::string> MasterHost::recent_log() const {
+    base::Program::Options reader{{"tail", "-n", "5000", daemon().log()}};
+    if (has_systemd()) reader.command = {"journalctl", "-n", "5000", "--unit", unit()};
+    TRY(const auto program, base::Program::start(std::move(reader)));
+    std::string text;
+    char buffer[4096];
+    for (ssize_t size = 0; (size = ::read(program->output(), buffer, sizeof buffer)) > 0;)
+        text.append(buffer, std::size_t(size));
+    TRY_VOID(program->wait());
+    return text;
 }
 
 std::string MasterHost::last_words() const {
@@ -469,8 +520,10 @@ base::Status MasterHost::wait_ready(base::Millis timeout) const {
 }
 
 base::Status MasterHost::remove() const {
+    TRY_VOID(set_vip_service(false));
     TRY_VOID(stop());
     std::error_code ec;
+    fs::remove_all(vip_directory(*this), ec);
     if (has_systemd())
         for (const auto& file : {unit_file(), drop_in_file(), unit_file() + ".d"})
             fs::remove(file, ec);

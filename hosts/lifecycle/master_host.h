@@ -11,6 +11,7 @@
 #include "base/loop.h"
 #include "hosts/host_files.h"
 #include "hosts/lifecycle/daemon.h"
+#include "hosts/lifecycle/spec/spec.h"
 #include "net/tls_files.h"
 
 namespace tools {
@@ -27,6 +28,7 @@ struct HostOptions {
     std::uint16_t peer_port = 2380;
     hosts::Lifetimes lifetimes;
     bool replaces_api_server = false;  // so that api_port may still be in use
+    std::string api_wildcard;          // if set, the API listens on it instead of `address`
     // Of a host that follows without a vote: client URLs of the masters when it began.
     std::optional<std::vector<std::string>> follows;
 };
@@ -61,6 +63,8 @@ class MasterHost {
     const std::string& state() const { return options_.state; }
     std::string data_dir() const { return options_.state + "/data"; }
     std::string config_file() const { return files_.path("config.yaml"); }
+    // What that file says now.
+    base::Result<Spec> settings() const;
     // For this host's store, and for its API, as this master.
     net::TlsFiles tls() const;
     net::ClientTls api_tls() const;
@@ -71,6 +75,8 @@ class MasterHost {
     // take precedence over the default addresses.
     base::Status write(const hosts::Keyring& keyring, const std::string& cluster_key,
                        const std::string& how) const;
+    // For the next write().
+    void set_api_wildcard(std::string wildcard) { options_.api_wildcard = std::move(wildcard); }
     // Changes where this stopped master listens, and its certificate.
     base::Status set_address(const std::string& address);
     // From its next start on a stopped standby is a master like others.
@@ -87,6 +93,8 @@ class MasterHost {
     // Stops the process, replaces config.yaml and starts it again, as fast as possible: it checks
     // nothing, and does not reload systemd, which takes seconds on a node with many containers.
     base::Status restart_with(const std::string& config) const;
+    // Makes `coxctl vip` run, also after a reboot, or ends that. start() and remove() call it.
+    base::Status set_vip_service(bool is_wanted) const;
     bool runs() const;
     // Unavailable, with the end of its log, when it has ended or is not ready in time.
     base::Status wait_ready(base::Millis timeout) const;
@@ -95,6 +103,8 @@ class MasterHost {
     // Removes what is in the directory, of a master that never started.
     base::Status forget() const;
     static base::Status forget(const std::string& directory);
+    // The last lines of the server's log.
+    base::Result<std::string> recent_log() const;
     // What start() would do, for people.
     std::string describe_start() const;
 
@@ -116,6 +126,7 @@ class MasterHost {
     base::Status write_unit(const std::string& program) const;
     Daemon daemon() const { return Daemon("the control plane", options_.state); }
     std::string last_words() const;
+    base::Status start_server() const;
 
     HostOptions options_;
     hosts::HostFiles files_;

@@ -14,6 +14,8 @@
 #include "base/bytes.h"
 #include "base/sha256.h"
 #include "client/http_client.h"
+#include "hosts/lifecycle/kubeadm_config.h"
+#include "hosts/lifecycle/retry.h"
 
 namespace tools {
 namespace {
@@ -166,6 +168,7 @@ base::Result<std::string> make_node_join_line(const MasterHost& host, std::chron
     TRY_VOID(base::run_blocking<void>([&](base::Loop& loop) {
         return publish(api::make_http_client(loop, options), invitation);
     }));
+    TRY_VOID(retry_for(base::Millis(1000), [&] { return update_kubeadm_config(host); }));
     TRY(const auto newest, net::parse_certificate(invitation.authorities));
     return fmt::format("kubeadm join {} --token {} --discovery-token-ca-cert-hash sha256:{}",
                        invitation.address, invitation.token.text(),

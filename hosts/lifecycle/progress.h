@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include <csignal>
+#include <cstdio>
 #include <utility>
 
 namespace tools {
@@ -10,7 +12,14 @@ namespace tools {
 // Prints one line to standard error, which keeps standard output free for the command's result.
 template <class... Args>
 void say(fmt::format_string<Args...> text, Args&&... args) {
-    fmt::print(stderr, "{}\n", fmt::format(text, std::forward<Args>(args)...));
+    // Unlike fmt::print, this does not throw if the terminal is gone.
+    (void)std::fputs((fmt::format(text, std::forward<Args>(args)...) + "\n").c_str(), stderr);
+}
+
+// Lets the command finish after its SSH connection has dropped.
+inline void survive_hangup() {
+    (void)std::signal(SIGHUP, SIG_IGN);
+    (void)std::signal(SIGPIPE, SIG_IGN);
 }
 
 }  // namespace tools

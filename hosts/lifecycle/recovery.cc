@@ -61,8 +61,9 @@ base::Status start_and_tell(const MasterHost& host, const RecoveryOptions& flags
     TRY_VOID(host.start());
     TRY_VOID(host.wait_ready(kReadyTimeout));
     say("ready: {}", host.api_url());
-    say("update the load balancers with coxctl haproxy-config --from haproxy.cfg, so that they use "
-        "this node and no member of the old cluster");
+    if (!host.settings().value_or(Spec()).contains("vip"))
+        say("update the load balancers with coxctl haproxy-config --from haproxy.cfg: now, so that "
+            "they use no member of the old cluster, and again after the other nodes have joined");
     if (flags.masters < 2) return {};
     TRY(const std::string line, make_join_line(host, flags.masters - 1, kTokenLife));
     say("within one hour, run this command on each of the {} other control-plane nodes (on a node "
@@ -113,7 +114,7 @@ base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept)
     return {};
 }
 
-// --- restore
+}  // namespace
 
 base::Result<std::string> given_key(std::string text) {
     std::error_code ignored;
@@ -129,7 +130,6 @@ base::Result<std::string> given_key(std::string text) {
     return *key;
 }
 
-// The newest that the snapshot has.
 base::Result<std::string> keyring_in(const std::string& path) {
     TRY(const auto file, kvstore::SnapshotFile::open(path));
     std::string out;
@@ -146,7 +146,11 @@ base::Result<std::string> keyring_in(const std::string& path) {
     return out;
 }
 
-}  // namespace
+base::Result<kvstore::SnapshotSummary> verify_snapshot(const std::string& path) {
+    TRY(const auto file, kvstore::SnapshotFile::open(path));
+    if (!file->has_checksum()) return base::data_loss(path + " is truncated: it has no checksum");
+    return file->summary();
+}
 
 base::Status restore_data(const MasterHost& host, const std::string& snapshot) {
     return make_data(host, snapshot);
@@ -202,6 +206,11 @@ base::Status restore(const RecoveryOptions& flags) {
     auto keyring = hosts::open_keyring(sealed, key);
     if (!keyring) return keyring.error().with_context("--cluster-key");
     TRY(const MasterHost host, MasterHost::plan(flags.host, keyring->settings, ""));
+    if (flags.dry_run) {
+        fmt::print("write {}\nrestore the data into {}\n{}\n", host.config_file(), host.data_dir(),
+                   host.describe_start());
+        return {};
+    }
     auto written = host.write(*keyring, key, "");
     if (written) written = make_data(host, flags.file);
     if (!written) {

@@ -7,6 +7,10 @@
 
 #include "hosts/lifecycle/master_host.h"
 
+namespace kvstore {
+struct SnapshotSummary;
+}
+
 namespace tools {
 
 struct RecoveryOptions {
@@ -15,6 +19,7 @@ struct RecoveryOptions {
     std::string file;         // restore: the snapshot
     std::string cluster_key;  // restore: the path of cluster.key, or its contents
     int masters = 3;          // planned number of control-plane nodes
+    bool dry_run = false;     // restore: only check, and print the steps
 };
 
 // From this node's own data. FailedPrecondition while the old cluster has quorum.
@@ -26,5 +31,12 @@ base::Status restore(const RecoveryOptions& flags);
 
 // Only creates the data directory, for a cluster of this host alone.
 base::Status restore_data(const MasterHost& host, const std::string& snapshot);
+
+// Decodes RecoveryOptions::cluster_key.
+base::Result<std::string> given_key(std::string text);
+// The snapshot's sealed keyring. Any thread.
+base::Result<std::string> keyring_in(const std::string& path);
+// Checks the snapshot's checksum, and reads all its records. Any thread.
+base::Result<kvstore::SnapshotSummary> verify_snapshot(const std::string& path);
 
 }  // namespace tools

@@ -19,4 +19,12 @@ auto retry_for(base::Millis patience, const Attempt& attempt) {
     }
 }
 
+// Returns false soon after `stop` is requested.
+inline bool sleep_unless_stopped(base::Millis time, const std::stop_token& stop) {
+    constexpr base::Millis kStep{100};
+    for (; time.count() > 0 && !stop.stop_requested(); time -= kStep)
+        std::this_thread::sleep_for(std::min(time, kStep));
+    return !stop.stop_requested();
+}
+
 }  // namespace tools

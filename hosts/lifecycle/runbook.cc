@@ -17,6 +17,14 @@ RunbookStep balance(const std::string& on) {
                         kBalancers)};
 }
 
+// The last step of a recovery. Until then, the load balancers know only the recovered node.
+void end_recovery(const RunbookFacts& facts, RunbookPage* page) {
+    if (!facts.has_vip)
+        page->after += " When all nodes have joined, update the load balancers again with `coxctl "
+                       "haproxy-config --from haproxy.cfg`: until then, they use only one node.";
+    page->after += " Finally, run `coxctl doctor`.";
+}
+
 RunbookPage lost_host(const RunbookFacts& facts, const RunbookFacts::Master& lost) {
     const std::string on =
         lost.name == facts.host && facts.masters.size() > 1
@@ -63,10 +71,11 @@ RunbookPage lost_majority(const RunbookFacts& facts) {
         "Writes that only the lost nodes had are lost. The previous data stays in {}/data-TIME "
         "until you delete it.",
         facts.state);
+    end_recovery(facts, &page);
     return page;
 }
 
-RunbookPage promotion(const RunbookFacts::Master& standby) {
+RunbookPage promotion(const RunbookFacts& facts, const RunbookFacts::Master& standby) {
     RunbookPage page;
     page.name = "promote-" + standby.name;
     page.title = "All control-plane nodes are lost, and the standby " + standby.name + " survives";
@@ -79,6 +88,7 @@ RunbookPage promotion(const RunbookFacts::Master& standby) {
         "Writes that the standby had not replicated are lost. Run the printed join command on the "
         "other control-plane hosts. On a node of the old cluster, run `coxctl leave --force` "
         "first.";
+    end_recovery(facts, &page);
     return page;
 }
 
@@ -99,6 +109,7 @@ RunbookPage lost_all(const RunbookFacts& facts) {
     page.after =
         "Writes made after the snapshot are lost. Run the join command that `restore` printed on "
         "the other control-plane hosts.";
+    end_recovery(facts, &page);
     return page;
 }
 
@@ -214,13 +225,17 @@ std::vector<RunbookPage> runbook(const RunbookFacts& facts) {
             out.push_back(lost_host(facts, m));
     out.push_back(lost_majority(facts));
     for (const auto& standby : facts.standbys)
-        out.push_back(promotion(standby));
+        out.push_back(promotion(facts, standby));
     out.push_back(lost_all(facts));
     out.push_back(full_disk(facts));
     out.push_back(ended_certificates(facts));
     out.push_back(damage(facts));
     for (const auto page : {leaked_kubeconfig, stolen_node, old_ca, worker_credentials})
         out.push_back(page(facts));
+    // The VIP's load balancers follow the membership.
+    if (facts.has_vip)
+        for (RunbookPage& page : out)
+            std::erase_if(page.steps, [](const auto& s) { return s.command == balance("").command; });
     return out;
 }
 

@@ -18,6 +18,7 @@ struct RunbookFacts {
     std::string directory;  // its files
     std::string state;      // its data and snapshots
     std::string api_ca;     // the file that verifies its API server
+    bool has_vip = false;
 };
 
 struct RunbookStep {

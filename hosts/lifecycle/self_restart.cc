@@ -37,10 +37,14 @@ base::Status configure_as_standby(const std::string& file) {
 
 }  // namespace
 
+void restart_after_exit() {
+    if (!has_service_manager()) (void)std::atexit(execute_own_command_line);
+}
+
 void restart_self() {
     static std::atomic<bool> requested{false};
     if (base::g_is_exiting || requested.exchange(true)) return;
-    if (!has_service_manager()) (void)std::atexit(execute_own_command_line);
+    restart_after_exit();
     ::kill(::getpid(), SIGTERM);
 }
 

@@ -12,6 +12,8 @@ namespace tools {
 // Shuts this process down as SIGTERM does. Then systemd starts it again, or else it executes its
 // own command line. Any thread; later calls do nothing.
 void restart_self();
+// The same for a process that is about to exit anyway. Call it once.
+void restart_after_exit();
 
 // Runs until it is cancelled or `store` is fenced (hosts/fence.h). From then on the API server
 // would return stale data. So a server that runs on etcd exits at once, and one with a datastore of

@@ -26,6 +26,7 @@ TimeoutStartSec=infinity
 TimeoutStopSec=60
 KillMode=mixed
 OOMPolicy=continue
+OOMScoreAdjust=-900
 LimitNOFILE=1048576
 
 ProtectSystem=strict
@@ -58,6 +59,27 @@ UMask=0077
 WantedBy=multi-user.target
 )";
 
+constexpr const char* kVipUnitTemplate = R"([Unit]
+Description=HAProxy and keepalived for the Coxswain VIP
+Documentation=man:coxctl(1)
+Wants=network-online.target
+After=network-online.target
+ConditionPathExists={condition}
+StartLimitIntervalSec=0
+
+[Service]
+ExecStart={program} vip --dir {directory}
+Restart=always
+RestartSec=1
+KillMode=mixed
+LimitNOFILE=1048576
+ProtectSystem=yes
+NoNewPrivileges=yes
+
+[Install]
+WantedBy=multi-user.target
+)";
+
 std::string without_specifiers(const std::string& text) {
     return boost::replace_all_copy(text, "%", "%%");
 }
@@ -78,6 +100,13 @@ std::string systemd_unit(const std::string& program, const std::string& config_f
         kUnitTemplate, fmt::arg("condition", without_specifiers(config_file)),
         fmt::arg("program", unit_word(program)),
         fmt::arg("config", boost::replace_all_copy(unit_word(config_file), "$", "$$")));
+}
+
+std::string vip_unit(const std::string& coxctl, const std::string& directory) {
+    return fmt::format(
+        kVipUnitTemplate, fmt::arg("condition", without_specifiers(coxctl)),
+        fmt::arg("program", unit_word(coxctl)),
+        fmt::arg("directory", boost::replace_all_copy(unit_word(directory), "$", "$$")));
 }
 
 bool unit_runs(const std::string& unit, const std::string& program) {

@@ -38,6 +38,7 @@ def parse():
     flags.add_argument(
         "--out", type=pathlib.Path, default=SOURCE / "build/chaos", help="what the clients saw, logs, timeline.svg"
     )
+    flags.add_argument("--vip", action="store_true", help="use coxctl init --vip instead of separate load balancers")
     flags.add_argument("--list", action="store_true", help="what can happen to whom")
     options = flags.parse_args()
     options.clients = options.clients or (2 if options.minutes else 8)
@@ -133,7 +134,9 @@ def suffer(cluster, options, soak):
                 flush=True,
             )
             row(role, name, host.name if host else "", lambda: faults.ALL[name].run(cluster, host, seconds))
-            if role == "balancer" and name in faults.MOVES_ADDRESS and cluster.balancer() is host:
+            # On a control-plane node, kill and hang affect only the server, and HAProxy keeps working.
+            moves = ("power", "restart") if options.vip else faults.MOVES_ADDRESS
+            if role == "balancer" and name in moves and cluster.balancer() is host:
                 wrong.append(f"{name}: the address is still on {host.name}")
     except KeyboardInterrupt:
         hosts.mend()
@@ -191,7 +194,7 @@ def measure(options):
     from soak import Soak
 
     began = time.monotonic()
-    cluster = Cluster()
+    cluster = Cluster(vip=options.vip)
     print(
         f"# a cluster on {len(hosts.Host.all)} hosts after {time.monotonic() - began:.1f} s; seed {options.seed}",
         flush=True,

@@ -17,7 +17,12 @@ DISK_MB = 768
 PROGRAMS = DISKS / "bin"
 
 
-class Master(Host):
+class VipHost(Host):
+    def has_address(self):
+        return f" {FLOATING}/" in self.run("ip", "-4", "address", "show", "eth0")
+
+
+class Master(VipHost):
     def __init__(self, name, number):
         super().__init__(name, number, DISK_MB)
         self.dir, self.api = self.disk / "coxswain", None
@@ -58,7 +63,7 @@ class Master(Host):
             return False
 
 
-class Balancer(Host):
+class Balancer(VipHost):
     def __init__(self, name, number):
         super().__init__(name, number, 1)
 
@@ -93,29 +98,27 @@ class Balancer(Host):
         for program in ("keepalived", "haproxy"):
             self.send("TERM", program)
 
-    def has_address(self):
-        return f" {FLOATING}/" in self.run("ip", "-4", "address", "show", "eth0")
-
 
 class Cluster:
-    def __init__(self, nodes=4, settings=(), haproxy=()):
-        """`nodes`: hollow ones; `settings`: "flag: value" for the masters; `haproxy`: flags of coxctl haproxy-config."""
+    def __init__(self, nodes=4, settings=(), haproxy=(), vip=False):
+        """`nodes`: hollow ones; `settings`: "flag: value" for the masters; `haproxy`: flags of coxctl haproxy-config.
+        With `vip`, the control-plane nodes are the load balancers."""
         # What is built meanwhile changes nothing, and keepalived runs only what nobody else may write.
         PROGRAMS.mkdir()
         for program in (COXCTL, COXSWAIN):
             shutil.copy(program, PROGRAMS)
         self.masters = [Master(f"m{i}", 10 + i) for i in (1, 2, 3)]
-        self.balancers = [Balancer(name, number) for name, number in BALANCERS.items()]
+        self.balancers = self.masters if vip else [Balancer(name, number) for name, number in BALANCERS.items()]
         self.nodes, self.clients = Host("nodes", 31), Host("clients", 41)
         first, *rest = self.masters
         line = re.search(
             r"^coxctl (join .*)$",
-            first.begin("init", "--api-address", f"{FLOATING}:6443", *(f"--set={s}" for s in settings)),
+            first.begin("init", "--vip" if vip else "--api-address", FLOATING, *(f"--set={s}" for s in settings)),
             re.M,
         ).group(1)
         for master in rest:
             master.begin(*line.split())
-        for balancer in self.balancers:
+        for balancer in [] if vip else self.balancers:
             balancer.begin(first, haproxy)
         self.kubeconfig = first.dir / "admin.kubeconfig"
         through = Api(Credentials(self.kubeconfig), timeout=2)

@@ -235,8 +235,8 @@ def each_master_keeps_its_newest_snapshots():
 
 
 def alerts_name_what_is_measured():
-    """docs/monitoring.md."""
-    known = ""
+    text = "".join(file.read_text() for file in (SOURCE / "packaging/monitoring").iterdir())
+    known = "\ncoxswain_snapshot_upload_failing"  # needs a bucket
     for port in (api, client):
         known += run(
             "curl",
@@ -247,7 +247,7 @@ def alerts_name_what_is_measured():
             b.dir / "master.pem",
             f"https://{b.address}:{port}/metrics",
         )
-    wanted = set(re.findall(r"\b(?:etcd|coxswain|apiserver|process)_\w+", (SOURCE / "docs/monitoring.md").read_text()))
+    wanted = set(re.findall(r"\b(?:etcd|coxswain|apiserver|process)_\w+", text))
     equal(len(wanted) > 10, True)
     equal([name for name in sorted(wanted) if f"\n{name}" not in known], [])
 

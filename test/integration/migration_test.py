@@ -17,6 +17,7 @@ COUNT = int(sys.argv[1]) if sys.argv[1:] else 2
 PKI = "/etc/kubernetes/pki"
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 [CHECK], [MIGRATE], [ROLL_BACK] = map(documented, ("Check", "Migrate", "Roll back"))
+KUBEADM_CONFIG = ("configmap", "kubeadm-config", "--namespace=kube-system")
 nodes = []
 state = types.SimpleNamespace()
 
@@ -81,6 +82,7 @@ def a_stock_cluster_runs():
     state.load = cluster.Load()
     tls = ("--ca-file", file_of(nodes[0], PKI + "/ca.crt"), "--cert-file", state.load.pem, "--key-file", state.load.pem)
     subprocess.Popen(["coxswain", "hollow-nodes", "--count=2", "--log-level=off", f"--server=https://{OWN}:6443", *tls])
+    kubectl("create", *KUBEADM_CONFIG, "--from-literal=ClusterConfiguration=kubernetesVersion: v1.34.3")
     kubectl("create", "secret", "generic", "password", "--from-literal=a=b")
     kubectl("create", "deployment", "web", "--image=web", "--replicas=3")
     kubectl("expose", "deployment/web", "--port=80", '--overrides={"spec":{"ipFamilyPolicy":"RequireDualStack"}}')
@@ -109,6 +111,12 @@ def blockers_stop_it_before_any_change():
         contains(execute(nodes[0], CHECK), "kube-apiserver: its hostAliases")
     with edited("/etc/kubernetes/manifests/etcd.yaml", "--snapshot-count=", "--max-request-bytes=400"):
         contains(nodes[0].run("bash", "-c", CHECK), 'max-request-bytes: "400')
+    issuer = "--oidc-issuer-url=https://127.0.0.1:1\n    - --oidc-client-id=k8s"
+    with edited(MANIFEST, "--allow-privileged=true", issuer):
+        code, output = nodes[0].run("bash", "-c", CHECK, check=False)
+        equal((code, "cannot reach the OIDC issuer" in output), (1, True), output)
+    equal("rollback would fail" in execute(nodes[0], CHECK), False)
+    contains(execute(nodes[0], "coxctl migrate check --etcdutl /missing"), "rollback would fail: --etcdutl /missing")
     nodes[0].run("cp", MANIFEST, MANIFEST + ".bak")
     is_rejected(MIGRATE, ".bak also defines the pod kube-apiserver")
     nodes[0].run("rm", MANIFEST + ".bak")
@@ -161,6 +169,8 @@ def the_migration_survives_kills():
     on_each(nodes, migrate)
     nothing_is_lost()
     cluster.check_controllers("migrated", "web")
+    eventually("kubeadm-config follows", lambda: "Version: v1.37" in kubectl("get", *KUBEADM_CONFIG, "-o=yaml"))
+    eventually("doctor finds nothing", lambda: nodes[0].run("coxctl", "doctor", "--timeout=20s"), pause=1)
 
     def hashes_agree():
         hashes = re.findall(r"hash=(\w+)", nodes[0].run("coxctl", "hash"))
@@ -188,6 +198,8 @@ def the_rollback_survives_kills():
     on_each(nodes, roll_back)
     nothing_is_lost()
     contains(kubectl("get", "--raw=/version"), "v1.34")
+    contains(kubectl("get", *KUBEADM_CONFIG, "-o=yaml"), "kubernetesVersion: v1.34.3")
+    equal("coxswain:cluster-admins" in kubectl("get", "clusterrolebindings"), False)
     equal(etcdctl("get", "--prefix", "/coxswain/"), "")
 
 

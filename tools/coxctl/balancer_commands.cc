@@ -13,13 +13,10 @@
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/shell.h"
 #include "hosts/lifecycle/wake_clients.h"
-#include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
 
 namespace tools {
-
-namespace pb = etcdserverpb;
 
 namespace {
 
@@ -58,12 +55,6 @@ base::Status check_word(const char* flag, const std::string& value, std::string_
                                               shell_word(value), punctuation));
 }
 
-// In a user namespace that maps a single ID, HAProxy fails to start if it is told to switch users.
-std::string default_haproxy_user() {
-    const auto map = base::read_file("/proc/self/uid_map");
-    return map && map->ends_with(" 1\n") && std::ranges::count(*map, '\n') == 1 ? "" : "haproxy";
-}
-
 base::Result<HaproxyOptions> chosen_haproxy_options() {
     HaproxyOptions options;
     options.bind = "0.0.0.0:6443";
@@ -93,23 +84,10 @@ base::Result<HaproxyOptions> chosen_haproxy_options() {
     return options;
 }
 
-// Where the masters' API is: by what the store knows of them, and the port of this one.
 base::Status print_haproxy_config() {
     TRY(HaproxyOptions options, chosen_haproxy_options());
     TRY(const MasterHost host, MasterHost::open(flags.directory));
-    TRY(const auto api, net::Endpoint::parse(host.api_url()));
-    TRY(const Target store, host_target(host));
-    TRY(const auto list, call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
-                                                         pb::MemberListRequest()));
-    options.with_keepalived = true;
-    options.cluster = fmt::format("{:x}", list.header().cluster_id());
-    for (const auto& m : list.members()) {
-        if (m.peerurls_size() == 0 || m.islearner()) continue;
-        TRY(const auto peer, net::Endpoint::parse(m.peerurls(0)));
-        options.masters.push_back({m.name().empty() ? fmt::format("{:x}", m.id()) : m.name(),
-                                   net::Endpoint{peer.host, api.port}.to_string()});
-    }
-    std::ranges::sort(options.masters, {}, &NamedHost::name);
+    TRY_VOID(add_backends(host, base::Millis(5000), &options));
     fmt::print("{}", haproxy_config(options));
     return {};
 }

@@ -29,6 +29,7 @@ int main(int argc, char** argv) {
     base::set_log_level(base::LogLevel::kError);
     int exit_code = 0;
     tools::add_host_commands(app, &exit_code);
+    tools::add_operation_commands(app, &exit_code);
     tools::add_standby_commands(app, &exit_code);
     tools::add_recovery_commands(app, &exit_code);
     tools::add_host_admin_commands(app, &exit_code);
@@ -40,6 +41,7 @@ int main(int argc, char** argv) {
     tools::add_member_commands(app, &exit_code);
     tools::add_admin_commands(app, &exit_code);
     tools::add_snapshot_commands(app, &exit_code);
+    tools::add_snapshot_list_command(*app.get_subcommand("snapshot"), &exit_code);
     tools::add_import_command(app, &exit_code);
     tools::add_top_command(app, &exit_code);
     tools::add_explain_command(app, &exit_code);

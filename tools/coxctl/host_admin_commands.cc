@@ -201,6 +201,7 @@ base::Result<RunbookFacts> runbook_facts() {
     facts.directory = host.files().directory();
     facts.api_ca = host.files().api_authority();
     facts.state = host.state();
+    facts.has_vip = !setting_of(host.settings().value_or(Spec()), "vip").empty();
     TRY(const Target store, host_target(host));
     const auto list = call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
                                                       pb::MemberListRequest());

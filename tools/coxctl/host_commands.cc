@@ -10,17 +10,24 @@
 #include <thread>
 
 #include "base/bytes.h"
+#include "base/file.h"
 #include "base/random.h"
 #include "base/seal.h"
 #include "hosts/api_names.h"
+#include "hosts/lifecycle/agent/node_call.h"
 #include "hosts/lifecycle/config_check.h"
+#include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/join_host.h"
 #include "hosts/lifecycle/migration/migrate.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/recovery.h"
+#include "hosts/lifecycle/retry.h"
 #include "hosts/lifecycle/shell.h"
+#include "hosts/lifecycle/spec/rollout.h"
+#include "hosts/lifecycle/vip.h"
 #include "kvstore/admin/find_identity.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "tools/coxctl/store_client.h"
@@ -41,17 +48,28 @@ struct Flags {
     // init
     std::vector<std::string> api_names;
     std::vector<std::string> settings;
+    std::string spec;
+    std::string vip;
     std::string snapshot;
     std::string pki;
     int masters = 3;
     // start
     std::string address;
+    // restart
+    RolloutOptions rollout;
     // leave
     bool yes = false;
     bool force = false;
 } flags;
 
+void check_after(const MasterHost& host) {
+    if (!host.is_standby() && !setting_of(host.settings().value_or(Spec()), "vip").empty())
+        retry_for(base::Millis(10'000), [&] { return vip_problem(host).empty(); });
+    print_checkup(host.files().directory(), "now");
+}
+
 void end_well(const MasterHost& host) {
+    check_after(host);
     say("ready: {}", host.api_url());
     fmt::print("export KUBECONFIG={}\n", shell_word(host.files().kubeconfig()));
 }
@@ -59,16 +77,12 @@ void end_well(const MasterHost& host) {
 // --- init
 
 base::Status check_settings(const std::vector<std::string>& settings) {
-    const std::set<std::string> per_host{
-        "name",          "host-dir",         "data-dir",   "listen-peer",   "advertise-peer",
-        "listen-client", "advertise-client", "listen-api", "cluster-token", "initial-cluster",
-        "join"};
     std::set<std::string> seen;
     for (const auto& line : settings) {
         if (line.find(": ") == std::string::npos || line.find_first_of("\r\n") != std::string::npos)
             return base::invalid_argument("--set \"" + line + "\": expected \"flag: value\"");
         const std::string key = line.substr(0, line.find(':'));
-        if (per_host.contains(key))
+        if (is_per_host(key))
             return base::invalid_argument(
                 "--set cannot change " + key +
                 ", which coxctl sets for each host; see coxctl init --help");
@@ -108,12 +122,45 @@ base::Status write_first_host(const MasterHost& host, const hosts::Keyring& keyr
                           .advertise_peer = host.peer_url()});
 }
 
+// Makes the VIP, if there is one, the endpoint in kubeconfigs. Returns its URL, or "".
+base::Result<std::string> plan_vip(const MasterHost& host) {
+    TRY(Spec settings, spec_from_lines(flags.settings));
+    const net::Endpoint vip{setting_of(settings, "vip"), flags.host.api_port};
+    if (vip.host.empty()) return "";
+    settings["listen-api"] = {net::Endpoint{listen_address(host.address()), vip.port}.to_string()};
+    TRY_VOID(check_vip(settings));
+    const std::string url = "https://" + vip.to_string();
+    if (http_call(url + "/livez", net::ClientTls{.skip_verify = true}, base::Millis(500)))
+        return base::invalid_argument("--vip " + vip.host + ": another server already uses it");
+    flags.api_names.push_back(vip.to_string());
+    return url;
+}
+
+base::Status wait_for_vip(const MasterHost& host, const std::string& url) {
+    say("waiting for the VIP");
+    const auto ready = retry_for(kReadyTimeout / 2, [&] {
+        return http_get(url + "/readyz", host.api_tls(), base::Millis(1000));
+    });
+    if (ready) return {};
+    for (const char* log : {"/haproxy/log", "/keepalived/log"})
+        say("{}", base::read_file(vip_directory(host) + log).value_or("").substr(0, 2000));
+    return ready.error().with_context("--vip");
+}
+
 base::Status init() {
+    if (!flags.vip.empty()) flags.settings.push_back(spec_lines({{"vip", {flags.vip}}}).front());
+    if (!flags.spec.empty()) {
+        TRY(const Spec spec, read_spec(flags.spec));
+        if (setting_of(spec, "encryption-provider-config").starts_with(kSpecFiles))
+            return base::invalid_argument("--config: encryption-provider-config cannot use $FILES");
+        std::ranges::copy(spec_lines(spec), std::back_inserter(flags.settings));
+    }
     TRY_VOID(check_settings(flags.settings));
     for (const auto& name : flags.api_names)
         if (auto valid = hosts::parse_api_name(name); !valid)
             return valid.error().with_context("--api-address");
     TRY(const MasterHost host, MasterHost::plan(flags.host, flags.settings, ""));
+    TRY(const std::string vip_url, plan_vip(host));
     TRY(const hosts::Keyring keyring, first_keyring(host));
     say("initializing the first control-plane node, {}, at {}", host.name(), host.address());
     if (flags.dry_run) {
@@ -131,6 +178,7 @@ base::Status init() {
     }
     auto ready = host.start();
     if (ready) ready = host.wait_ready(kReadyTimeout);
+    if (ready && !vip_url.empty()) ready = wait_for_vip(host, vip_url);
     if (!ready) {
         (void)host.remove();
         return ready.error().with_context("init failed and was rolled back");
@@ -185,6 +233,7 @@ base::Status leave_store(const MasterHost& host) {
 
 base::Status leave() {
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
+    if (!flags.force) print_checkup(flags.host.directory, "before this node leaves");
     if (!flags.force) TRY_VOID(leave_store(host));
     if (flags.dry_run) {
         fmt::print(
@@ -202,6 +251,9 @@ base::Status leave() {
         say("its snapshots remain in {}. Restoring one needs cluster.key, which is now deleted from "
             "this host. Any taken without encryption hold Secrets in plaintext",
             snapshots);
+    for (const auto& entry : std::filesystem::directory_iterator(host.state(), missing))
+        if (entry.path().extension() == ".db" || entry.path().stem().string().starts_with("data-"))
+            say("{} remains too, and holds earlier cluster data", entry.path().string());
     return {};
 }
 
@@ -243,6 +295,7 @@ base::Status tell_address(const MasterHost& host) {
 
 base::Status tell_ready(const MasterHost& host) {
     TRY_VOID(host.wait_ready(kReadyTimeout));
+    check_after(host);
     if (host.is_standby())
         say("{} is replicating the cluster as a standby", host.name());
     else
@@ -268,14 +321,19 @@ base::Status start() {
 base::Status stop() {
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
     if (flags.dry_run) return fmt::print("stop the control plane on this host\n"), base::Status();
+    print_checkup(flags.host.directory, "before this node stops");
+    TRY_VOID(host.set_vip_service(false));
     return host.stop();
 }
 
 base::Status restart() {
     TRY(const MasterHost host, MasterHost::open(flags.host.directory));
+    flags.rollout.dry_run = flags.dry_run;
+    if (flags.rollout.restarts_all) return roll_out(host, flags.rollout);
     if (!host.runs()) return say("the control plane is not running on this host"), base::Status();
     if (flags.dry_run)
         return fmt::print("restart the control plane on this host\n"), base::Status();
+    print_checkup(flags.host.directory, "before the restart");
     TRY_VOID(host.restart());
     return tell_ready(host);
 }
@@ -351,6 +409,11 @@ void add_host_commands(CLI::App& app, int* exit_code) {
     first->add_option(
         "--set", flags.settings,
         "Add a \"flag: value\" line to the configuration of every control-plane node.");
+    first->add_option("--config", flags.spec,
+                      "Path of the cluster specification, as for coxctl config apply.");
+    first->add_option("--vip", flags.vip,
+                      "Unused IP address in the control-plane nodes' subnet. They serve the API at "
+                      "it with HAProxy and keepalived, which must be installed.");
     auto* snapshot =
         first->add_option("--from-snapshot", flags.snapshot,
                           "Snapshot of a stopped kubeadm cluster's etcd to start from.");
@@ -379,10 +442,15 @@ void add_host_commands(CLI::App& app, int* exit_code) {
             "Stop this host's control plane gracefully, and keep it from starting at boot until "
             "coxctl start.",
             stop);
-    command(app, exit_code, "restart",
-            "Restart this host's control plane if it is running, for example after an upgrade, and "
-            "wait until it is ready.",
-            restart);
+    auto* again = command(app, exit_code, "restart",
+                          "Restart this host's control plane if it is running, for example after "
+                          "an upgrade, and wait until it is ready.",
+                          restart);
+    again->add_flag("--all", flags.rollout.restarts_all,
+                    "Restart all control-plane nodes one at a time, the leader last. Stop if "
+                    "coxctl doctor finds a new error.");
+    add_timeout_option(again, &flags.rollout.timeout, "Time for each node to become healthy.")
+        ->needs("--all");
     host_command(app, exit_code, "configure-service",
                  "Update this host's systemd unit from config.yaml without restarting it. coxctl "
                  "start and coxctl restart also do this.",

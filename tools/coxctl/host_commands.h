@@ -12,6 +12,7 @@
 
 namespace CLI {
 class App;
+class Option;
 }
 
 namespace tools {
@@ -24,7 +25,11 @@ void add_host_admin_commands(CLI::App& app, int* exit_code);
 void add_credential_commands(CLI::App& app, int* exit_code);  // after the previous one
 void add_migrate_commands(CLI::App& app, int* exit_code);
 void add_balancer_commands(CLI::App& app, int* exit_code);
+void add_operation_commands(CLI::App& app, int* exit_code);
+void add_snapshot_list_command(CLI::App& snapshot, int* exit_code);
 
+// --timeout, whose default is `*value`.
+CLI::Option* add_timeout_option(CLI::App* command, base::Millis* value, const char* help);
 // A command with the flag --dir, the host's directory.
 CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
                        std::function<base::Status()> run, std::string* directory);

@@ -34,8 +34,10 @@ void add_migrate_commands(CLI::App& app, int* exit_code) {
     auto* back = add(*move, "rollback",
                      "Return to kubeadm's control plane, with all data. Run it on every node.",
                      [] { return roll_back_migration(options); });
-    back->add_option("--etcdutl", options.etcdutl, "Program that restores etcd's data directory.")
-        ->capture_default_str();
+    for (auto* sub : {check, back})
+        sub->add_option("--etcdutl", options.etcdutl,
+                        "Program that restores etcd's data directory.")
+            ->capture_default_str();
     back->add_flag("--force", options.force, "Proceed although revoked certificates become valid.");
 }
 

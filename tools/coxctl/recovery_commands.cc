@@ -1,19 +1,56 @@
-// `coxctl recover`, `restore` and `standby promote`.
+// `coxctl recover`, `restore`, `snapshot list` and `standby promote`.
 
 #include <CLI/CLI.hpp>
+#include <boost/json.hpp>
 
+#include "hosts/lifecycle/backup/remote_snapshots.h"
+#include "hosts/lifecycle/backup/restore_in_place.h"
+#include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/recovery.h"
 #include "tools/coxctl/host_commands.h"
+#include "tools/coxctl/store_client.h"
 
 namespace tools {
 namespace {
 
 RecoveryOptions flags;
+S3Options s3_flags;
+bool is_in_place = false;
+
+base::Status restore_command(const RecoveryOptions& options) {
+    if (!is_in_place && options.cluster_key.empty())
+        return base::invalid_argument("--cluster-key is required, except with --in-place");
+    return with_local_snapshot(options, s3_flags, is_in_place ? restore_in_place : restore);
+}
+
+base::Status list_snapshots() {
+    TRY(const S3Bucket bucket, open_snapshot_bucket(s3_flags, flags.host.directory));
+    TRY(auto objects, bucket.list(""));
+    std::erase_if(objects, [](const auto& object) { return !object.name.ends_with(".db"); });
+    std::ranges::stable_sort(objects, {}, &S3Bucket::Object::modified);
+    boost::json::array list;
+    if (!as_json()) fmt::print("{:<25} {:>12}  URL\n", "UPLOADED", "BYTES");
+    for (const auto& [name, bytes, modified] : objects) {
+        list.push_back({{"url", bucket.url(name)}, {"bytes", bytes}, {"uploaded", modified}});
+        if (!as_json()) fmt::print("{:<25} {:>12}  {}\n", modified, bytes, bucket.url(name));
+    }
+    if (as_json()) print_json(boost::json::object{{"snapshots", std::move(list)}});
+    return {};
+}
+
+void add_s3_options(CLI::App* sub) {
+    for (const S3Flag& s3 : kS3Flags)
+        sub->add_option(std::string("--") + s3.name, s3_flags.*s3.value, s3.help);
+}
 
 CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* help,
                   base::Status (*run)(const RecoveryOptions&)) {
-    auto* sub = host_command(
-        app, exit_code, name, help, [run] { return run(flags); }, &flags.host.directory);
+    const auto run_and_check = [run] {
+        auto done = run(flags);
+        if (done && !flags.dry_run) print_checkup(flags.host.directory, "now");
+        return done;
+    };
+    auto* sub = host_command(app, exit_code, name, help, run_and_check, &flags.host.directory);
     sub->add_option("--masters", flags.masters,
                     "Planned number of control-plane nodes, including this one. The printed join "
                     "token admits the others.")
@@ -41,15 +78,31 @@ void add_recovery_commands(CLI::App& app, int* exit_code) {
                       recover));
     auto* again = command(
         app, exit_code, "restore",
-        "Restore a lost cluster from a snapshot, with this host as its first control-plane node.",
-        restore);
-    again->add_option("file", flags.file, "Path of the snapshot.")->required();
-    again
-        ->add_option(
-            "--cluster-key", flags.cluster_key,
-            "Path of cluster.key from any node of the lost cluster, or the contents of that file.")
-        ->required();
+        "Restore a snapshot: of a lost cluster, with this host as its first control-plane node, or "
+        "with --in-place into the running cluster.",
+        restore_command);
+    again->add_option("file", flags.file, "Path or s3:// URL of the snapshot.")->required();
+    again->add_option(
+        "--cluster-key", flags.cluster_key,
+        "Path of cluster.key from any node of the lost cluster, or the contents of that file.");
+    again->add_flag("--dry-run", flags.dry_run,
+                    "Check the snapshot and print the planned steps without changing anything.");
     add_host_options(again, &flags.host);
+    add_s3_options(again);
+    again
+        ->add_flag("--in-place", is_in_place,
+                   "Replace the data on all nodes of this running cluster, after saving it.")
+        ->excludes("--masters", "--name", "--address", "--state-dir", "--api-port", "--client-port",
+                   "--peer-port");
+}
+
+void add_snapshot_list_command(CLI::App& snapshot, int* exit_code) {
+    auto* list = host_command(snapshot, exit_code, "list",
+                              "List the snapshots in S3, oldest first. On a control-plane node, "
+                              "the defaults come from config.yaml.",
+                              list_snapshots, &flags.host.directory);
+    list->add_option("url", s3_flags.url, "Bucket and prefix, as s3://BUCKET/PREFIX.");
+    add_s3_options(list);
 }
 
 }  // namespace tools

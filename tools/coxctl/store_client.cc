@@ -169,7 +169,7 @@ CLI::App* command(CLI::App& parent, int* exit_code, const char* name, const char
     sub->callback([sub, exit_code, run = std::move(run)] {
         if (!sub->get_subcommands().empty()) return;  // one of its own commands was meant
         const auto done = run();
-        *exit_code = done ? 0 : 1;
+        if (!done) *exit_code = 1;
         if (!done) fmt::print(stderr, "coxctl: {}\n", done.error().message);
     });
     return sub;

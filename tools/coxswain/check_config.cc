@@ -6,6 +6,7 @@
 #include "apiserver/encryption/transformer.h"
 #include "base/blocking.h"
 #include "base/log.h"
+#include "hosts/lifecycle/config_check.h"
 #include "kvstore/admin/import.h"
 #include "kvstore/remote_client.h"
 #include "tools/coxswain/control_role.h"
@@ -47,7 +48,11 @@ base::Task<void> check_data(base::Loop* loop, const Config* config, std::string 
     base::set_log_level(base::LogLevel::kError);
     CO_TRY_VOID(transformer.open(nullptr));
     base::set_log_level(base::LogLevel::kWarn);
-    if (data != "datastore") co_return co_await check_snapshot(transformer.providers(), data);
+    if (const std::string_view prefix = kWithRunningKeys; data.starts_with(prefix)) {
+        data.erase(0, prefix.size());
+        CO_TRY_VOID(co_await transformer.load_stored_keys(true));
+    }
+    if (data != kRunningDatastore) co_return co_await check_snapshot(transformer.providers(), data);
     // Before a migration, etcd has no keyring.
     if (!config->host_dir.empty()) (void)co_await transformer.load_stored_keys(true);
     encryption::ReadabilityScan scan;

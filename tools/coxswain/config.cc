@@ -121,6 +121,8 @@ base::Status validate(const Config& c, FlagGroups groups) {
         TRY_VOID(check_file(c.tls.key, "--key-file"));
         TRY_VOID(check_pair(c.tls.client_certificate, c.tls.client_key, "--client"));
     }
+    if (!c.store.vip.empty() && c.host_dir.empty())
+        return base::invalid_argument("--vip works only on a node that coxctl has set up");
     TRY_VOID(lifetimes(c));
     TRY_VOID(base::parse_duration("--shutdown-delay-duration", c.shutdown_delay));
     bool secure = true;

@@ -19,6 +19,8 @@
 #include "base/metrics.h"
 #include "base/version.h"
 #include "hosts/lifecycle/role_supervisor.h"
+#include "hosts/lifecycle/self_restart.h"
+#include "hosts/lifecycle/spec/trial.h"
 #include "hosts/lifecycle/systemd_notify.h"
 #include "tools/coxswain/api_role.h"
 #include "tools/coxswain/check_config.h"
@@ -40,9 +42,12 @@ using tools::FlagGroups;
 
 // For the processes of supervised roles.
 std::vector<std::string> g_command_line;
+// Of a control-plane node.
+std::optional<tools::ConfigTrial> g_trial;
 
 int fail(const base::Error& error) {
     fmt::print(stderr, "coxswain: {}\n", error.message);
+    if (g_trial && g_trial->revert(error.message).value_or(false)) tools::restart_after_exit();
     return 1;
 }
 
@@ -268,6 +273,9 @@ std::string version_line() {
 }
 
 int run_command(const Command& command, Config& config, const sigset_t& signals) {
+    if (command.run == run_server && !config.host_dir.empty())
+        if (auto first = g_trial.emplace(config.host_dir).count_start(); !first)
+            return fail(first.error());
     if (auto completed = tools::complete(&config, command.groups); !completed)
         return fail(completed.error());
     if (auto ready = tools::HostRole::prepare(config); !ready) return fail(ready.error());
@@ -325,6 +333,8 @@ int main(int argc, char** argv) {
     if (tools::asks_for_description(argc, argv)) return describe_all(argc, argv);
     if (first == "--help" || first == "-h" || first == "help") return usage(stdout);
     if (first == "__check-config" && argc == 4) {
+        // The sockets of the server that has started this check.
+        ::closefrom(STDERR_FILENO + 1);
         std::signal(SIGPIPE, SIG_IGN);
         const auto valid = tools::check_server_config(argv[2], argv[3]);
         return valid ? 0 : (fmt::print("{}", valid.error().message), 1);

@@ -25,6 +25,7 @@ std::vector<std::string> own_hosts(const Config& c) {
         if (endpoint && !is_everywhere(endpoint->host)) out.push_back(endpoint->host);
     }
     if (!c.api.advertise_address.empty()) out.push_back(c.api.advertise_address);
+    if (!c.store.vip.empty()) out.push_back(c.store.vip);
     // The service `kubernetes`.
     if (const auto range = api::parse_range(c.api.service_range))
         out.push_back(api::address_at(*range, 0));

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/schedule.h"
+#include "hosts/api_names.h"
 #include "net/http.h"
 #include "tools/coxswain/flag.h"
 #include "tools/coxswain/flag_values.h"
@@ -55,6 +56,19 @@ void add_service_flags(CLI::App& app, StoreConfig& c) {
     flag(app, "snapshot-keep", c.snapshot_keep,
          "Number of scheduled snapshots to keep. Older ones are deleted.")
         ->check(CLI::Range(1, 100000));
+    flag(app, "snapshot-s3-url", c.snapshot_s3.url,
+         "Bucket and prefix to which scheduled snapshots are uploaded, as s3://BUCKET/PREFIX.");
+    for (const S3Flag& s3 : kS3Flags)
+        flag(app, s3.name, c.snapshot_s3.*s3.value, s3.help);
+    flag(app, "snapshot-s3-keep", c.snapshot_s3_keep,
+         "Number of this member's snapshots to keep in the bucket. Older ones are deleted.")
+        ->check(CLI::Range(1, 100000));
+    flag(app, "vip", c.vip,
+         "Virtual IP address of the API. If config.yaml sets it, coxctl start runs HAProxy and "
+         "keepalived for it on this node.");
+    flag(app, "vip-router-id", c.vip_router_id,
+         "VRRP router ID of --vip, unique on the network segment. 0 means the address's last byte.")
+        ->check(CLI::Range(0, 255));
     flag(app, "bcrypt-cost", c.bcrypt_cost,
          "Cost factor of bcrypt for datastore passwords. Each increment doubles the hashing time.")
         ->check(CLI::Range(4, 15));
@@ -170,6 +184,13 @@ void add_flags(CLI::App& app, StoreConfig& c) {
 base::Status check(const StoreConfig& c, const std::string& name, bool insecure) {
     if (!insecure) TRY_VOID(check_store_files(c));
     if (const auto times = snapshot_times(c); !times) return times.error();
+    if (!c.vip.empty() && hosts::canonical_ip(c.vip).empty())
+        return base::invalid_argument("--vip " + c.vip + ": expected an IP address");
+    if (!c.snapshot_s3.url.empty()) {
+        TRY_VOID(S3Bucket::open(c.snapshot_s3));
+        if (c.snapshot_schedule.empty())
+            return base::invalid_argument("--snapshot-s3-url requires --snapshot-schedule");
+    }
     TRY(const base::Millis progress,
         base::parse_duration("--watch-progress-notify-interval", c.progress_interval));
     if (progress <= progress.zero())

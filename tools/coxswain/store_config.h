@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "hosts/lifecycle/backup/s3_bucket.h"
 #include "kvstore/settings.h"
 #include "net/tls_files.h"
 
@@ -62,6 +63,11 @@ struct StoreConfig {
     std::string snapshot_schedule;
     std::string snapshot_dir;  // DATA-DIR/../snapshots when empty
     int snapshot_keep = 5;
+    S3Options snapshot_s3;
+    int snapshot_s3_keep = 14;
+    // `coxctl vip` reads these from config.yaml. The server's certificate includes the VIP.
+    std::string vip;
+    int vip_router_id = 0;
 };
 
 void add_flags(CLI::App& app, StoreConfig& config);

@@ -12,6 +12,10 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/sync.h"
+#include "hosts/lifecycle/agent/node_agent.h"
+#include "hosts/lifecycle/agent/node_call.h"
+#include "hosts/lifecycle/backup/staged_restore.h"
+#include "hosts/lifecycle/backup/uploader.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/self_restart.h"
 #include "kvstore/admin/etcd_directory.h"
@@ -242,6 +246,8 @@ struct StoreRole::Impl {
         for (const auto& where : config.store.listen_client) {
             net::ServerHandlers others;
             others.on_exchange = [this](std::shared_ptr<net::Exchange> exchange) {
+                if (agent && exchange->target().starts_with(kNodePath))
+                    return agent->serve(std::move(exchange));
                 if (kvstore::JsonGateway::serves(exchange->request().path()))
                     return gateway->serve(std::move(exchange));
                 return kvstore::serve_etcd_http(*node, *metrics, std::move(exchange));
@@ -266,14 +272,28 @@ struct StoreRole::Impl {
             kvstore::MembershipWatch::Options{config.name, client_url(config), [this] {
                                                   if (on_removed) on_removed();
                                               }});
-        return begin_snapshots();
+        TRY_VOID(begin_snapshots());
+        if (!config.host_dir.empty()) start_agent();
+        return {};
+    }
+
+    void start_agent() {
+        auto made = NodeAgent::start(loop, {config.host_dir, snapshot_dir(), times,
+                                            [this] { return uploader ? uploader->error() : ""; }});
+        if (made)
+            agent = std::move(*made);
+        else
+            LOG_WARN("config", "coxctl cannot manage this node: {}", made.error().message);
+    }
+
+    std::string snapshot_dir() const {
+        const std::string beside = config.store.data_dir + "/../snapshots";
+        return config.store.snapshot_dir.empty() ? beside : config.store.snapshot_dir;
     }
 
     kvstore::SnapshotSeries snapshot_series() const {
-        const std::string beside = config.store.data_dir + "/../snapshots";
         return kvstore::SnapshotSeries(
-            {config.store.snapshot_dir.empty() ? beside : config.store.snapshot_dir, config.name,
-             static_cast<std::size_t>(config.store.snapshot_keep)});
+            {snapshot_dir(), config.name, static_cast<std::size_t>(config.store.snapshot_keep)});
     }
 
     static base::Gauge& last_snapshot_time() {
@@ -284,8 +304,12 @@ struct StoreRole::Impl {
     }
 
     base::Status begin_snapshots() {
-        if (config.store.snapshot_schedule.empty()) return {};
         TRY(times, snapshot_times(config.store));
+        if (config.store.snapshot_schedule.empty()) return {};
+        if (!config.store.snapshot_s3.url.empty())
+            uploader = std::make_unique<SnapshotUploader>(
+                SnapshotUploader::Options{config.store.snapshot_s3, snapshot_dir(), config.name,
+                                          static_cast<std::size_t>(config.store.snapshot_s3_keep)});
         next_snapshot = times(Clock::now());
         struct stat newest {};
         const auto files = snapshot_series().files();
@@ -356,6 +380,8 @@ struct StoreRole::Impl {
         // The next start need not apply so much again.
         if (machine) (void)machine->database().sync();
         servers.clear();
+        agent.reset();
+        uploader.reset();
         gateway.reset();
         service.reset();
         metrics.reset();
@@ -381,6 +407,8 @@ struct StoreRole::Impl {
     std::optional<kvstore::MembershipWatch> membership;
     std::optional<SelfRepair> repair;
     std::optional<base::Timer> snapshots;
+    std::unique_ptr<SnapshotUploader> uploader;
+    std::unique_ptr<NodeAgent> agent;
     std::stop_source stopping;
     Times times;
     std::optional<Clock::time_point> next_snapshot;
@@ -418,6 +446,7 @@ base::Result<std::unique_ptr<StoreRole>> StoreRole::start(const Config& config) 
                                         .token = config.store.cluster_token,
                                         .initial_cluster = config.store.restored_cluster,
                                         .advertise_peer = {advertised_peer(config)}}));
+    TRY_VOID(install_committed_restore(config.store.data_dir));
     TRY(Identity identity, find_identity(identity_options(config)));
     auto impl = std::make_unique<Impl>(config, std::move(identity));
     impl->loop.start();

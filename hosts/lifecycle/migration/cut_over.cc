@@ -187,6 +187,7 @@ base::Status move_data(MigratingNode* node, const MasterHost& host) {
 }  // namespace
 
 base::Status migrate(const MigrateOptions& options) {
+    survive_hangup();
     TRY(MigratingNode node, MigratingNode::open(options));
     if (node.step == MigrationStep::kUndoing) TRY_VOID(undo_replacement(&node));
     if (node.step < MigrationStep::kOnEtcd) TRY_VOID(replace_stateless_pods(&node));

@@ -229,7 +229,7 @@ base::Status KubeadmNode::verdict() const {
                        blockers.front() + (blockers.size() > 1 ? more : ""));
 }
 
-base::Result<std::string> KubeadmNode::get(const std::string& path) const {
+base::Result<ApiEndpoint> KubeadmNode::api() const {
     net::CertificateSpec spec;
     spec.common_name = "coxctl-migrate";
     spec.organizations = {"system:masters"};
@@ -241,8 +241,13 @@ base::Result<std::string> KubeadmNode::get(const std::string& path) const {
     tls.certificate.pem = pair.certificate;
     tls.key.pem = pair.key;
     const net::Endpoint own{api_server.value("advertise-address"), listens[0].port};
-    const std::string url = "https://" + own.to_string() + path;
-    const auto response = http_call(url, tls, base::Millis(10'000));
+    return ApiEndpoint{"https://" + own.to_string(), tls};
+}
+
+base::Result<std::string> KubeadmNode::get(const std::string& path) const {
+    TRY(const ApiEndpoint server, api());
+    const std::string url = server.url + path;
+    const auto response = http_call(url, server.tls, base::Millis(10'000));
     if (!response) return response.error().with_context(url);
     if (response->status == 200) return std::string(response->text());
     return base::unavailable(fmt::format("{} returned {}", url, response->status));

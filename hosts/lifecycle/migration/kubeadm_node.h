@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "hosts/keyring.h"
+#include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/migration/static_pods.h"
 #include "kvstore/admin/import.h"
 
@@ -37,6 +38,8 @@ struct KubeadmNode {
 
     // A GET from this node's API server, as an administrator. Fails unless the status is 200.
     base::Result<std::string> get(const std::string& path) const;
+    // That API server, with credentials that last five minutes.
+    base::Result<ApiEndpoint> api() const;
 };
 
 // ResourceExhausted unless `directory`, which need not exist, has room to restore such a database.

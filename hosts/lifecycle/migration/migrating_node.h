@@ -59,4 +59,8 @@ struct MigratingNode {
 base::Status replace_stateless_pods(MigratingNode* node);
 base::Status undo_replacement(MigratingNode* node);
 
+// Before a migration: has etcdutl restore a snapshot of etcd in a temporary directory, as a
+// rollback would.
+base::Status rehearse_way_back(const MigratingNode& node);
+
 }  // namespace tools

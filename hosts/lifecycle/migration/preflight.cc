@@ -5,6 +5,7 @@
 #include <set>
 
 #include "hosts/join.h"
+#include "hosts/lifecycle/agent/server_probe.h"
 #include "hosts/lifecycle/config_check.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
@@ -45,6 +46,19 @@ base::Status check_etcd_members(const MigratingNode& node) {
                     servers.size(), list.members_size()));
 }
 
+// As the new server will call them: from the host, and without a proxy.
+base::Status check_issuers(const KubeadmNode& node) {
+    TRY(const Spec settings, spec_from_lines(node.keyring.settings));
+    TRY(const auto probes, issuer_probes(settings));
+    for (const ServerProbe& probe : probes)
+        if (const auto done = probe_server(probe, base::Millis(5000)); !done)
+            return base::unavailable(
+                fmt::format("this host cannot reach the OIDC issuer {}, so its users could not log "
+                            "in: {}. Coxswain uses neither HTTPS_PROXY nor the pod's hostAliases",
+                            probe.issuer, done.error().message));
+    return {};
+}
+
 }  // namespace
 
 base::Status MigratingNode::check_cluster() {
@@ -61,6 +75,7 @@ base::Status MigratingNode::check_cluster() {
     for (const auto& error : status->errors())
         kubeadm.blockers.push_back("etcd is not healthy: " + error);
     require(check_etcd_members(*this));
+    require(check_issuers(kubeadm));
     for (const char* name : {"etcd", kStatelessPods[0], kStatelessPods[1], kStatelessPods[2]})
         for (const auto& file : pods.copies_of(name))
             kubeadm.blockers.push_back(fmt::format(
@@ -101,9 +116,11 @@ base::Status check_migration(const MigrateOptions& options, bool as_json) {
     section("settings", "Settings that carry over", found.keyring.settings);
     section("files", "Files that every control-plane node must keep", found.files);
     section("notes", "Not needed or not carried over", found.notes);
-    section(
-        "warnings", "Warnings",
-        hosts::expiring_adopted_cas(found.keyring, options.host.lifetimes, hosts::Clock::now()));
+    auto warnings =
+        hosts::expiring_adopted_cas(found.keyring, options.host.lifetimes, hosts::Clock::now());
+    if (const auto back = rehearse_way_back(node); !back)
+        warnings.push_back("coxctl migrate rollback would fail: " + back.error().message);
+    section("warnings", "Warnings", warnings);
     section("blockers", "Blockers", found.blockers);
     if (as_json) fmt::print("{}\n", json::serialize(report));
     (void)std::fflush(stdout);

@@ -4,11 +4,13 @@
 #include <filesystem>
 
 #include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/kubeadm_config.h"
 #include "hosts/lifecycle/migration/migrating_node.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/retry.h"
 #include "hosts/lifecycle/shell.h"
+#include "hosts/lifecycle/temporary_directory.h"
 #include "hosts/put_at.h"
 #include "kvstore/admin/snapshots.h"
 
@@ -90,12 +92,16 @@ base::Status stage_etcd_data(const MigratingNode& node, const MasterHost& host, 
     return base::sync_directory(staging_directory(node));
 }
 
+base::Status check_etcd_directories(const StaticPod& etcd) {
+    if (!etcd.value("data-dir").starts_with('/') || !etcd.value("wal-dir").empty())
+        return base::invalid_argument("etcd's manifest must have --data-dir and no --wal-dir");
+    return {};
+}
+
 // Everything that could fail behind the fence is tried before it.
 base::Status rehearse(MigratingNode* node, const MasterHost& host, const Target& store,
                       StoreSession& session) {
-    const StaticPod& etcd = node->etcd_pod;
-    if (!etcd.value("data-dir").starts_with('/') || !etcd.value("wal-dir").empty())
-        return base::invalid_argument("etcd's manifest must have --data-dir and no --wal-dir");
+    TRY_VOID(check_etcd_directories(node->etcd_pod));
     TRY_VOID(check_credentials(*node, host));
     TRY(const auto status, member_status(session));
     TRY_VOID(check_disk_space(node->etcd_pod.value("data-dir"), status.dbsize()));
@@ -148,6 +154,16 @@ base::Status install_etcd_data(const MigratingNode& node) {
     return base::sync_directory(directory);
 }
 
+base::Status undo_api_changes(const MigratingNode& node) {
+    TRY(const ApiEndpoint api, node.kubeadm.api());
+    TRY_VOID(revert_kubeadm_config(api));
+    const auto deleted =
+        api.call("DELETE", std::string("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/") +
+                               hosts::kAdminGroup);
+    return deleted || deleted.error().code == base::Code::kNotFound ? base::Status()
+                                                                    : deleted.error();
+}
+
 base::Status start_stock_pods(MigratingNode* node) {
     TRY_VOID(install_etcd_data(*node));
     TRY_VOID(node->pods.set_enabled("etcd", true));
@@ -158,12 +174,36 @@ base::Status start_stock_pods(MigratingNode* node) {
     auto txn = deletion_of_prefix("/coxswain/");
     *txn.add_compare() = hosts::put_at(0, kSealedClusterKey, "").compare(0);
     TRY_VOID(retry_for(kPodTimeout, [&] { return commit_txn(*node->session, txn); }));
+    if (const auto done = retry_for(base::Millis(10'000), [&] { return undo_api_changes(*node); });
+        !done)
+        say("set kubernetesVersion in the ConfigMap kubeadm-config to kube-apiserver's, and delete "
+            "the ClusterRoleBinding {}: {}",
+            hosts::kAdminGroup, done.error().message);
     return node->remove_host();
 }
 
 }  // namespace
 
+base::Status rehearse_way_back(const MigratingNode& node) {
+    TRY_VOID(check_etcd_directories(node.etcd_pod));
+    TRY(const auto status, member_status(*node.session));
+    TRY(const TemporaryDirectory scratch, make_temporary_directory());
+    TRY_VOID(check_disk_space(*scratch, status.dbsize()));
+    TRY_VOID(save_snapshot(node.etcd, *scratch + "/etcd.db"));
+    const std::string command =
+        fmt::format("{0} snapshot restore {1}/etcd.db --data-dir={1}/data >/dev/null 2>&1",
+                    shell_word(node.options.etcdutl), shell_word(*scratch));
+    std::error_code ignored;
+    // NOLINTNEXTLINE(bugprone-command-processor): every word is quoted
+    if (std::system(command.c_str()) == 0 && fs::exists(*scratch + "/data/member/snap/db", ignored))
+        return {};
+    return base::invalid_argument(
+        fmt::format("--etcdutl {} cannot restore a snapshot; install the etcdutl of the image {}",
+                    node.options.etcdutl, node.etcd_pod.image));
+}
+
 base::Status roll_back_migration(const MigrateOptions& options) {
+    survive_hangup();
     TRY(MigratingNode node, MigratingNode::open(options));
     if (node.step == MigrationStep::kNone && MasterHost::open(options.host.directory))
         return base::invalid_argument("coxctl migrate did not set up this node; use coxctl leave");

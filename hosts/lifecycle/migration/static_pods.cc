@@ -77,8 +77,10 @@ base::Result<StaticPod> StaticPods::read(const std::string& name) const {
         return base::invalid_argument(file + ": expected one container, with the command " + name);
     StaticPod out;
     out.image = string_at(*pod, "/spec/containers/0/image");
-    if (!array_at(*pod, "/spec/containers/0/env").empty())
-        out.pod_only.emplace_back("its environment variables");
+    std::string variables;
+    for (const auto& variable : array_at(*pod, "/spec/containers/0/env"))
+        variables += " " + string_at(variable, "/name");
+    if (!variables.empty()) out.pod_only.push_back("its environment variables" + variables);
     if (!array_at(*pod, "/spec/hostAliases").empty())
         out.pod_only.emplace_back("its hostAliases; add them to /etc/hosts");
     auto& words = out.arguments;

@@ -1,0 +1,71 @@
+#include "hosts/lifecycle/agent/cluster_lock.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/retry.h"
+#include "hosts/put_at.h"
+
+namespace tools {
+
+namespace pb = etcdserverpb;
+
+namespace {
+
+constexpr const char* kLockKey = "/coxswain/lock";
+constexpr std::chrono::seconds kLockTtl{6};
+
+pb::TxnRequest if_held_by(const std::string& holder) {
+    pb::TxnRequest txn;
+    pb::Compare* compare = txn.add_compare();
+    compare->set_key(kLockKey);
+    compare->set_target(pb::Compare::VALUE);
+    compare->set_value(holder);
+    return txn;
+}
+
+}  // namespace
+
+base::Result<std::unique_ptr<ClusterLock>> ClusterLock::acquire(
+    const MasterHost& host, const std::vector<ClusterNode>& nodes, const std::string& command) {
+    std::vector<std::string> urls;
+    for (const auto& node : nodes)
+        if (!node.is_learner && !node.client_url.empty()) urls.push_back(node.client_url);
+    TRY(Target store, host_target(host, urls));
+    store.timeout = kLockTtl / 3;
+    std::unique_ptr<ClusterLock> lock(
+        new ClusterLock(store, fmt::format("{} (pid {} on {})", command, ::getpid(), host.name())));
+    TRY_VOID(retry_for(2 * kLockTtl, [&] { return lock->renew(); }));
+    lock->renewer_ = std::jthread([self = lock.get()](const std::stop_token& stop) {
+        while (sleep_unless_stopped(kLockTtl / 6, stop))
+            (void)self->renew();
+    });
+    return lock;
+}
+
+ClusterLock::~ClusterLock() {
+    renewer_ = {};
+    pb::TxnRequest txn = if_held_by(holder_);
+    txn.add_success()->mutable_request_delete_range()->set_key(kLockKey);
+    (void)call_at<pb::TxnResponse>(store_, "/etcdserverpb.KV/Txn", txn);
+}
+
+// Moves the key to a new lease, if it is ours or free.
+base::Status ClusterLock::renew() const {
+    pb::LeaseGrantRequest grant;
+    grant.set_ttl(kLockTtl.count());
+    TRY(const auto lease,
+        call_at<pb::LeaseGrantResponse>(store_, "/etcdserverpb.Lease/LeaseGrant", grant));
+    pb::TxnRequest take = hosts::put_at(0, kLockKey, holder_), keep = if_held_by(holder_);
+    take.mutable_success(0)->mutable_request_put()->set_lease(lease.id());
+    take.add_failure()->mutable_request_range()->set_key(kLockKey);
+    *keep.add_success() = take.success(0);
+    *keep.add_failure()->mutable_request_txn() = take;
+    TRY(const auto done, call_at<pb::TxnResponse>(store_, "/etcdserverpb.KV/Txn", keep));
+    if (done.succeeded() || done.responses(0).response_txn().succeeded()) return {};
+    const auto& other = done.responses(0).response_txn().responses(0).response_range().kvs(0);
+    return base::Error(base::Code::kAborted, other.value() + " is running; wait for it to end");
+}
+
+}  // namespace tools

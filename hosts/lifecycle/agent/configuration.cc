@@ -1,0 +1,102 @@
+// The agent's operations on config.yaml.
+
+#include <unistd.h>
+
+#include <boost/json.hpp>
+#include <filesystem>
+
+#include "base/abandon.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "hosts/lifecycle/agent/operations.h"
+#include "hosts/lifecycle/config_check.h"
+#include "hosts/lifecycle/self_restart.h"
+#include "hosts/lifecycle/spec/trial.h"
+#include "hosts/lifecycle/temporary_directory.h"
+#include "hosts/lifecycle/vip.h"
+
+namespace tools {
+
+namespace fs = std::filesystem;
+namespace json = boost::json;
+
+namespace {
+
+base::Result<Spec> requested_spec(const json::value& request) {
+    return spec_from_lines(json::value_to<std::vector<std::string>>(request.at("spec")));
+}
+
+// The server cannot widen its own sandbox, and would notice only at the next snapshot.
+base::Status check_snapshot_dir(const Spec& settings) {
+    fs::path path = setting_of(settings, "snapshot-dir");
+    if (!path.is_absolute()) return {};
+    for (std::error_code ignored; !fs::exists(path, ignored) && path.has_relative_path();)
+        path = path.parent_path();
+    if (::access(path.c_str(), W_OK) == 0) return {};
+    return base::invalid_argument("snapshot-dir: the service cannot write to " + path.string() +
+                                  "; set it in config.yaml and run coxctl restart");
+}
+
+}  // namespace
+
+NodeResult read_node_config(const RunningNode& node, const json::value& /*request*/) {
+    TRY(const std::string config, base::read_file(node.host.config_file()));
+    return json::object{
+        {"config", config}, {"directory", node.options.directory}, {"state", node.host.state()}};
+}
+
+NodeResult check_node_config(const RunningNode& node, const json::value& request) {
+    if (request.is_null()) {
+        TRY_VOID(check_config(node.host.config_file(), kRunningDatastore));
+        return json::object();
+    }
+    TRY(const TemporaryDirectory directory, make_temporary_directory(node.host.state()));
+    const std::string& scratch = *directory;
+    TRY(const Spec spec, requested_spec(request));
+    TRY_VOID(install_spec_files(spec, scratch));
+    TRY(const std::string config, merge_spec(std::string(request.at("config").as_string()),
+                                             {resolve_spec(spec, {node.options.directory, ""}),
+                                              resolve_spec(spec, {scratch, ""})}));
+    TRY(const Spec settings, parse_spec(config, "config.yaml"));
+    TRY_VOID(check_snapshot_dir(settings));
+    if (setting_of(settings, "vip") != setting_of(node.settings, "vip"))
+        TRY_VOID(check_vip(settings));
+    TRY_VOID(base::write_file_atomic(scratch + "/config.yaml", config, 0600));
+    TRY_VOID(check_config(scratch + "/config.yaml", kRunningDatastore));
+    return json::object();
+}
+
+NodeResult try_node_config(const RunningNode& node, const json::value& request) {
+    if (base::g_is_exiting) return base::unavailable("the server is shutting down");
+    TRY(const std::string current, base::read_file(node.host.config_file()));
+    if (request.at("replaces").as_string() != current)
+        return base::Error(base::Code::kAborted, "config.yaml has changed meanwhile");
+    TRY(const Spec spec, requested_spec(request));
+    TRY_VOID(install_spec_files(spec, node.options.directory));
+    TRY_VOID(
+        ConfigTrial(node.options.directory)
+            .begin({.next = std::string(request.at("config").as_string()), .running = node.config},
+                   base::Millis(request.at("patience").as_int64())));
+    LOG_INFO("config", "restarting at the request of coxctl");
+    restart_self();
+    return json::object();
+}
+
+NodeResult confirm_node_config(const RunningNode& node, const json::value& request) {
+    const ConfigTrial trial(node.options.directory);
+    if (request.at("process").as_string() != node.process || !trial.patience())
+        return base::Error(base::Code::kAborted, "it has returned to its previous configuration");
+    TRY_VOID(trial.confirm());
+    TRY(const std::string config, base::read_file(node.host.config_file()));
+    remove_unused_spec_files(node.options.directory, config);
+    return json::object();
+}
+
+NodeResult revert_node_config(const RunningNode& node, const json::value& request) {
+    TRY(const bool reverted,
+        ConfigTrial(node.options.directory).revert(std::string(request.at("reason").as_string())));
+    if (reverted) restart_self();
+    return json::object{{"reverted", reverted}};
+}
+
+}  // namespace tools

@@ -1,0 +1,35 @@
+#pragma once
+// NodeAgent: the part of the server that coxctl calls from any control-plane node (node_call.h), to
+// inspect this node, replace its configuration, restart it, or restore its data. It also keeps
+// kubeadm-config up to date. Used and destroyed on one loop; the work runs on its own threads.
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "net/server.h"
+
+namespace tools {
+
+class NodeAgent {
+  public:
+    struct Options {
+        std::string directory;  // --host-dir
+        std::string snapshot_dir;
+        // The first scheduled snapshot after a time; nullopt if there is none. Any thread.
+        std::function<std::optional<std::chrono::system_clock::time_point>(
+            std::chrono::system_clock::time_point)>
+            next_snapshot;
+        // Why the last upload of a snapshot failed, or "". Any thread.
+        std::function<std::string()> upload_error;
+    };
+    // Fails if coxctl has not set up the directory.
+    static base::Result<std::unique_ptr<NodeAgent>> start(base::Loop& loop, Options options);
+    // Waits for the operations in progress.
+    virtual ~NodeAgent() = default;
+
+    // For paths below kNodePath.
+    virtual base::Awaitable<void> serve(std::shared_ptr<net::Exchange> exchange) = 0;
+};
+
+}  // namespace tools

@@ -1,0 +1,25 @@
+#pragma once
+// Whether this host can reach the servers that an API server calls. Blocking; any thread.
+
+#include <string>
+#include <vector>
+
+#include "base/loop.h"
+#include "hosts/lifecycle/spec/spec.h"
+
+namespace tools {
+
+struct ServerProbe {
+    std::string url;
+    std::string ca;           // PEM; empty: the system's
+    std::string server_name;  // empty: the URL's host
+    std::string issuer;       // if set, `url` must return this issuer's discovery document
+};
+
+// Sends one GET without credentials. Except for an issuer, any response is a success.
+base::Status probe_server(const ServerProbe& probe, base::Millis timeout);
+
+// The OIDC issuers that an API server with these settings calls without an egress proxy.
+base::Result<std::vector<ServerProbe>> issuer_probes(const Spec& settings);
+
+}  // namespace tools

@@ -1,0 +1,202 @@
+#include "hosts/lifecycle/backup/restore_in_place.h"
+
+#include <fmt/chrono.h>
+
+#include <boost/json.hpp>
+#include <filesystem>
+
+#include "base/bytes.h"
+#include "base/file.h"
+#include "base/random.h"
+#include "hosts/lifecycle/agent/cluster_lock.h"
+#include "hosts/lifecycle/config_check.h"
+#include "hosts/lifecycle/host_api.h"
+#include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/progress.h"
+#include "hosts/lifecycle/retry.h"
+#include "hosts/lifecycle/shell.h"
+#include "kvstore/admin/key_calls.h"
+#include "kvstore/admin/snapshots.h"
+
+namespace tools {
+
+namespace json = boost::json;
+namespace pb = etcdserverpb;
+
+namespace {
+
+class InPlaceRestore {
+  public:
+    InPlaceRestore(const RecoveryOptions& options, MasterHost host)
+        : options_(options), host_(std::move(host)) {}
+
+    base::Status run() {
+        if (const auto found = retry_for(base::Millis(5000), [this] { return read_reports(); });
+            !found)
+            return found.error().with_context(
+                "every member must be running; start or remove this one");
+        if (const std::string id = interrupted_restore(); !id.empty()) {
+            say("an interrupted restore has reached only some members; this run completes it and "
+                "does not read the snapshot");
+            return options_.dry_run ? base::Status() : commit(id);
+        }
+        TRY(const kvstore::SnapshotSummary summary, check_snapshot());
+        say("the snapshot has {} keys as of revision {}", summary.keys, summary.revision);
+        const std::string saved = fmt::format("{}/before-restore-{:%Y%m%dT%H%M%SZ}.db",
+                                              host_.state(), fmt::gmtime(std::time(nullptr)));
+        if (options_.dry_run) {
+            fmt::print(
+                "save the current data in {}\nreplace the data of {} members, and restart them "
+                "together\n",
+                saved, nodes_.size());
+            return {};
+        }
+        TRY(const auto lock, ClusterLock::acquire(host_, nodes_, "coxctl restore"));
+        const std::string id = base::hex_encode(base::random_bytes(8));
+        auto ready = stage(id, summary, saved);
+        if (ready) ready = lock->renew();
+        if (!ready) {
+            for (const auto& node : nodes_)
+                (void)call_node(host_, node, "restore-discard");
+            return ready.error().with_context("the restore failed and nothing was changed");
+        }
+        say("saved the current data. To return to it, run coxctl restore --in-place {}",
+            shell_word(saved));
+        return commit(id);
+    }
+
+  private:
+    base::Status read_reports() {
+        TRY(nodes_, list_nodes(host_, host_.client_url(), base::Millis(2000)));
+        for (const auto& node : nodes_) {
+            TRY(reports_[node.name], call_node(host_, node, "report"));
+        }
+        return {};
+    }
+
+    std::string interrupted_restore() const {
+        for (const auto& [behind, one] : reports_)
+            for (const auto& [ahead, other] : reports_)
+                if (auto id = string_at(one, "/restore/staged");
+                    !id.empty() && id == string_at(other, "/restore/committed"))
+                    return id;
+        return "";
+    }
+
+    base::Result<kvstore::SnapshotSummary> check_snapshot() const {
+        TRY(auto summary, verify_snapshot(options_.file));
+        TRY(const std::string sealed, keyring_in(options_.file));
+        TRY(const std::string key, options_.cluster_key.empty() ? host_.files().cluster_key()
+                                                                : given_key(options_.cluster_key));
+        if (!hosts::open_keyring(sealed, key))
+            return base::invalid_argument(
+                options_.file +
+                " is of another cluster, or older than the last coxctl revoke keys or revoke node. "
+                "In the second case, pass its cluster.key.before-N as --cluster-key");
+        TRY_VOID(
+            check_config(host_.config_file(),
+                         kWithRunningKeys + std::filesystem::absolute(options_.file).string()));
+        // The copy, the database while LevelDB compacts it, and room for the running member.
+        const std::uint64_t needed = 3 * summary.bytes + (std::uint64_t{256} << 20);
+        for (const auto& [name, report] : reports_)
+            if (number_at(report, "/disk/free") < double(needed))
+                return base::Error(base::Code::kResourceExhausted,
+                                   fmt::format("{} needs {} MiB free in {}", name, needed >> 20,
+                                               string_at(report, "/disk/path")));
+        return summary;
+    }
+
+    // What the restore carries over from the running cluster.
+    base::Result<json::object> lasting_state(const Target& store) const {
+        StoreSession session(store, store.timeout);
+        TRY(const KeyValues own, read_prefix(session, "/coxswain/"));
+        json::object keep;
+        for (const auto& [name, kv] : own)
+            if (kv.lease() == 0) keep[kv.key()] = base::base64_encode(kv.value());
+        if (!keep.contains(hosts::kKeyringKey))
+            return base::not_found("the datastore has no keyring");
+        TRY(const auto nodes, list_nodes(host_, host_.client_url(), store.timeout));
+        if (!std::ranges::equal(nodes, nodes_, {}, &ClusterNode::id, &ClusterNode::id))
+            return base::unavailable("the membership has changed; try again");
+        json::array members;
+        for (const auto& node : nodes)
+            members.push_back(json::object{{"name", node.name},
+                                           {"peer", node.peer_url},
+                                           {"client", node.client_url},
+                                           {"learner", node.is_learner}});
+        return json::object{{"keep", std::move(keep)}, {"members", std::move(members)}};
+    }
+
+    base::Status stage(const std::string& id, const kvstore::SnapshotSummary& summary,
+                       const std::string& saved) const {
+        TRY(const Target store, host_target(host_));
+        TRY(const json::object lasting, lasting_state(store));
+        TRY(const auto status, call_at<pb::StatusResponse>(
+                                   store, "/etcdserverpb.Maintenance/Status", pb::StatusRequest()));
+        // More than the cluster writes until the commit, so no resourceVersion is used twice.
+        constexpr std::int64_t kMargin = 100'000'000;
+        json::object request = lasting;
+        request["id"] = id;
+        request["sha256"] = summary.sha256;
+        request["cluster"] = status.header().cluster_id();
+        request["bump"] =
+            std::max<std::int64_t>(0, status.header().revision() - summary.revision) + kMargin;
+        TRY(const auto file, base::Mapping::open(options_.file));
+        constexpr std::size_t kPiece = std::size_t{2} << 20;
+        for (const auto& node : nodes_) {
+            say("preparing the data on {}", node.name);
+            for (std::size_t at = 0; at < file.bytes().size(); at += kPiece)
+                TRY_VOID(call_node(
+                    host_, node, "restore-receive",
+                    json::object{{"offset", at},
+                                 {"bytes", base::base64_encode(file.bytes().substr(at, kPiece))}},
+                    std::chrono::minutes(5)));
+            TRY_VOID(call_node(host_, node, "restore-stage", request, std::chrono::hours(1)));
+        }
+        TRY_VOID(save_snapshot(store, saved));
+        TRY(const json::object now, lasting_state(store));
+        if (now != lasting)
+            return base::unavailable("the keyring or a member has changed; try again");
+        return {};
+    }
+
+    base::Status commit(const std::string& id) const {
+        survive_hangup();
+        say("restarting the members with the restored data");
+        // One member's failure must not keep the others from forming a quorum.
+        base::Status outcome;
+        for (const auto& node : nodes_)
+            if (const auto done =
+                    call_node(host_, node, "restore-commit", json::object{{"id", id}});
+                !done)
+                outcome = done.error();
+        for (const auto& node : nodes_) {
+            if (!outcome) break;
+            json::value before = reports_.at(node.name);
+            if (string_at(before, "/restore/committed") == id) before = nullptr;
+            const auto ready = retry_for(std::chrono::minutes(5),
+                                         [&] { return report_after_restart(host_, node, before); });
+            if (!ready) outcome = ready.error();
+        }
+        if (!outcome)
+            return outcome.error().with_context(
+                "the restore is incomplete; start that member and run the same command again");
+        say("restored: all members are ready");
+        return {};
+    }
+
+    const RecoveryOptions& options_;
+    const MasterHost host_;
+    std::vector<ClusterNode> nodes_;
+    std::map<std::string, json::value> reports_;  // by name, from before the restore
+};
+
+}  // namespace
+
+base::Status restore_in_place(const RecoveryOptions& options) {
+    TRY(MasterHost host, MasterHost::open(options.host.directory));
+    TRY_VOID(host.check_not_standby());
+    return InPlaceRestore(options, std::move(host)).run();
+}
+
+}  // namespace tools

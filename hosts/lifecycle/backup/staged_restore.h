@@ -1,0 +1,26 @@
+#pragma once
+// A member's side of `coxctl restore --in-place`. While the member serves, its agent builds the new
+// data in DATA-DIR/restore.staged. Renaming that to restore.committed decides the restore, and the
+// next start moves it into place.
+//
+// The cluster keeps its ID, which load balancers check, but all members get new IDs. So a member
+// with the old data and one with the new data reject each other, and at most one of the two groups
+// has a quorum. Blocking.
+
+#include <string>
+
+#include "base/result.h"
+
+namespace tools {
+
+// The IDs of restores, or "".
+struct RestoreState {
+    std::string staged;
+    std::string committed;  // the last one, also once it is in place
+};
+RestoreState restore_state(const std::string& data_dir);
+
+// Call it before the datastore opens. A call completes an interrupted one.
+base::Status install_committed_restore(const std::string& data_dir);
+
+}  // namespace tools

@@ -1,0 +1,37 @@
+#pragma once
+// SnapshotUploader: copies a member's newest scheduled snapshot to S3 once it has verified it, and
+// then deletes that member's oldest ones there. It retries until it succeeds or there is a newer
+// snapshot. It has its own thread, and keeps no state besides the bucket.
+
+#include <atomic>
+#include <memory>
+#include <thread>
+
+#include "hosts/lifecycle/backup/s3_bucket.h"
+
+namespace tools {
+
+class SnapshotUploader {
+  public:
+    struct Options {
+        S3Options s3;
+        std::string directory;  // of the snapshots
+        std::string member;
+        std::size_t keep = 1;
+    };
+    explicit SnapshotUploader(Options options);
+
+    // Why the last attempt failed, or "". Before the first snapshot, an attempt only lists the
+    // bucket. Any thread.
+    std::string error() const { return *error_.load(); }
+
+  private:
+    void run(const std::stop_token& stop);
+    base::Status upload(const std::string& path, const std::stop_token& stop) const;
+
+    const Options options_;
+    std::atomic<std::shared_ptr<std::string>> error_{std::make_shared<std::string>()};
+    std::jthread thread_;
+};
+
+}  // namespace tools

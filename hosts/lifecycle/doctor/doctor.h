@@ -1,0 +1,47 @@
+#pragma once
+// `coxctl doctor`. gather_facts() looks at the cluster as a client does, and diagnose() judges what
+// it saw. The facts are JSON, so that a support bundle can hold them. They contain no secrets. A
+// fact that could not be had is {"error": MESSAGE, "code": NAME}, and one that was not sought is
+// absent.
+
+#include <boost/json/value.hpp>
+#include <string>
+#include <vector>
+
+#include "hosts/lifecycle/master_host.h"
+
+namespace tools {
+
+struct DoctorOptions {
+    base::Millis timeout{5000};
+    // Only what each member knows about itself. That scans no data, and writes nothing.
+    bool is_quick = false;
+};
+
+// Needs no quorum. Blocks for about `options.timeout` at most.
+boost::json::value gather_facts(const MasterHost& host, const DoctorOptions& options);
+
+struct Finding {
+    bool is_error = false;  // otherwise a warning
+    std::string check;      // a stable name, such as "quorum"
+    std::string subject;    // a member or an object; empty for the whole cluster
+    std::string problem;
+    std::string cure;
+};
+
+// Errors come first. A check that could not be made is a finding too, unless another finding names
+// the cause. Pure.
+std::vector<Finding> diagnose(const boost::json::value& facts);
+
+std::string findings_text(const std::vector<Finding>& findings);
+boost::json::value findings_json(const std::vector<Finding>& findings);
+
+// Prints the findings of a quick look to standard error, if there are any and this node runs. They
+// do not stop a command, which may be the cure. `when` is such as "before the restart".
+void print_checkup(const std::string& directory, std::string_view when);
+
+// Writes a gzipped tar archive with the findings, the facts and this node's log.
+base::Status write_support_bundle(const MasterHost& host, const boost::json::value& facts,
+                                  const std::string& path);
+
+}  // namespace tools

@@ -1,0 +1,91 @@
+// The findings as text, as JSON, and in a support bundle.
+
+#include <boost/json.hpp>
+#include <numeric>
+
+#include "base/file.h"
+#include "hosts/lifecycle/doctor/doctor.h"
+#include "hosts/lifecycle/progress.h"
+#include "net/gzip.h"
+
+namespace tools {
+
+namespace json = boost::json;
+
+namespace {
+
+constexpr std::size_t kTarBlock = 512;
+
+// A regular file in POSIX's ustar format.
+std::string tar_entry(const char* name, const std::string& content) {
+    constexpr std::size_t kModeAt = 100, kChecksumAt = 148, kMagicAt = 257;
+    std::string out = std::string("coxswain-support/") + name;
+    out.resize(kModeAt);
+    // Mode, owner, group, size, time, a blank checksum and the type.
+    out += fmt::format("0000600 0000000 0000000 {:011o} {:011o} {:8}0", content.size(),
+                       std::time(nullptr), "");
+    out.resize(kMagicAt);
+    out += std::string("ustar") + '\0' + "00";
+    out.resize(kTarBlock);
+    out.replace(kChecksumAt, 7, fmt::format("{:07o}", std::accumulate(out.begin(), out.end(), 0)));
+    out += content;
+    out.resize((out.size() + kTarBlock - 1) / kTarBlock * kTarBlock);
+    return out;
+}
+
+}  // namespace
+
+std::string findings_text(const std::vector<Finding>& findings) {
+    std::string out;
+    for (const Finding& f : findings) {
+        // It may quote another server.
+        std::string problem = f.problem;
+        std::ranges::replace_if(
+            problem, [](unsigned char c) { return c < ' '; }, ' ');
+        out += fmt::format("{:<8}{}\n{:<8}{}\n", f.is_error ? "ERROR" : "WARNING", problem, "",
+                           f.cure);
+    }
+    return out;
+}
+
+json::value findings_json(const std::vector<Finding>& findings) {
+    const auto severity = [](const Finding& f) { return f.is_error ? "error" : "warning"; };
+    json::array list;
+    for (const Finding& f : findings)
+        list.push_back(json::object{{"severity", severity(f)},
+                                    {"check", f.check},
+                                    {"subject", f.subject},
+                                    {"problem", f.problem},
+                                    {"cure", f.cure}});
+    return json::object{{"verdict", findings.empty() ? "healthy" : severity(findings.front())},
+                        {"findings", std::move(list)}};
+}
+
+void print_checkup(const std::string& directory, std::string_view when) {
+    const auto host = MasterHost::open(directory);
+    if (!host || !host->runs()) return;
+    auto findings = diagnose(gather_facts(*host, {base::Millis(3000), true}));
+    // That is the usual reason for a restart.
+    std::erase_if(findings, [&](const Finding& f) {
+        return f.check == "edited" && f.subject == host->name();
+    });
+    if (!findings.empty())
+        fmt::print(stderr, "coxctl doctor reports {}:\n{}", when, findings_text(findings));
+}
+
+base::Status write_support_bundle(const MasterHost& host, const json::value& facts,
+                                  const std::string& path) {
+    const auto log = host.recent_log();
+    if (!log) say("the bundle lacks this node's log: {}", log.error().message);
+    const std::string archive =
+        tar_entry("findings.json", json::serialize(findings_json(diagnose(facts)))) +
+        tar_entry("facts.json", json::serialize(facts)) + (log ? tar_entry("log", *log) : "") +
+        std::string(2 * kTarBlock, '\0');
+    net::Gzip gzip;
+    gzip.add(net::Gzip::checksum(archive), archive.size());
+    return base::write_file_atomic(
+        path, std::string(net::Gzip::kHeader) + net::Gzip::compress(archive) + gzip.trailer(),
+        0600);
+}
+
+}  // namespace tools

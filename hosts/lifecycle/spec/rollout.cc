@@ -1,0 +1,188 @@
+#include "hosts/lifecycle/spec/rollout.h"
+
+#include <boost/json.hpp>
+#include <set>
+
+#include "hosts/lifecycle/agent/cluster_lock.h"
+#include "hosts/lifecycle/doctor/doctor.h"
+#include "hosts/lifecycle/host_api.h"
+#include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/progress.h"
+#include "hosts/lifecycle/retry.h"
+#include "hosts/lifecycle/spec/plan.h"
+
+namespace tools {
+
+namespace json = boost::json;
+
+namespace {
+
+// A node waits this much longer for its confirmation than coxctl waits for the node.
+constexpr base::Millis kConfirmationTime{30'000};
+
+// Whether restarting another member could end the quorum, or the API.
+bool forbids_restarts(const Finding& f) {
+    return f.check == "quorum" || f.check == "member" || f.check == "isolated" ||
+           f.check == "cluster" || f.check == "hash";
+}
+
+class Rollout {
+  public:
+    Rollout(const MasterHost& host, const RolloutOptions& options, RolloutPlan plan)
+        : host_(host), options_(options), plan_(std::move(plan)) {}
+
+    // Changes nothing.
+    base::Status check() {
+        std::erase_if(plan_.nodes, [](const NodePlan& one) { return !one.needs_restart; });
+        for (const NodePlan& one : plan_.nodes) {
+            say("checking the configuration on {}", one.node.name);
+            TRY_VOID(call_node(host_, one.node, "config-check",
+                               json::object{{"config", one.after},
+                                            {"spec", json::value_from(spec_lines(plan_.to))}},
+                               options_.timeout));
+        }
+        if (plan_.nodes.empty()) return {};
+        const json::value facts = gather_facts(host_, {doctor_timeout(), options_.dry_run});
+        for (const Finding& f : diagnose(facts)) {
+            if (forbids_restarts(f)) return base::unavailable(f.problem + " " + f.cure);
+            // The change may be the cure.
+            if (is_failure(f)) known_faults_.emplace(f.check, f.subject);
+        }
+        const std::string leader = string_at(facts, "/members/0/status/leader");
+        std::ranges::stable_partition(plan_.nodes, [&](const NodePlan& one) {
+            return std::to_string(one.node.id) != leader;
+        });
+        if (options_.dry_run)
+            for (const NodePlan& one : plan_.nodes)
+                say("would restart {}", one.node.name);
+        return {};
+    }
+
+    base::Status run(const ClusterLock& lock) const {
+        for (std::size_t i = 0; i < plan_.nodes.size(); ++i) {
+            const NodePlan& one = plan_.nodes[i];
+            TRY_VOID(lock.renew());
+            say("restarting {} ({} of {})", one.node.name, i + 1, plan_.nodes.size());
+            const base::Status done = restart(one, plan_.to, true);
+            if (done) continue;
+            say("{}; rolling back", done.error().message);
+            if (const auto undone = roll_back(i); !undone)
+                return undone.error().with_context(
+                    "the rollback is incomplete, see coxctl doctor and coxctl config diff");
+            return done.error().with_context("all nodes are back on their previous configuration");
+        }
+        if (plan_.from == plan_.to) return {};
+        TRY_VOID(change_keyring(host_, [this](hosts::Keyring* keyring) -> base::Status {
+            TRY(const Spec stored, spec_from_lines(keyring->settings));
+            if (stored != plan_.from)
+                return base::Error(base::Code::kAborted, "the specification has changed meanwhile");
+            keyring->settings = spec_lines(plan_.to);
+            return {};
+        }));
+        return {};
+    }
+
+  private:
+    base::Millis doctor_timeout() const {
+        return std::clamp<base::Millis>(options_.timeout / 4, base::Millis(5000),
+                                        kConfirmationTime / 2);
+    }
+
+    // Whether it keeps the next node from restarting. A load balancer must have taken a node back.
+    static bool is_failure(const Finding& f) {
+        return f.is_error || f.check == "backend" ||
+               (f.check == "unchecked" &&
+                (f.subject == "the controllers" || f.subject == "the scheduler"));
+    }
+
+    base::Status check_health() const {
+        for (const Finding& f : diagnose(gather_facts(host_, {doctor_timeout()})))
+            if (is_failure(f) && !known_faults_.contains({f.check, f.subject}))
+                return base::unavailable(f.problem.substr(0, f.problem.size() - 1));
+        return {};
+    }
+
+    base::Status restart(const NodePlan& one, const Spec& spec, bool checks_health) const {
+        TRY(const json::value before, call_node(host_, one.node, "report"));
+        const auto deadline = std::chrono::steady_clock::now() + options_.timeout;
+        TRY_VOID(
+            call_node(host_, one.node, "config-try",
+                      json::object{{"config", one.after},
+                                   {"replaces", one.before},
+                                   {"spec", json::value_from(spec_lines(spec))},
+                                   {"patience", (options_.timeout + kConfirmationTime).count()}}));
+        TRY(const json::value report, retry_for(options_.timeout, [&] {
+                return report_after_restart(host_, one.node, before);
+            }));
+        if (const auto failure = string_at(report, "/trial/failure"); !failure.empty())
+            return base::unavailable(one.node.name + " did not start: " + failure);
+        while (checks_health) {
+            base::Status healthy = check_health();
+            if (healthy) break;
+            if (std::chrono::steady_clock::now() > deadline) return healthy;
+            say("waiting: {}", healthy.error().message);
+            std::this_thread::sleep_for(base::Millis(2000));
+        }
+        TRY_VOID(call_node(host_, one.node, "config-confirm",
+                           json::object{{"process", report.at("process")}}));
+        return {};
+    }
+
+    base::Status roll_back(std::size_t failed) const {
+        // If the node is unreachable, its own timer ends the trial.
+        const ClusterNode& node = plan_.nodes[failed].node;
+        json::value on_trial;
+        TRY_VOID(retry_for(options_.timeout + 2 * kConfirmationTime, [&]() -> base::Status {
+            TRY(const json::value report, call_node(host_, node, "report"));
+            if (value_at(report, "/trial/active") == true) {
+                on_trial = report;
+                TRY_VOID(call_node(host_, node, "config-revert",
+                                   json::object{{"reason", "the node did not become healthy"}}));
+            }
+            TRY_VOID(report_after_restart(host_, node, on_trial));
+            return {};
+        }));
+        // That includes the failed node, if only the response to its confirmation was lost.
+        for (std::size_t i = failed + 1; i-- > 0;) {
+            NodePlan back = plan_.nodes[i];
+            TRY(const json::value now, call_node(host_, back.node, "config-read"));
+            if (back.before == back.after || string_at(now, "/config") != back.after) continue;
+            std::swap(back.before, back.after);
+            say("restarting {} with its previous configuration", back.node.name);
+            TRY_VOID(restart(back, plan_.from, false));
+        }
+        return {};
+    }
+
+    const MasterHost& host_;
+    const RolloutOptions& options_;
+    RolloutPlan plan_;
+    std::set<std::pair<std::string, std::string>> known_faults_;  // check and subject
+};
+
+}  // namespace
+
+base::Status roll_out(const MasterHost& host, const RolloutOptions& options) {
+    TRY_VOID(host.check_not_standby());
+    std::unique_ptr<ClusterLock> lock;
+    if (!options.dry_run) {
+        TRY(const auto nodes, list_nodes(host, host.client_url(), base::Millis(5000)));
+        TRY(lock, ClusterLock::acquire(
+                      host, nodes,
+                      options.restarts_all ? "coxctl restart --all" : "coxctl config apply"));
+    }
+    const auto plan = plan_rollout(host, options);
+    if (!plan) return plan.error().with_context("nothing was changed");
+    if (!options.restarts_all) TRY_VOID(print_plan(*plan, false));
+    Rollout rollout(host, options, *plan);
+    if (const auto valid = rollout.check(); !valid)
+        return valid.error().with_context("nothing was changed");
+    if (options.dry_run) return {};
+    survive_hangup();
+    TRY_VOID(rollout.run(*lock));
+    say("the rollout is complete");
+    print_checkup(host.files().directory(), "after the rollout");
+    return {};
+}
+
+}  // namespace tools

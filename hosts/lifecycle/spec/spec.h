@@ -1,0 +1,67 @@
+#pragma once
+// The cluster specification: the settings that all control-plane nodes share, and the files that
+// they name. It is stored as Keyring::settings, so it is sealed and part of every snapshot.
+//
+// The key "$FILES/NAME" holds a file's content. In values and in files, "$FILES/" stands for the
+// directory in which a node has installed the files. That directory is named after their digest, so
+// replacing config.yaml switches settings and files at once. Any thread.
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+
+namespace tools {
+
+inline constexpr std::string_view kSpecFiles = "$FILES/";
+
+// The values by key, of a specification or of a config.yaml.
+using Spec = std::map<std::string, std::vector<std::string>>;
+
+// InvalidArgument names `source` and the line.
+base::Result<Spec> parse_spec(std::string_view text, std::string_view source);
+// From and to Keyring::settings.
+base::Result<Spec> spec_from_lines(const std::vector<std::string>& lines);
+std::vector<std::string> spec_lines(const Spec& spec);
+// YAML for people, which parse_spec() reads back.
+std::string spec_text(const Spec& spec);
+
+// Reads an operator's file. A $FILES/NAME that it uses but does not define comes from the file NAME
+// beside it. InvalidArgument for per-host keys, bad file names, and more than 256 KiB.
+base::Result<Spec> read_spec(const std::string& path);
+
+// Whether the setting is a node's identity or address, which a specification cannot hold.
+bool is_per_host(std::string_view key);
+// Whether nodes may differ in it without a warning. That includes is_per_host().
+bool may_differ(std::string_view key);
+// The setting's values, separated by commas. Empty if `spec` lacks it.
+std::string setting_of(const Spec& spec, const std::string& key);
+// The same for people, with credentials replaced. "unset" if `spec` lacks it.
+std::string show_setting(const Spec& spec, const std::string& key);
+// The keys that only one has, or whose values differ.
+std::vector<std::string> differing_keys(const Spec& a, const Spec& b);
+
+struct NodePaths {
+    std::string directory;  // --host-dir
+    std::string state;
+};
+// What coxctl puts into a config.yaml unless the specification has the key.
+Spec default_settings(const NodePaths& node);
+// What `spec` means for that node's config.yaml: with defaults and real paths, and without files.
+Spec resolve_spec(const Spec& spec, const NodePaths& node);
+
+// Writes the files below the host directory. Blocking.
+base::Status install_spec_files(const Spec& spec, const std::string& directory);
+// Deletes the installed files that the text `config` does not refer to. Blocking.
+void remove_unused_spec_files(const std::string& directory, std::string_view config);
+
+struct SpecChange {
+    Spec from;  // both resolved
+    Spec to;
+};
+// The text `config` after the change. A setting that does not have its value in `from` is an
+// override, and stays. So do comments. Applying a change again has no effect.
+base::Result<std::string> merge_spec(std::string config, const SpecChange& change);
+
+}  // namespace tools

@@ -1,0 +1,223 @@
+#include "hosts/lifecycle/vip.h"
+
+#include <absl/cleanup/cleanup.h>
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <filesystem>
+#include <thread>
+
+#include "base/file.h"
+#include "hosts/api_names.h"
+#include "hosts/lifecycle/config_check.h"
+#include "hosts/lifecycle/haproxy.h"
+#include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/own_address.h"
+#include "hosts/lifecycle/progress.h"
+#include "hosts/lifecycle/shell.h"
+
+namespace tools {
+
+namespace fs = std::filesystem;
+
+namespace {
+
+volatile std::sig_atomic_t g_vip_stops = 0;
+
+// 4 or 16 bytes, or none.
+std::string ip_bytes(const sockaddr* address) {
+    if (address != nullptr && address->sa_family == AF_INET)
+        return {reinterpret_cast<const char*>(address) + offsetof(sockaddr_in, sin_addr), 4};
+    if (address != nullptr && address->sa_family == AF_INET6)
+        return {reinterpret_cast<const char*>(address) + offsetof(sockaddr_in6, sin6_addr), 16};
+    return "";
+}
+
+// The interface in whose subnet `vip` lies.
+base::Result<std::string> interface_for(const std::string& vip) {
+    ifaddrs* list = nullptr;
+    if (::getifaddrs(&list) != 0) return base::errno_error(errno, "getifaddrs");
+    const absl::Cleanup free_list = [list] { ::freeifaddrs(list); };
+    for (const ifaddrs* one = list; one != nullptr; one = one->ifa_next) {
+        const std::string own = ip_bytes(one->ifa_addr), mask = ip_bytes(one->ifa_netmask);
+        bool matches = own != vip && own.size() == vip.size() && mask.size() == vip.size();
+        for (std::size_t i = 0; matches && i < vip.size(); ++i)
+            matches = ((own[i] ^ vip[i]) & mask[i]) == 0;
+        if (matches) return std::string(one->ifa_name, std::strcspn(one->ifa_name, ":"));
+    }
+    return base::invalid_argument("it must be an unused address in one of this host's subnets");
+}
+
+base::Result<std::string> system_program(const std::string& name) {
+    for (const char* directory : {"/usr/local/sbin/", "/usr/local/bin/", "/usr/sbin/", "/usr/bin/"})
+        if (::access((directory + name).c_str(), X_OK) == 0) return directory + name;
+    return base::not_found("install " + name + " on this host");
+}
+
+struct VipSetup {
+    KeepalivedOptions vrrp;
+    std::string haproxy;  // the programs' paths
+    std::string keepalived;
+};
+
+base::Result<VipSetup> vip_setup(const Spec& settings) {
+    const std::string vip = setting_of(settings, "vip");
+    const bool is_v6 = vip.find(':') != vip.npos;
+    std::string bytes(is_v6 ? 16 : 4, '\0');
+    if (::inet_pton(is_v6 ? AF_INET6 : AF_INET, vip.c_str(), bytes.data()) != 1)
+        return base::invalid_argument("expected an IP address without a prefix length");
+    TRY(const auto api, net::Endpoint::parse(setting_of(settings, "listen-api")));
+    if (is_everywhere(api.host) || hosts::canonical_ip(api.host) == hosts::canonical_ip(vip))
+        return base::invalid_argument(
+            "the API server must listen on one other IP address (--address, listen-api)");
+    VipSetup out;
+    out.vrrp.address = vip + (is_v6 ? "/128" : "/32");
+    TRY(out.vrrp.interface, interface_for(bytes));
+    out.vrrp.router_id =
+        int(std::strtol(setting_of(settings, "vip-router-id").c_str(), nullptr, 0));
+    if (out.vrrp.router_id == 0) out.vrrp.router_id = std::max<int>(1, std::uint8_t(bytes.back()));
+    out.vrrp.on_arrival =
+        shell_word(fs::path(server_program()).replace_filename("coxctl").string()) +
+        " wake-clients";
+    TRY(out.haproxy, system_program("haproxy"));
+    TRY(out.keepalived, system_program("keepalived"));
+    return out;
+}
+
+// HAProxy or keepalived, with its files in one directory.
+class BalancerProcess {
+  public:
+    BalancerProcess(const std::string& parent, const std::string& name, int reload_signal)
+        : name_(name), directory_(parent + "/" + name), reload_signal_(reload_signal) {}
+
+    std::string path(const char* file) const { return directory_ + "/" + file; }
+
+    // Starts or reloads it as necessary. An error if it was not running.
+    base::Status keep_running(std::vector<std::string> command, const std::string& config) const {
+        TRY_VOID(base::make_directories(directory_, 0700));
+        const int pid = daemon().pid();
+        if (base::read_file(path("config")).value_or("") != config) {
+            say("updating {}", path("config"));
+            TRY_VOID(base::write_file_atomic(path("config"), config, 0600));
+            if (pid != 0) ::kill(pid, reload_signal_);
+        }
+        constexpr std::uintmax_t kMaxLogBytes = 10 << 20;
+        if (std::error_code ec; fs::file_size(daemon().log(), ec) > kMaxLogBytes)
+            fs::resize_file(daemon().log(), 0, ec);
+        if (pid != 0) return {};
+        command.insert(command.end(), {"-f", path("config")});
+        TRY_VOID(daemon().start(std::move(command)));
+        return base::unavailable(name_ + " is not running yet; see " + daemon().log());
+    }
+
+    base::Result<bool> stop() const { return daemon().stop(SIGTERM); }
+
+  private:
+    Daemon daemon() const { return {name_, directory_}; }
+
+    std::string name_;
+    std::string directory_;
+    int reload_signal_;
+};
+
+base::Result<std::string> vip_haproxy_config(const MasterHost& host, const std::string& vip) {
+    TRY(const auto api, net::Endpoint::parse(host.api_url()));
+    HaproxyOptions options{.bind = net::Endpoint{vip, api.port}.to_string(),
+                           .user = default_haproxy_user()};
+    TRY_VOID(add_backends(host, base::Millis(500), &options));
+    if (std::ranges::count(options.masters, host.name(), &NamedHost::name) == 0)
+        return base::unavailable("this node is not a voting member");
+    for (const auto& [name, address] : options.masters)
+        options.balancers.push_back({name, address.substr(0, address.rfind(':'))});
+    return haproxy_config(options);
+}
+
+class VipService {
+  public:
+    explicit VipService(const std::string& directory)
+        : haproxy_(directory, "haproxy", SIGUSR2), keepalived_(directory, "keepalived", SIGHUP) {}
+
+    base::Status update(const std::string& host_directory) const {
+        TRY(const MasterHost host, MasterHost::open(host_directory));
+        TRY(const Spec settings, host.settings());
+        if (setting_of(settings, "vip").empty()) return stop();
+        TRY(const VipSetup setup, vip_setup(settings));
+        auto config = vip_haproxy_config(host, setting_of(settings, "vip"));
+        if (auto last = base::read_file(haproxy_.path("config")); last && !config)
+            config = std::move(last);
+        if (!config) return config.error();
+        TRY_VOID(haproxy_.keep_running({setup.haproxy, "-W", "-db", "-L", host.name()}, *config));
+        return keepalived_.keep_running(
+            {setup.keepalived, "--dont-fork", "--log-console", "--no-syslog", "--vrrp", "--pid",
+             "/run/coxswain-keepalived.pid", "--vrrp_pid", "/run/coxswain-vrrp.pid"},
+            keepalived_config(setup.vrrp));
+    }
+
+    // keepalived first, so that the VIP moves while HAProxy still serves.
+    base::Status stop() const {
+        TRY_VOID(keepalived_.stop());
+        TRY_VOID(haproxy_.stop());
+        return {};
+    }
+
+  private:
+    BalancerProcess haproxy_;
+    BalancerProcess keepalived_;
+};
+
+}  // namespace
+
+base::Status check_vip(const Spec& settings) {
+    const std::string vip = setting_of(settings, "vip");
+    if (vip.empty() || settings.contains("standby")) return {};
+    const auto setup = vip_setup(settings);
+    return setup ? base::Status() : setup.error().with_context("--vip " + vip);
+}
+
+std::string vip_directory(const MasterHost& host) {
+    return host.state() + "/vip";
+}
+
+base::Status serve_vip(const std::string& directory) {
+    TRY(const MasterHost host, MasterHost::open(directory));
+    TRY_VOID(host.check_not_standby());
+    const std::string files = vip_directory(host), status = files + "/status";
+    TRY_VOID(base::make_directories(files, 0700));
+    TRY(const auto only_one, base::PlaceInUse::claim(files));
+    for (const int signal : {SIGTERM, SIGINT})
+        (void)std::signal(signal, [](int) { g_vip_stops = 1; });
+    const VipService service(files);
+    std::error_code ignored;
+    while (g_vip_stops == 0) {
+        while (::waitpid(-1, nullptr, WNOHANG) > 0) {
+        }
+        const base::Status done = service.update(directory);
+        const std::string problem = done ? "" : done.error().message;
+        if (const auto last = base::read_file(status); !last || *last != problem) {
+            say("{}", done ? "HAProxy and keepalived are up to date" : problem);
+            (void)base::write_file_atomic(status, problem, 0600);
+        }
+        fs::last_write_time(status, fs::file_time_type::clock::now(), ignored);
+        ::sleep(1);  // a signal ends it
+    }
+    fs::remove(status, ignored);
+    return service.stop();
+}
+
+base::Status release_vip(const MasterHost& host) {
+    return VipService(vip_directory(host)).stop();
+}
+
+std::string vip_problem(const MasterHost& host) {
+    const std::string status = vip_directory(host) + "/status";
+    std::error_code ec;
+    const auto updated = fs::last_write_time(status, ec);
+    if (ec || updated < fs::file_time_type::clock::now() - std::chrono::seconds(10))
+        return "coxctl vip is not running";
+    return base::read_file(status).value_or("cannot read " + status);
+}
+
+}  // namespace tools

@@ -1,0 +1,173 @@
+#!/usr/bin/env python3
+"""Uploads snapshots to SeaweedFS, which verifies the signatures, through a TLS proxy that injects faults."""
+
+import atexit
+import base64
+import http.client
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
+import https_server
+from harness import SOURCE, contains, equal, eventually, main, run
+from host_cluster import ROOT, Node, replaced, start
+
+S3_PORT = 8333
+KEY, SECRET = "test-key", "test/secret+1"
+URL = "s3://backups/my cluster+1"
+CREDENTIALS = ROOT / "credentials"
+node = Node("cp", 11)
+requests: list[str] = []
+# A request that matches a pattern gets the next of its statuses. 0 drops the connection, and 1 hangs.
+faults: dict[str, list[int]] = {}
+
+
+class Proxy(https_server.Json):
+    def forward(self) -> None:
+        body = self.rfile.read(int(self.headers.get("content-length", 0)))
+        requests.append(line := f"{self.command} {self.path}")
+        status = next((left.pop(0) for pattern, left in faults.items() if left and re.search(pattern, line)), None)
+        headers, reply = [], b" \n<Error><Code>InternalError</Code><Message>injected</Message></Error>"
+        if status in (0, 1):
+            time.sleep(60 * status)
+            self.close_connection = True
+            return
+        if status is None:
+            server = http.client.HTTPConnection("127.0.0.1", S3_PORT)
+            server.request(self.command, self.path, body, dict(self.headers))
+            response = server.getresponse()
+            status, headers, reply = response.status, response.getheaders(), response.read()
+        self.send_response(status)
+        for name, value in headers:
+            if name.lower() in ("etag", "content-range"):
+                self.send_header(name, value)
+        self.send_header("content-length", str(len(reply)))
+        self.end_headers()
+        self.wfile.write(reply)
+
+    do_GET = do_PUT = do_POST = do_DELETE = forward
+
+
+PORT, CA = https_server.serve(Proxy, "s3")
+SERVER = {"snapshot-s3-endpoint": f"https://localhost:{PORT}", "snapshot-s3-ca-file": ROOT / "hook.crt"}
+
+
+def put_empty(path: str) -> str:
+    signature = ("--aws-sigv4", "aws:amz:us-east-1:s3", "-u", f"{KEY}:{SECRET}")
+    url = f"http://127.0.0.1:{S3_PORT}/{path}"
+    return run("curl", "-sf", "-w%{http_code}", "-XPUT", *signature, "-Hx-amz-content-sha256: UNSIGNED-PAYLOAD", url)
+
+
+def listed(*url: str) -> list[str]:
+    return sorted(s["url"] for s in json.loads(node.coxctl("snapshot", "list", *url, "--output=json"))["snapshots"])
+
+
+def uploads() -> list[str]:
+    return re.findall("uploaded snapshot (.*)", (node.state / "log").read_text())
+
+
+def wait_for_uploads(count: int) -> None:
+    wanted = len(uploads()) + count
+    eventually("snapshots are uploaded", lambda: len(uploads()) >= wanted, 90, 0.2)
+
+
+def snapshots_are_uploaded_and_only_the_own_old_ones_deleted() -> None:
+    user = {"name": "test", "credentials": [{"accessKey": KEY, "secretKey": SECRET}], "actions": ["Admin"]}
+    (ROOT / "s3.json").write_text(json.dumps({"identities": [user]}))
+    flags = (
+        "-ip=127.0.0.1",
+        f"-dir={ROOT}",
+        "-master.volumeSizeLimitMB=100",
+        "-volume.max=40",
+        "-master.telemetry=false",
+    )
+    command = [SOURCE / ".cache/seaweedfs/bin/weed", "server", *flags, "-s3", f"-s3.config={ROOT}/s3.json"]
+    atexit.register(subprocess.Popen(command, cwd=ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).kill)
+    eventually("SeaweedFS creates a bucket", lambda: put_empty("backups"), 90, 1)
+    others = ["cp-2-20200101T000000Z.db", "cp-1.db"]
+    for name in others:
+        put_empty("backups/my%20cluster%2B1/" + name)
+    CREDENTIALS.write_text(f"[default]\naws_access_key_id = {KEY}\naws_secret_access_key = {SECRET}\n")
+    settings = {**SERVER, "snapshot-s3-url": URL, "snapshot-s3-credentials-file": CREDENTIALS, "snapshot-s3-keep": 3}
+    start([node], "--set=snapshot-schedule: 4s", *(f"--set={key}: {value}" for key, value in settings.items()))
+    node.kubectl("create", "secret", "generic", "kept")
+    wait_for_uploads(5)
+    eventually("three remain", lambda: listed() == sorted([f"{URL}/{name}" for name in others] + uploads()[-3:]))
+    node.is_healthy()
+
+
+def a_long_list_has_pages() -> None:
+    put_empty("backups/many/[1-1100].db")
+    equal(len(set(listed("s3://backups/many"))), 1100)
+    contains(str(requests), "continuation-token=")
+
+
+def a_failed_upload_alerts_and_is_retried() -> None:
+    with replaced(CREDENTIALS, CREDENTIALS.read_text().replace(SECRET, "wrong")):
+        node.names(upload="SignatureDoesNotMatch")
+        contains(node.kubectl("get", "--raw=/metrics"), "coxswain_snapshot_upload_failing 1")
+    wait_for_uploads(1)
+    node.is_healthy()
+
+
+def a_multipart_upload_survives_faults_or_is_aborted() -> None:
+    failures = (node.state / "log").read_text().count("cannot upload")
+    faults.update({"partNumber=2": [503, 0], "POST .*uploadId": [200]})
+    for i in range(12):
+        big = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": f"big-{i}"}}
+        big["binaryData"] = {"a": base64.b64encode(os.urandom(900_000)).decode()}
+        node.kubectl("create", "--raw=/api/v1/namespaces/default/configmaps", "-f-", stdin=json.dumps(big))
+    wait_for_uploads(2)
+    equal((any(faults.values()), (node.state / "log").read_text().count("cannot upload")), (False, failures))
+    faults["partNumber=2"] = [403]
+    eventually("the upload is aborted", lambda: any(re.match("DELETE .*uploadId", line) for line in requests))
+    wait_for_uploads(1)
+
+
+def a_running_cluster_restores_from_the_bucket() -> None:
+    url = uploads()[-1]
+    node.kubectl("delete", "secret", "kept")
+    node.coxctl("restore", "--in-place", url)
+    node.kubectl("get", "secret/kept", "configmap/big-11")
+    node.fails("restore", "--in-place", URL + "/none.db", reason="NoSuchKey")
+    node.fails("restore", "--in-place", "s3://backups", reason="names no snapshot")
+    wait_for_uploads(2)
+
+
+def a_hung_upload_does_not_delay_a_shutdown() -> None:
+    faults["PUT"] = [1]
+    eventually("the upload hangs", lambda: not faults["PUT"])
+    began = time.monotonic()
+    node.coxctl("stop")
+    equal(time.monotonic() - began < 5, True)
+
+
+def an_empty_host_restores_with_credentials_from_the_environment() -> None:
+    new = Node("new", 12)
+    command = ("restore", uploads()[-1], "--cluster-key", node.dir / "cluster.key")
+    flags = [f"--{key}={value}" for key, value in SERVER.items()]
+    new.env.update(AWS_ACCESS_KEY_ID="", AWS_SESSION_TOKEN="")
+    new.fails(*command, *flags, reason="AWS_ACCESS_KEY_ID")
+    new.env.update(AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET)
+    new.fails(*command, flags[0], reason="certificate")
+    faults[r"GET .*\.db"] = [500]
+    new.create(*command, *flags)
+    new.kubectl("get", "secret/kept", "configmap/big-11")
+
+
+main(
+    [
+        snapshots_are_uploaded_and_only_the_own_old_ones_deleted,
+        a_long_list_has_pages,
+        a_failed_upload_alerts_and_is_retried,
+        a_multipart_upload_survives_faults_or_is_aborted,
+        a_running_cluster_restores_from_the_bucket,
+        a_hung_upload_does_not_delay_a_shutdown,
+        an_empty_host_restores_with_credentials_from_the_environment,
+    ]
+)

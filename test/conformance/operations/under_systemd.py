@@ -1,0 +1,67 @@
+#!/usr/bin/env python3
+"""The VIP's service, and the agent's operations inside the server's sandbox, with systemd as PID 1."""
+
+import pathlib
+import shutil
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
+from harness import COXCTL, COXSWAIN, contains, equal, eventually, main
+from package_test import Machine, root
+
+machine = Machine()
+KUBECTL = "/mnt/kubectl --kubeconfig /etc/coxswain/admin.kubeconfig"
+AUDIT = """vip: 10.0.0.9
+audit-policy-file: $FILES/audit.yaml
+$FILES/audit.yaml: "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}"
+"""
+
+
+def apply(spec: str) -> tuple[int, str]:
+    return machine.run("cat >/root/spec; coxctl config apply /root/spec", stdin=spec, check=False, timeout=200)
+
+
+def is_healthy() -> None:
+    eventually("doctor finds nothing", lambda: machine.run("coxctl doctor --bundle /root/bundle.tgz"), pause=1)
+
+
+def init_enables_both_services() -> None:
+    equal(machine.systemd, True, "systemd runs")
+    for program in COXCTL, COXSWAIN:
+        shutil.copy(program, root / "share")
+    machine.run("cp /mnt/cox* /usr/local/bin; ln -s /usr/local/bin/coxctl /usr/bin; coxctl init --vip 10.0.0.9")
+    equal(machine.run("systemctl is-enabled coxswain coxswain-vip").split(), ["enabled"] * 2)
+    is_healthy()
+    contains(machine.run("tar -xzOf /root/bundle.tgz coxswain-support/log"), "starting coxswain")
+
+
+def a_specification_applies_unless_the_sandbox_forbids_it() -> None:
+    contains(apply("snapshot-dir: /srv/snapshots")[1], "the service cannot write to /srv")
+    contains(apply(AUDIT + "audit-log-path: /srv/audit.log")[1], "Read-only file system")
+    contains(apply(AUDIT + "listen-metrics-urls: http://10.0.0.1:2379")[1], "all nodes are back")
+    is_healthy()
+    contains(apply(AUDIT + "audit-log-path: /var/log/audit.log")[1], "the rollout is complete")
+    machine.run("test -s /var/log/audit.log")
+
+
+def a_restore_in_place() -> None:
+    machine.run(f"coxctl snapshot save /root/a.db && {KUBECTL} create secret generic mistake")
+    machine.run("coxctl restore --in-place /root/a.db")
+    is_healthy()
+    equal(machine.run(f"{KUBECTL} get secrets -o name"), "")
+
+
+def leave_removes_everything() -> None:
+    machine.run("coxctl leave --delete-cluster")
+    left = "find /etc/ -name 'coxswain*' ! -path '*dpkg*'; pidof haproxy keepalived; ip -o address show to 10.0.0.9"
+    equal(machine.run(left), "")
+
+
+main(
+    [
+        init_enables_both_services,
+        a_specification_applies_unless_the_sandbox_forbids_it,
+        a_restore_in_place,
+        leave_removes_everything,
+    ]
+)

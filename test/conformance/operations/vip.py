@@ -1,0 +1,144 @@
+#!/usr/bin/env python3
+"""coxctl init --vip on hosts made of namespaces: the backends follow every change of the membership."""
+
+import pathlib
+import re
+import shutil
+import sys
+import time
+
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[2] / name) for name in ("chaos", "integration")]
+import hosts
+from cluster import FLOATING, PROGRAMS, Master
+from harness import COXCTL, COXSWAIN, contains, equal, eventually, kubectl, main, run
+
+hosts.isolate()
+PROGRAMS.mkdir()
+for program in COXCTL, COXSWAIN:
+    shutil.copy(program, PROGRAMS)
+a, b, c = nodes = [Master(f"m{i}", 10 + i) for i in (1, 2, 3)]
+KUBECONFIG, BACKUP = hosts.DISKS / "admin.kubeconfig", hosts.DISKS / "backup.db"
+
+
+def join(node: Master, other: Master) -> None:
+    node.begin(*other.coxctl("token", "create").split()[1:])
+
+
+def read_through_vip() -> str:
+    return kubectl("get", "--raw=/api/v1/namespaces/kept", "--request-timeout=1s", config=str(KUBECONFIG))
+
+
+def served_by(*members: Master) -> None:
+    def backends(node: Master) -> set[str]:
+        return set(re.findall(r"^ +server (\w+)", (node.dir / "state/vip/haproxy/config").read_text(), re.M))
+
+    eventually("all have the backends", lambda: all(backends(m) == {n.name for n in members} for m in members))
+    eventually("one node has the VIP", lambda: sum(node.has_address() for node in nodes) == 1)
+    eventually("doctor finds nothing", lambda: members[0].coxctl("doctor"), pause=0.5)
+    read_through_vip()
+
+
+def bad_addresses_change_nothing() -> None:
+    for vip, reason in ("10.77.0.9/24", "prefix length"), ("192.0.2.1", "subnets"), (a.address, "one other IP"):
+        code, output = a.coxctl("init", "--vip", vip, check=False)
+        equal((code, reason in output, a.dir.exists()), (1, True, False), output)
+
+
+def init_and_join() -> None:
+    a.begin("init", "--vip", FLOATING)
+    shutil.copy(a.dir / "admin.kubeconfig", KUBECONFIG)
+    contains(KUBECONFIG.read_text(), FLOATING)
+    kubectl("create", "namespace", "kept", config=str(KUBECONFIG))
+    contains(b.coxctl("init", "--vip", FLOATING, check=False)[1], "already uses it")
+    join(b, a)
+    join(c, a)
+    served_by(a, b, c)
+    equal("haproxy-config" in a.coxctl("runbook"), False)
+
+
+def the_holder_loses_power() -> None:
+    holder = next(node for node in nodes if node.has_address())
+    holder.power_off()
+    began = time.monotonic()
+    eventually("another node serves the VIP", read_through_vip, 10)
+    print(f"# {time.monotonic() - began:.1f} s")
+    holder.power_on()
+    holder.start_again()
+    served_by(a, b, c)
+
+
+def killed_processes_return_or_are_named() -> None:
+    for name in "haproxy", "keepalived":
+        holder = next(node for node in nodes if node.has_address())
+        holder.run("sh", "-c", f"kill -KILL $(cat {holder.dir}/state/vip/{name}/pid)")
+        time.sleep(3)
+        served_by(a, b, c)
+    b.run("sh", "-c", f"kill $(cat {b.dir}/state/vip/pid)")
+    eventually("doctor names it", lambda: "m2 cannot serve the VIP" in a.coxctl("doctor", check=False)[1])
+    eventually("it has ended", lambda: "haproxy" not in b.run("ps", "-e"))
+    b.start_again()
+    served_by(a, b, c)
+
+
+def doctor_names_a_partition_and_a_full_disk() -> None:
+    b.run("nft", "add table ip t; add chain ip t c { type filter hook input priority 0; tcp dport 2380 drop; }")
+    eventually("the partition", lambda: "m2 runs, but is not in contact" in a.coxctl("doctor", check=False)[1])
+    b.run("nft", "delete table ip t")
+    run("fallocate", "-l", shutil.disk_usage(c.disk).free - (200 << 20), c.disk / "filler")
+    contains(a.coxctl("doctor", check=False)[1], "m3 has only")
+    (c.disk / "filler").unlink()
+    served_by(a, b, c)
+
+
+def a_rolling_restart_and_a_restore_in_place() -> None:
+    a.coxctl("snapshot", "save", BACKUP)
+    a.coxctl("restart", "--all", timeout=200)
+    a.coxctl("restore", "--in-place", BACKUP)
+    served_by(a, b, c)
+
+
+def leave_recover_and_restore() -> None:
+    c.coxctl("leave")
+    equal(re.findall("haproxy|keepalived|cox", c.run("ps", "-e")), [])
+    served_by(a, b)
+    a.coxctl("leave", "--force")
+    b.coxctl("recover")
+    served_by(b)
+    join(a, b)
+    served_by(a, b)
+    key = (a.dir / "cluster.key").read_text().strip()
+    for node in a, b:
+        node.coxctl("leave", "--force")
+    c.begin("restore", BACKUP, "--cluster-key", key)
+    join(a, c)
+    served_by(a, c)
+
+
+def a_cluster_without_a_vip_gets_one() -> None:
+    for node in a, c:
+        node.coxctl("leave", "--force")
+    a.begin("init")
+    join(b, a)
+    (hosts.DISKS / "spec.yaml").write_text(a.coxctl("config", "get") + f"vip: {FLOATING}\n")
+    a.coxctl("config", "apply", hosts.DISKS / "spec.yaml")
+    for node in a, b:
+        node.start_again()
+    a.coxctl("certs", "renew", "--add-name", FLOATING)
+    shutil.copy(a.dir / "admin.kubeconfig", KUBECONFIG)
+    contains(KUBECONFIG.read_text(), FLOATING)
+    eventually("the VIP works", lambda: kubectl("create", "namespace", "kept", config=str(KUBECONFIG)))
+    served_by(a, b)
+
+
+main(
+    [
+        bad_addresses_change_nothing,
+        init_and_join,
+        the_holder_loses_power,
+        killed_processes_return_or_are_named,
+        doctor_names_a_partition_and_a_full_disk,
+        a_rolling_restart_and_a_restore_in_place,
+        leave_recover_and_restore,
+        a_cluster_without_a_vip_gets_one,
+    ]
+)

@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""coxctl config and coxctl restart --all. With --long, also the cases that wait for timeouts."""
+
+import json
+import pathlib
+import re
+import signal
+import socket
+import sys
+
+from harness import contains, equal, eventually, free_port, main
+from host_cluster import ROOT, Node, start
+
+a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
+TOKEN = "a-token-from-the-specification"
+
+
+def spec_with(lines: str) -> pathlib.Path:
+    file = ROOT / "spec.yaml"
+    file.write_text(a.coxctl("config", "get") + lines + "\n")
+    return file
+
+
+def state() -> list[str]:
+    return [a.coxctl("config", "get"), *(node.config.read_text() for node in nodes)]
+
+
+def starts() -> list[int]:
+    return [(node.state / "log").read_text().count("starting coxswain") for node in nodes]
+
+
+def accepts_token(node: Node) -> None:
+    review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": TOKEN}}
+    contains(node.kubectl("create", "--validate=false", "-f-", "-o=json", stdin=json.dumps(review)), "alice")
+
+
+def bad_input_changes_nothing() -> None:
+    start(nodes)
+    equal(b.coxctl("config", "diff"), "All nodes follow the specification.\n")
+    before = state(), starts()
+    for lines, reason in (
+        ("event-tll: 1h", 'unknown key "event-tll"'),
+        ("event-ttl: soon", "--event-ttl"),
+        ("name: x", "name differs between nodes"),
+        ("audit-policy-file: $FILES/missing.yaml", "missing.yaml"),
+        ("audit-policy-file: $FILES/p\naudit-log-path: '-'\n$FILES/p: 'kind: Pod'", "audit-policy-file"),
+        ("encryption-provider-config: /etc/keys.yaml", "cannot be rolled out"),
+    ):
+        a.fails("config", "apply", spec_with(lines), reason=reason)
+    contains(a.coxctl("config", "apply", "--dry-run", spec_with("event-ttl: 2h")), "event-ttl: unset -> 2h")
+    equal((state(), starts()), before)
+
+
+def settings_and_files_reach_all_nodes_and_overrides_stay() -> None:
+    a.coxctl("token", "create", "--node")
+    c.config.write_text(c.config.read_text() + "# Mine.\nevent-ttl: 3h\n")
+    (ROOT / "tokens.csv").write_text(f"{TOKEN},alice,1\n")
+    a.coxctl("move-leader", "b")
+    spec = spec_with("event-ttl: 2h\ntoken-auth-file: $FILES/tokens.csv\ncluster-cidr: 10.244.0.0/16")
+    output = a.coxctl("config", "apply", spec, errors=True)
+    equal((re.findall(r"restarting (\w)", output), TOKEN in output), (["a", "c", "b"], False), output)
+    (ROOT / "tokens.csv").unlink()
+    equal([node.flag("event-ttl") for node in nodes], ["2h", "2h", "3h"])
+    for node in nodes:
+        accepts_token(node)
+    equal(b.coxctl("config", "diff"), "Overrides that stay on c:\n  event-ttl: 2h -> 3h\n")
+    before = starts()
+    b.coxctl("config", "apply", "--reset-overrides", spec_with(""))
+    equal((c.flag("event-ttl"), starts()[:2]), ("2h", before[:2]))
+    contains(c.config.read_text(), "# Mine.")
+    kubeadm = ("get", "-n=kube-system", "configmap/kubeadm-config", "-o=yaml")
+    eventually("kubeadm-config follows", lambda: "podSubnet: 10.244.0.0/16" in a.kubectl(*kubeadm))
+
+
+def a_node_that_does_not_start_rolls_all_back() -> None:
+    before = state()
+    # All nodes share this machine, so only the first can bind the port.
+    port = free_port()
+    spec = spec_with(f"listen-metrics-urls: http://127.0.0.1:{port}")
+    contains(a.fails("config", "apply", spec, reason="all nodes are back"), "did not start: --listen-metrics-urls")
+    equal(state(), before)
+    socket.create_server(("127.0.0.1", port)).close()
+    a.is_healthy()
+
+
+def a_killed_rollout_continues() -> None:
+    spec = spec_with("snapshot-keep: 7")
+    a.run_until("config", "apply", spec, line="(2 of 3)").kill()
+    b.coxctl("config", "apply", spec)
+    equal([node.flag("snapshot-keep") for node in nodes], ["7"] * 3)
+    a.is_healthy()
+
+
+def a_node_that_starts_but_is_unhealthy_rolls_back() -> None:
+    before = state()
+    spec = spec_with(f"oidc-issuer-url: https://127.0.0.1:{free_port()}\noidc-client-id: k8s")
+    first = a.run_until("config", "apply", "--timeout=20s", spec, line="cannot use the OIDC issuer")
+    b.fails("restart", "--all", reason="coxctl config apply (pid")
+    contains(first.communicate()[0], "all nodes are back")
+    equal((first.returncode, state()), (1, before))
+
+
+def an_unconfirmed_node_rolls_back_by_itself() -> None:
+    before = state()
+    spec = spec_with(f"oidc-issuer-url: https://127.0.0.1:{free_port()}\noidc-client-id: k8s")
+    for crashes in False, True:
+        a.run_until("config", "apply", "--timeout=10s", spec, line="cannot use the OIDC issuer").kill()
+        a.names(trial="will return to its previous configuration")
+        if crashes:
+            node = next(node for node in nodes if "oidc" in node.config.read_text())
+            node.send(signal.SIGKILL)
+            eventually("it starts", lambda node=node: node.coxctl("start", errors=True))
+        eventually("the file is back", lambda: state() == before, 1 if crashes else 60, 1)
+        a.is_healthy()
+
+
+def all_nodes_restart_unless_one_is_down() -> None:
+    before = starts()
+    a.coxctl("restart", "--all")
+    equal(starts(), [count + 1 for count in before])
+    c.coxctl("stop")
+    a.fails("restart", "--all", reason="nothing was changed: c:")
+    c.coxctl("start")
+
+
+def joining_and_restored_nodes_inherit_it() -> None:
+    c.coxctl("leave")
+    equal(list(c.dir.glob("*")), [])
+    c.join(a)
+    accepts_token(c)
+    a.coxctl("snapshot", "save", ROOT / "backup.db")
+    equal(TOKEN.encode() in (ROOT / "backup.db").read_bytes(), False, "the token in the snapshot")
+    other = Node("d", 14)
+    other.create("restore", ROOT / "backup.db", "--cluster-key", a.dir / "cluster.key")
+    accepts_token(other)
+
+
+LONG = [
+    a_killed_rollout_continues,
+    a_node_that_starts_but_is_unhealthy_rolls_back,
+    an_unconfirmed_node_rolls_back_by_itself,
+    all_nodes_restart_unless_one_is_down,
+]
+main(
+    [
+        bad_input_changes_nothing,
+        settings_and_files_reach_all_nodes_and_overrides_stay,
+        a_node_that_does_not_start_rolls_all_back,
+        *(LONG if "--long" in sys.argv else []),
+        joining_and_restored_nodes_inherit_it,
+    ]
+)

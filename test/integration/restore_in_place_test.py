@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""coxctl restore --in-place, on three control-plane nodes and a standby."""
+
+import json
+import re
+import signal
+
+from harness import contains, equal, eventually, main
+from host_cluster import ROOT, Node, start
+
+a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
+standby = Node("spare", 14)
+BACKUP = ROOT / "backup.db"
+RESTORE = ("restore", "--in-place")
+
+
+def secrets_are(name: str) -> None:
+    for node in nodes:
+        equal(node.kubectl("get", "secrets", "-o=name"), f"secret/{name}\n", node.name)
+
+
+def status() -> dict[str, int]:
+    return json.loads(a.coxctl("status", "--output=json"))["members"][0]
+
+
+def bad_snapshots_change_nothing() -> None:
+    start(nodes)
+    standby.join(a, "--standby")
+    a.kubectl("create", "secret", "generic", "before")
+    a.coxctl("snapshot", "save", BACKUP)
+    a.kubectl("delete", "secret", "before")
+    a.kubectl("create", "secret", "generic", "after")
+    (ROOT / "short.db").write_bytes(BACKUP.read_bytes()[:-32])
+    a.fails(*RESTORE, ROOT / "short.db", reason="short.db is truncated")
+    other = Node("other", 15)
+    start([other])
+    other.kubectl("create", "secret", "generic", "foreign")
+    other.coxctl("snapshot", "save", ROOT / "other.db")
+    other.coxctl("stop")
+    a.fails(*RESTORE, ROOT / "other.db", reason="is of another cluster")
+    a.fails(*RESTORE, ROOT / "other.db", "--cluster-key", other.dir / "cluster.key", reason="is encrypted")
+    contains(a.coxctl(*RESTORE, BACKUP, "--dry-run"), "replace the data of 4 members")
+    secrets_are("after")
+
+
+def it_restores_objects_but_not_keys_and_can_be_undone() -> None:
+    a.coxctl("secrets", "rotate")
+    keys, before = a.coxctl("secrets", "export"), status()
+    output = b.coxctl(*RESTORE, BACKUP, errors=True)
+    secrets_are("before")
+    equal((a.coxctl("secrets", "export"), status()["cluster"]), (keys, before["cluster"]))
+    contains(a.kubectl("get", f"--raw=/api/v1/secrets?watch=1&resourceVersion={before['revision']}"), '"code":410')
+    a.is_healthy()
+    a.coxctl("put", "greeting", "hello")
+    eventually("the standby follows", lambda: "hello" in standby.coxctl("get", "greeting"))
+    members = json.loads(a.coxctl("member", "list", "--output=json"))["members"]
+    equal([m["name"] for m in members if m["learner"]], ["spare"])
+    b.coxctl(*re.search(r"To return to it, run coxctl (.*)", output)[1].split())
+    secrets_are("after")
+
+
+def a_member_that_misses_the_commit_serves_nothing_until_a_second_run() -> None:
+    command = b.run_until(*RESTORE, BACKUP, line="preparing the data on c")
+    a.send(signal.SIGKILL)
+    contains(command.communicate()[0], "the restore is incomplete")
+    with a.in_background("start"):
+        b.names("--timeout=3s", restore="a has prepared a restore", isolated="a runs")
+        equal(a.kubectl("get", "--raw=/api/v1/secrets", "--request-timeout=1s", check=False)[0], 1)
+        contains(b.coxctl(*RESTORE, BACKUP, errors=True), "this run completes it")
+    secrets_are("before")
+    a.is_healthy()
+
+
+main(
+    [
+        bad_snapshots_change_nothing,
+        it_restores_objects_but_not_keys_and_can_be_undone,
+        a_member_that_misses_the_commit_serves_nothing_until_a_second_run,
+    ]
+)

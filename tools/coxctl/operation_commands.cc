@@ -1,0 +1,108 @@
+// `coxctl doctor`, `config` and `vip`.
+
+#include <CLI/CLI.hpp>
+#include <boost/json.hpp>
+
+#include "base/duration.h"
+#include "hosts/lifecycle/doctor/doctor.h"
+#include "hosts/lifecycle/spec/rollout.h"
+#include "hosts/lifecycle/vip.h"
+#include "tools/coxctl/host_commands.h"
+#include "tools/coxctl/store_client.h"
+
+namespace tools {
+namespace {
+
+struct OperationFlags {
+    std::string directory = kHostDirectory;
+    DoctorOptions doctor;
+    std::string bundle;
+    RolloutOptions rollout;
+};
+
+base::Status run_doctor(const OperationFlags& given, int* exit_code) {
+    TRY(const MasterHost host, MasterHost::open(given.directory));
+    const boost::json::value facts = gather_facts(host, given.doctor);
+    const std::vector<Finding> findings = diagnose(facts);
+    const auto errors = std::ranges::count(findings, true, &Finding::is_error);
+    if (as_json())
+        print_json(findings_json(findings));
+    else if (findings.empty())
+        fmt::print("The cluster is healthy.\n");
+    else
+        fmt::print("{}Errors: {}. Warnings: {}.\n", findings_text(findings), errors,
+                   std::ssize(findings) - errors);
+    if (!findings.empty()) *exit_code = errors > 0 ? 1 : 2;
+    if (given.bundle.empty()) return {};
+    if (const auto done = write_support_bundle(host, facts, given.bundle); !done)
+        return done.error().with_context("--bundle");
+    say("wrote {}", given.bundle);
+    return {};
+}
+
+void add_config_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
+    auto* config = app.add_subcommand(
+        "config", "Manage the settings and files that all control-plane nodes share.");
+    config->require_subcommand(1);
+    const auto add = [&](const char* name, const char* help, auto run) {
+        const auto on_host = [&given, run]() -> base::Status {
+            TRY(const MasterHost host, MasterHost::open(given.directory));
+            return run(host);
+        };
+        return host_command(*config, exit_code, name, help, on_host, &given.directory);
+    };
+    add("get", "Print the cluster specification, including any secrets in its files.",
+        [](const MasterHost& host) { return print_spec(host, as_json()); });
+    auto* diff = add("diff", "Show what a specification would change, and each node's overrides.",
+                     [&given](const MasterHost& host) {
+                         return print_spec_diff(host, given.rollout, as_json());
+                     });
+    auto* apply = add("apply",
+                      "Check a specification on all nodes and restart them one at a time. Roll "
+                      "back if one does not become healthy.",
+                      [&given](const MasterHost& host) { return roll_out(host, given.rollout); });
+    for (auto* sub : {diff, apply}) {
+        sub->add_option("file", given.rollout.file,
+                        "Path of the whole new specification. Default: the current one.")
+            ->check(CLI::ExistingFile);
+        sub->add_flag("--reset-overrides", given.rollout.resets_overrides,
+                      "Also replace the settings that were edited in a node's config.yaml, except "
+                      "for those that may differ between nodes.");
+    }
+    apply->add_flag("--dry-run", given.rollout.dry_run,
+                    "Check the specification on all nodes without changing anything.");
+    add_timeout_option(apply, &given.rollout.timeout, "Time for each node to become healthy.");
+}
+
+}  // namespace
+
+CLI::Option* add_timeout_option(CLI::App* command, base::Millis* value, const char* help) {
+    const auto read = [value](const std::string& text) {
+        const auto parsed = base::parse_duration("--timeout", text);
+        if (!parsed) throw CLI::ValidationError(parsed.error().message);
+        if (*parsed < std::chrono::seconds(1))
+            throw CLI::ValidationError("--timeout must be at least 1s");
+        *value = *parsed;
+    };
+    return command->add_option_function<std::string>("--timeout", read, help)
+        ->default_str(fmt::format("{}s", value->count() / 1000));
+}
+
+void add_operation_commands(CLI::App& app, int* exit_code) {
+    static OperationFlags given;
+    auto* doctor = host_command(
+        app, exit_code, "doctor",
+        "Check the whole cluster, and print each fault with its cure. The exit code is 1 for "
+        "errors, and 2 if there are only warnings.",
+        [exit_code] { return run_doctor(given, exit_code); }, &given.directory);
+    add_timeout_option(doctor, &given.doctor.timeout, "Time for all checks together.");
+    doctor->add_option("--bundle", given.bundle,
+                       "Also write a support archive (.tar.gz) without secrets to this path.");
+    add_config_commands(app, exit_code, given);
+    host_command(
+        app, exit_code, "vip",
+        "Run HAProxy and keepalived for the cluster's VIP. coxctl start runs this as a service.",
+        [] { return serve_vip(given.directory); }, &given.directory);
+}
+
+}  // namespace tools
