@@ -22,7 +22,8 @@ sources += files(
   'lifecycle/backup/restore_in_place.cc', 'lifecycle/backup/s3_bucket.cc', 'lifecycle/backup/s3_signature.cc',
   'lifecycle/backup/staged_restore.cc', 'lifecycle/backup/uploader.cc', 'lifecycle/backup/remote_snapshots.cc',
   'lifecycle/doctor/api_facts.cc', 'lifecycle/doctor/diagnose.cc', 'lifecycle/doctor/gather.cc', 'lifecycle/doctor/output.cc',
-  'lifecycle/spec/plan.cc', 'lifecycle/spec/rollout.cc', 'lifecycle/vip.cc')
+  'lifecycle/spec/plan.cc', 'lifecycle/spec/rollout.cc', 'lifecycle/vip.cc',
+  'lifecycle/doctor/health_gate.cc', 'lifecycle/addons.cc', 'lifecycle/upgrade.cc')
 lifecycle_lib = static_library('hosts_lifecycle', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   link_with: secretbox_lib, override_options: cold, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml])
 lifecycle_dep = declare_dependency(link_with: lifecycle_lib, dependencies: [hosts_dep, kv_admin_dep, client_dep])
@@ -32,6 +33,6 @@ sources = files(
   'lifecycle/migration/cut_over.cc', 'lifecycle/migration/kubeadm_node.cc', 'lifecycle/migration/migrating_node.cc',
   'lifecycle/migration/preflight.cc', 'lifecycle/migration/rendezvous.cc', 'lifecycle/migration/replace_pods.cc',
   'lifecycle/migration/rollback.cc', 'lifecycle/migration/snapshot_tail.cc', 'lifecycle/migration/static_pods.cc',
-  'lifecycle/migration/stored_objects.cc')
+  'lifecycle/migration/stored_objects.cc', 'lifecycle/migration/rehearsal.cc')
 migration_lib = static_library('hosts_migration', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   override_options: cold, dependencies: lifecycle_dep)

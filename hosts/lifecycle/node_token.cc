@@ -95,10 +95,9 @@ std::string manifests(const std::string& address, const api::AddressRange& servi
     const std::string requests = "system:certificates.k8s.io:certificatesigningrequests:";
     const std::string nodes = fmt::format(
         R"({{kind: Group, name: "{}"}}, {{kind: Group, name: "system:nodes"}})", kGroup);
-    const std::uint32_t dns = std::min(kDnsIndex, api::room(services) - 1);
     return fmt::format(kObjects, fmt::arg("version", version.substr(0, version.find('+'))),
                        fmt::arg("address", address), fmt::arg("services", services.to_string()),
-                       fmt::arg("dns", api::address_at(services, dns))) +
+                       fmt::arg("dns", default_dns_address(services))) +
            grant("get-nodes", "kubeadm:get-nodes", kGroup) +
            grant("kubelet-bootstrap", "system:node-bootstrapper", kGroup) +
            grant("node-autoapprove-bootstrap", requests + "nodeclient", kGroup) +
@@ -155,6 +154,10 @@ base::Task<void> publish(std::shared_ptr<api::Client> client, Invitation invitat
 }
 
 }  // namespace
+
+std::string default_dns_address(const api::AddressRange& services) {
+    return api::address_at(services, std::min(kDnsIndex, api::room(services) - 1));
+}
 
 base::Result<std::string> make_node_join_line(const MasterHost& host, std::chrono::seconds life) {
     TRY(const hosts::Keyring keyring, host.files().open_keyring());

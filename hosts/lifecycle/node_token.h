@@ -5,9 +5,13 @@
 #include <chrono>
 #include <string>
 
+#include "api/address_range.h"
 #include "hosts/lifecycle/master_host.h"
 
 namespace tools {
+
+// The cluster IP of DNS, unless kubelet-config names another.
+std::string default_dns_address(const api::AddressRange& services);
 
 // A token for any number of nodes, good for `life`; the answer is what to run on them. Of the other
 // objects those that are there stay as they are, but for cluster-info, which is brought up to date.

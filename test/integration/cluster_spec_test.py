@@ -100,6 +100,14 @@ def a_node_that_starts_but_is_unhealthy_rolls_back() -> None:
     equal((first.returncode, state()), (1, before))
 
 
+def a_second_run_does_not_accept_the_fault_of_the_first() -> None:
+    before = state()
+    spec = spec_with(f"oidc-issuer-url: https://127.0.0.1:{free_port()}\noidc-client-id: k8s")
+    a.run_until("config", "apply", spec, line="cannot use the OIDC issuer").kill()
+    a.fails("config", "apply", "--timeout=8s", spec, reason="all nodes are back")
+    equal(state(), before)
+
+
 def an_unconfirmed_node_rolls_back_by_itself() -> None:
     before = state()
     spec = spec_with(f"oidc-issuer-url: https://127.0.0.1:{free_port()}\noidc-client-id: k8s")
@@ -138,6 +146,7 @@ def joining_and_restored_nodes_inherit_it() -> None:
 LONG = [
     a_killed_rollout_continues,
     a_node_that_starts_but_is_unhealthy_rolls_back,
+    a_second_run_does_not_accept_the_fault_of_the_first,
     an_unconfirmed_node_rolls_back_by_itself,
     all_nodes_restart_unless_one_is_down,
 ]

@@ -22,11 +22,12 @@ class Node:
     def __init__(self, name: str, number: int) -> None:
         self.name, self.address, self.dir = name, f"127.0.0.{number}", ROOT / name
         self.config, self.state = self.dir / "config.yaml", self.dir / "state"
+        self.program = COXCTL
         self.env = {"COXSWAIN_HOST_DIR": str(self.dir)}
         atexit.register(self.send, signal.SIGKILL)
 
     def coxctl(self, *args: object, **how: Any) -> Any:
-        return run(COXCTL, *args, env=self.env, timeout=240, **how)
+        return run(self.program, *args, env=self.env, timeout=240, **how)
 
     def fails(self, *args: object, reason: str) -> str:
         code, output = self.coxctl(*args, check=False)
@@ -36,7 +37,7 @@ class Node:
 
     def in_background(self, *args: object) -> subprocess.Popen[str]:
         pipes: dict[str, Any] = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
-        process = subprocess.Popen([COXCTL, *map(str, args)], env={**os.environ, **self.env}, **pipes)
+        process = subprocess.Popen([self.program, *map(str, args)], env={**os.environ, **self.env}, **pipes)
         atexit.register(process.kill)
         return process
 

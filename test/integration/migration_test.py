@@ -18,6 +18,25 @@ PKI = "/etc/kubernetes/pki"
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 [CHECK], [MIGRATE], [ROLL_BACK] = map(documented, ("Check", "Migrate", "Roll back"))
 KUBEADM_CONFIG = ("configmap", "kubeadm-config", "--namespace=kube-system")
+DEAD_WEBHOOKS = """
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: dead}
+webhooks:
+- {name: a.example.com, clientConfig: {url: "https://127.0.0.1:1"}, sideEffects: None, admissionReviewVersions: [v1]}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: things.example.com}
+spec:
+  group: example.com
+  scope: Cluster
+  names: {plural: things, kind: Thing}
+  conversion: {strategy: Webhook, webhook: {clientConfig: {url: "https://127.0.0.1:1"}, conversionReviewVersions: [v1]}}
+  versions:
+  - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}
+  - {name: v2, served: true, storage: false, schema: {openAPIV3Schema: {type: object}}}
+"""
 nodes = []
 state = types.SimpleNamespace()
 
@@ -115,8 +134,6 @@ def blockers_stop_it_before_any_change():
     with edited(MANIFEST, "--allow-privileged=true", issuer):
         code, output = nodes[0].run("bash", "-c", CHECK, check=False)
         equal((code, "cannot reach the OIDC issuer" in output), (1, True), output)
-    equal("rollback would fail" in execute(nodes[0], CHECK), False)
-    contains(execute(nodes[0], "coxctl migrate check --etcdutl /missing"), "rollback would fail: --etcdutl /missing")
     nodes[0].run("cp", MANIFEST, MANIFEST + ".bak")
     is_rejected(MIGRATE, ".bak also defines the pod kube-apiserver")
     nodes[0].run("rm", MANIFEST + ".bak")
@@ -134,6 +151,22 @@ def blockers_stop_it_before_any_change():
     is_rejected("coxctl migrate --state-dir /run/small/state", "has 8 MiB free")
     contains(nodes[0].run("coxctl", "migrate", "chekc", check=False)[1], "not expected: chekc")
     equal(file_of(nodes[0], "/etc/coxswain").exists(), False)
+    equal(etcdctl("get", "--prefix", "/coxswain/"), "")
+
+
+def the_rehearsal_finds_what_the_flags_do_not_show():
+    output = execute(nodes[0], CHECK)
+    equal(("Warnings" in output, int(re.search(r"read (\d+) objects", output)[1]) > 200), (False, True), output)
+    kubectl("create", "--validate=false", "-f", "-", stdin=DEAD_WEBHOOKS)
+    key = "/registry/example.com/things/one"
+    etcdctl("put", key, stdin='{"apiVersion": "example.com/v1", "kind": "Thing", "metadata": {"name": "one"}}')
+    code, output = nodes[0].run("coxctl", "migrate", "check", "--etcdutl=/missing", check=False)
+    for text in "rollback would fail", "cannot reach the webhook a.example.com", "/example.com/v2/things":
+        contains(output, text)
+    etcdctl("del", key)
+    kubectl("delete", "-f", "-", stdin=DEAD_WEBHOOKS)
+    copy = re.search("a copy of the data in (.*)", output)[1]
+    equal((code, file_of(nodes[0], copy).exists(), nodes[0].send(0, "coxswain")), (1, False, False))
     equal(etcdctl("get", "--prefix", "/coxswain/"), "")
 
 
@@ -170,6 +203,7 @@ def the_migration_survives_kills():
     nothing_is_lost()
     cluster.check_controllers("migrated", "web")
     eventually("kubeadm-config follows", lambda: "Version: v1.37" in kubectl("get", *KUBEADM_CONFIG, "-o=yaml"))
+    contains(nodes[0].run("coxctl", "certs", "status"), "front-proxy-client.pem")
     eventually("doctor finds nothing", lambda: nodes[0].run("coxctl", "doctor", "--timeout=20s"), pause=1)
 
     def hashes_agree():
@@ -192,7 +226,9 @@ def the_rollback_survives_kills():
     def roll_back(node):
         for line in ("no longer accepts writes", "waiting for the kubelet") if node is nodes[0] else ():
             execute(node, ROLL_BACK, kill_at=line)
-        execute(node, ROLL_BACK)
+        # As when SSH drops: after its first line, the command gets SIGHUP and its output is closed.
+        hang_up = "{ read -r pid; read -r; kill -HUP $pid || true; }"
+        execute(node, f"set -o pipefail; sh -c 'echo $$; exec {ROLL_BACK.strip()}' 2>&1 | {hang_up}")
         equal(file_of(node, "/etc/coxswain").exists(), False)
 
     on_each(nodes, roll_back)
@@ -234,6 +270,7 @@ cluster.enter()
 TESTS = [
     a_stock_cluster_runs,
     blockers_stop_it_before_any_change,
+    the_rehearsal_finds_what_the_flags_do_not_show,
     one_node_runs_beside_kube_apiserver_and_returns if COUNT > 1 else a_cut_over_can_be_abandoned,
     the_migration_survives_kills,
     only_the_new_ca_opens_the_datastore,

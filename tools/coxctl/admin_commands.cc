@@ -34,6 +34,20 @@ base::Status compact(std::int64_t revision, bool physical) {
     return {};
 }
 
+// As the other members know it, or "".
+std::string member_name_at(Target all, const net::Endpoint& endpoint) {
+    std::erase(all.endpoints, endpoint);
+    if (all.endpoints.empty()) return "";
+    all.timeout = std::min(all.timeout, base::Millis(500));
+    const auto list = call_at<pb::MemberListResponse>(all, "/etcdserverpb.Cluster/MemberList",
+                                                      pb::MemberListRequest());
+    if (list)
+        for (const auto& m : list->members())
+            for (const auto& url : m.clienturls())
+                if (url.ends_with("//" + endpoint.to_string())) return m.name();
+    return "";
+}
+
 // One line for every member; Unavailable when one of them does not answer. A learner need not serve
 // what is asked.
 base::Status each_member(const std::function<base::Result<json::object>(const Target&)>& ask) {
@@ -45,6 +59,8 @@ base::Status each_member(const std::function<base::Result<json::object>(const Ta
         auto row = ask(one);
         if (!row && is_learners(row.error())) row = json::object{{"learner", true}};
         json::object out = row ? std::move(*row) : json::object{{"error", row.error().message}};
+        if (!row)
+            if (const auto name = member_name_at(all, endpoint); !name.empty()) out["name"] = name;
         failed = failed || !row;
         out["endpoint"] = endpoint.to_string();
         rows.push_back(std::move(out));

@@ -96,6 +96,13 @@ base::Result<std::vector<Row>> certificates(const MasterHost& host) {
     if (const auto pem = base::read_file(files.kubelet_client()))
         TRY_VOID(add("kubelet client", files.kubelet_client(), *pem));
     TRY(const hosts::Keyring keyring, files.open_keyring());
+    if (keyring.is_adopted)
+        for (const auto& [what, name] : {std::pair("API server", "apiserver.pem"),
+                                         std::pair("front-proxy client", "front-proxy-client.pem"),
+                                         std::pair("front-proxy CA", "front-proxy-ca.crt")}) {
+            TRY(const std::string pem, base::read_file(files.path(name)));
+            TRY_VOID(add(what, files.path(name), pem));
+        }
     for (const auto& a : keyring.masters)
         if (!a.is_revoked)
             TRY_VOID(add("authority of masters", files.authority(), a.pair.certificate));

@@ -1,11 +1,13 @@
-// `coxctl doctor`, `config` and `vip`.
+// `coxctl doctor`, `config`, `upgrade`, `addons` and `vip`.
 
 #include <CLI/CLI.hpp>
 #include <boost/json.hpp>
 
 #include "base/duration.h"
+#include "hosts/lifecycle/addons.h"
 #include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/spec/rollout.h"
+#include "hosts/lifecycle/upgrade.h"
 #include "hosts/lifecycle/vip.h"
 #include "tools/coxctl/host_commands.h"
 #include "tools/coxctl/store_client.h"
@@ -18,6 +20,8 @@ struct OperationFlags {
     DoctorOptions doctor;
     std::string bundle;
     RolloutOptions rollout;
+    UpgradeOptions upgrade;
+    AddonOptions addons;
 };
 
 base::Status run_doctor(const OperationFlags& given, int* exit_code) {
@@ -40,16 +44,68 @@ base::Status run_doctor(const OperationFlags& given, int* exit_code) {
     return {};
 }
 
+std::function<base::Status()> on_host(const OperationFlags& given,
+                                      const std::function<base::Status(const MasterHost&)>& run) {
+    return [&given, run]() -> base::Status {
+        TRY(const MasterHost host, MasterHost::open(given.directory));
+        return run(host);
+    };
+}
+
+void add_upgrade_command(CLI::App& app, int* exit_code, OperationFlags& given) {
+    UpgradeOptions& options = given.upgrade;
+    auto* sub = host_command(
+        app, exit_code, "upgrade",
+        "Take all control-plane nodes to another release, one at a time, with coxctl doctor "
+        "between them.",
+        on_host(given, [&](const auto& host) { return upgrade_cluster(host, options); }),
+        &given.directory);
+    sub->add_option("--to", options.version, "Version that the nodes must run afterwards.")
+        ->required();
+    sub->add_option("--install", options.install,
+                    "Shell command that installs that release on $NODE_NAME at $NODE_ADDRESS, and "
+                    "restarts it.")
+        ->required();
+    sub->add_option(
+        "--rollback", options.rollback,
+        "The same for the current release. Default: stop at a failure without rolling back.");
+    sub->add_flag("--force", options.force,
+                  "Continue a partial upgrade although coxctl doctor finds errors.");
+    sub->add_flag("--dry-run", options.dry_run,
+                  "Print the planned steps without changing anything.");
+    add_timeout_option(sub, &options.timeout, "Time for each node to become healthy.");
+}
+
+void add_addon_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
+    AddonOptions& options = given.addons;
+    auto* addons = app.add_subcommand("addons", "Install and upgrade kube-proxy and CoreDNS.");
+    addons->require_subcommand(1);
+    const auto add = [&](const char* name, const char* help, auto* run) {
+        auto* sub = host_command(
+            *addons, exit_code, name, help,
+            on_host(given, [&options, run](const auto& host) { return run(host, options); }),
+            &given.directory);
+        sub->add_option("names", options.names, "Add-ons: kube-proxy or coredns. Default: both.");
+        sub->add_option("--image", options.image, "Image of the one named add-on, with its tag.");
+        sub->add_flag("--dry-run", options.dry_run,
+                      "Print the planned steps without changing anything.");
+        return sub;
+    };
+    add("install", "Create the add-ons' objects that are missing.", install_addons)
+        ->add_option("--image-repository", options.repository,
+                     "Registry or mirror that has the images kube-proxy and coredns/coredns.");
+    add_timeout_option(
+        add("upgrade", "Update the installed add-ons' images to this release's versions.",
+            upgrade_addons),
+        &options.timeout, "Time after which a rollout without progress is undone.");
+}
+
 void add_config_commands(CLI::App& app, int* exit_code, OperationFlags& given) {
     auto* config = app.add_subcommand(
         "config", "Manage the settings and files that all control-plane nodes share.");
     config->require_subcommand(1);
     const auto add = [&](const char* name, const char* help, auto run) {
-        const auto on_host = [&given, run]() -> base::Status {
-            TRY(const MasterHost host, MasterHost::open(given.directory));
-            return run(host);
-        };
-        return host_command(*config, exit_code, name, help, on_host, &given.directory);
+        return host_command(*config, exit_code, name, help, on_host(given, run), &given.directory);
     };
     add("get", "Print the cluster specification, including any secrets in its files.",
         [](const MasterHost& host) { return print_spec(host, as_json()); });
@@ -99,6 +155,8 @@ void add_operation_commands(CLI::App& app, int* exit_code) {
     doctor->add_option("--bundle", given.bundle,
                        "Also write a support archive (.tar.gz) without secrets to this path.");
     add_config_commands(app, exit_code, given);
+    add_upgrade_command(app, exit_code, given);
+    add_addon_commands(app, exit_code, given);
     host_command(
         app, exit_code, "vip",
         "Run HAProxy and keepalived for the cluster's VIP. coxctl start runs this as a service.",

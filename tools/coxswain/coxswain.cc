@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <malloc.h>
 #include <pthread.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -182,6 +183,23 @@ int run_server(const Config& config, const sigset_t& signals) {
     return 0;
 }
 
+// `coxswain __rehearsal`, with the flags of `server`, for `coxctl migrate check`. Controllers and a
+// scheduler would act on the real cluster's webhooks, extenders and aggregated API servers.
+int run_rehearsal(const Config& config, const sigset_t& signals) {
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    std::ofstream("/proc/self/oom_score_adj") << 1000;
+    Config without_agent = config;
+    without_agent.host_dir.clear();
+    auto store = tools::StoreRole::start(without_agent);
+    if (!store) return fail(store.error());
+    auto keys = tools::HostRole::start(config, **store);
+    if (!keys) return fail(keys.error());
+    auto api = tools::ApiRole::start(config, store->get());
+    if (!api) return fail(api.error());
+    wait_for_signal(signals);
+    return 0;
+}
+
 int run_control(const Config& config, const sigset_t& signals, tools::ControlRole::Parts parts) {
     auto control = tools::ControlRole::start(config, parts, {});
     if (!control) return fail(control.error());
@@ -347,8 +365,10 @@ int main(int argc, char** argv) {
         return fmt::print("{}", *text), 0;
     }
     const bool is_supervised = first == "__controllers" || first == "__scheduler";
-    for (const auto& command : kCommands) {
-        if (command.name != (is_supervised ? "server" : first)) continue;
+    const bool is_rehearsal = first == "__rehearsal";
+    for (Command command : kCommands) {
+        if (command.name != (is_supervised || is_rehearsal ? "server" : first)) continue;
+        if (is_rehearsal) command.run = run_rehearsal;
         // An App of its own: only the outermost one reads a configuration file.
         CLI::App app{command.help, std::string("coxswain ") + command.name};
         Config config;

@@ -51,8 +51,9 @@ base::Result<hosts::Authorities> read_ca(const StaticPod& pod, const std::string
     TRY(const std::string pem, base::read_file(file));
     if (!info.is_ca || info.not_after < hosts::Clock::now() ||
         pem.find("-----BEGIN") != pem.rfind("-----BEGIN"))
-        return base::invalid_argument(
-            file + " must hold exactly one valid CA; complete the CA's rotation first");
+        return base::invalid_argument(file +
+                                      " must hold exactly one valid CA; complete any rotation "
+                                      "first. A chain of CAs is not supported");
     const auto key = base::read_file(key_file);
     if (!key) return key.error().with_context("Coxswain needs the CA's key to renew certificates");
     net::ServerTls pair;

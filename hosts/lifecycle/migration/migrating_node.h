@@ -59,8 +59,12 @@ struct MigratingNode {
 base::Status replace_stateless_pods(MigratingNode* node);
 base::Status undo_replacement(MigratingNode* node);
 
-// Before a migration: has etcdutl restore a snapshot of etcd in a temporary directory, as a
-// rollback would.
-base::Status rehearse_way_back(const MigratingNode& node);
+// Whether a rollback could restore this member's data.
+base::Status check_etcd_directories(const StaticPod& etcd);
+
+// Runs Coxswain's datastore and API server on a temporary copy of etcd's data, on loopback, and
+// tries the objects, the kubeconfigs, the webhooks and the way back. It adds to kubeadm.blockers
+// and to `warnings`. An error means that it could not try them all.
+base::Status rehearse_migration(MigratingNode* node, std::vector<std::string>* warnings);
 
 }  // namespace tools

@@ -118,8 +118,9 @@ base::Status check_migration(const MigrateOptions& options, bool as_json) {
     section("notes", "Not needed or not carried over", found.notes);
     auto warnings =
         hosts::expiring_adopted_cas(found.keyring, options.host.lifetimes, hosts::Clock::now());
-    if (const auto back = rehearse_way_back(node); !back)
-        warnings.push_back("coxctl migrate rollback would fail: " + back.error().message);
+    if (found.blockers.empty())
+        if (const auto done = rehearse_migration(&node, &warnings); !done)
+            found.blockers.push_back("the rehearsal failed: " + done.error().message);
     section("warnings", "Warnings", warnings);
     section("blockers", "Blockers", found.blockers);
     if (as_json) fmt::print("{}\n", json::serialize(report));

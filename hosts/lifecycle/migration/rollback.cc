@@ -10,7 +10,6 @@
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/retry.h"
 #include "hosts/lifecycle/shell.h"
-#include "hosts/lifecycle/temporary_directory.h"
 #include "hosts/put_at.h"
 #include "kvstore/admin/snapshots.h"
 
@@ -90,12 +89,6 @@ base::Status stage_etcd_data(const MigratingNode& node, const MasterHost& host, 
                         node.options.etcdutl, log, node.etcd_pod.image));
     fs::remove(log, ignored);
     return base::sync_directory(staging_directory(node));
-}
-
-base::Status check_etcd_directories(const StaticPod& etcd) {
-    if (!etcd.value("data-dir").starts_with('/') || !etcd.value("wal-dir").empty())
-        return base::invalid_argument("etcd's manifest must have --data-dir and no --wal-dir");
-    return {};
 }
 
 // Everything that could fail behind the fence is tried before it.
@@ -184,22 +177,10 @@ base::Status start_stock_pods(MigratingNode* node) {
 
 }  // namespace
 
-base::Status rehearse_way_back(const MigratingNode& node) {
-    TRY_VOID(check_etcd_directories(node.etcd_pod));
-    TRY(const auto status, member_status(*node.session));
-    TRY(const TemporaryDirectory scratch, make_temporary_directory());
-    TRY_VOID(check_disk_space(*scratch, status.dbsize()));
-    TRY_VOID(save_snapshot(node.etcd, *scratch + "/etcd.db"));
-    const std::string command =
-        fmt::format("{0} snapshot restore {1}/etcd.db --data-dir={1}/data >/dev/null 2>&1",
-                    shell_word(node.options.etcdutl), shell_word(*scratch));
-    std::error_code ignored;
-    // NOLINTNEXTLINE(bugprone-command-processor): every word is quoted
-    if (std::system(command.c_str()) == 0 && fs::exists(*scratch + "/data/member/snap/db", ignored))
-        return {};
-    return base::invalid_argument(
-        fmt::format("--etcdutl {} cannot restore a snapshot; install the etcdutl of the image {}",
-                    node.options.etcdutl, node.etcd_pod.image));
+base::Status check_etcd_directories(const StaticPod& etcd) {
+    if (!etcd.value("data-dir").starts_with('/') || !etcd.value("wal-dir").empty())
+        return base::invalid_argument("etcd's manifest must have --data-dir and no --wal-dir");
+    return {};
 }
 
 base::Status roll_back_migration(const MigrateOptions& options) {

@@ -57,8 +57,9 @@ base::Result<NodePlan> plan_node(const MasterHost& host, const ClusterNode& node
             "{} cannot be rolled out, because a rollback could make objects unreadable. Change it "
             "in config.yaml on {} and run coxctl restart there, or use coxctl secrets",
             kEncryptionKey, node.name));
-    out.needs_restart = options.restarts_all || out.after != out.before || !edited.empty() ||
-                        value_at(report, "/trial/active") == true;
+    out.is_on_trial = value_at(report, "/trial/active") == true;
+    out.needs_restart =
+        options.restarts_all || out.after != out.before || !edited.empty() || out.is_on_trial;
     return out;
 }
 

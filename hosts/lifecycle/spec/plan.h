@@ -15,6 +15,7 @@ struct NodePlan {
     Spec specified;  // the new specification, resolved for it
     // Also true if it does not run `before`, or that is still on trial.
     bool needs_restart = false;
+    bool is_on_trial = false;
 };
 
 struct RolloutPlan {

@@ -1,10 +1,9 @@
 #include "hosts/lifecycle/spec/rollout.h"
 
 #include <boost/json.hpp>
-#include <set>
 
 #include "hosts/lifecycle/agent/cluster_lock.h"
-#include "hosts/lifecycle/doctor/doctor.h"
+#include "hosts/lifecycle/doctor/health_gate.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/progress.h"
@@ -18,13 +17,7 @@ namespace json = boost::json;
 namespace {
 
 // A node waits this much longer for its confirmation than coxctl waits for the node.
-constexpr base::Millis kConfirmationTime{30'000};
-
-// Whether restarting another member could end the quorum, or the API.
-bool forbids_restarts(const Finding& f) {
-    return f.check == "quorum" || f.check == "member" || f.check == "isolated" ||
-           f.check == "cluster" || f.check == "hash";
-}
+constexpr base::Millis kConfirmationTime = 2 * HealthGate::kMaxCheckTime;
 
 class Rollout {
   public:
@@ -42,16 +35,11 @@ class Rollout {
                                options_.timeout));
         }
         if (plan_.nodes.empty()) return {};
-        const json::value facts = gather_facts(host_, {doctor_timeout(), options_.dry_run});
-        for (const Finding& f : diagnose(facts)) {
-            if (forbids_restarts(f)) return base::unavailable(f.problem + " " + f.cure);
-            // The change may be the cure.
-            if (is_failure(f)) known_faults_.emplace(f.check, f.subject);
-        }
-        const std::string leader = string_at(facts, "/members/0/status/leader");
-        std::ranges::stable_partition(plan_.nodes, [&](const NodePlan& one) {
-            return std::to_string(one.node.id) != leader;
-        });
+        TRY(gate_, HealthGate::open(host_, options_.dry_run));
+        std::ranges::stable_partition(
+            plan_.nodes, [&](const NodePlan& one) { return !gate_->was_leader(one.node); });
+        // Or its timer could restart it while another node is down.
+        std::ranges::stable_partition(plan_.nodes, &NodePlan::is_on_trial);
         if (options_.dry_run)
             for (const NodePlan& one : plan_.nodes)
                 say("would restart {}", one.node.name);
@@ -83,25 +71,6 @@ class Rollout {
     }
 
   private:
-    base::Millis doctor_timeout() const {
-        return std::clamp<base::Millis>(options_.timeout / 4, base::Millis(5000),
-                                        kConfirmationTime / 2);
-    }
-
-    // Whether it keeps the next node from restarting. A load balancer must have taken a node back.
-    static bool is_failure(const Finding& f) {
-        return f.is_error || f.check == "backend" ||
-               (f.check == "unchecked" &&
-                (f.subject == "the controllers" || f.subject == "the scheduler"));
-    }
-
-    base::Status check_health() const {
-        for (const Finding& f : diagnose(gather_facts(host_, {doctor_timeout()})))
-            if (is_failure(f) && !known_faults_.contains({f.check, f.subject}))
-                return base::unavailable(f.problem.substr(0, f.problem.size() - 1));
-        return {};
-    }
-
     base::Status restart(const NodePlan& one, const Spec& spec, bool checks_health) const {
         TRY(const json::value before, call_node(host_, one.node, "report"));
         const auto deadline = std::chrono::steady_clock::now() + options_.timeout;
@@ -116,13 +85,7 @@ class Rollout {
             }));
         if (const auto failure = string_at(report, "/trial/failure"); !failure.empty())
             return base::unavailable(one.node.name + " did not start: " + failure);
-        while (checks_health) {
-            base::Status healthy = check_health();
-            if (healthy) break;
-            if (std::chrono::steady_clock::now() > deadline) return healthy;
-            say("waiting: {}", healthy.error().message);
-            std::this_thread::sleep_for(base::Millis(2000));
-        }
+        if (checks_health) TRY_VOID(gate_->wait(deadline));
         TRY_VOID(call_node(host_, one.node, "config-confirm",
                            json::object{{"process", report.at("process")}}));
         return {};
@@ -157,7 +120,7 @@ class Rollout {
     const MasterHost& host_;
     const RolloutOptions& options_;
     RolloutPlan plan_;
-    std::set<std::pair<std::string, std::string>> known_faults_;  // check and subject
+    base::Result<HealthGate> gate_ = base::internal_error("check() opens it");
 };
 
 }  // namespace

@@ -59,6 +59,15 @@ def coredns():
     return directory / "coredns"
 
 
+def addon_images(proxy, dns):
+    """kube-proxy and CoreDNS, under these image names."""
+    images, base = Archive(), layer(busybox())
+    program = {"/usr/local/bin/kube-proxy": NODE_PROGRAMS / "kube-proxy"}
+    images.add(proxy, [base, layer({**with_libraries("nft"), **program})])
+    images.add(dns, [base, layer({**with_libraries("true"), "/coredns": coredns()})], Entrypoint=["/coredns"])
+    return images
+
+
 def own_control_groups():
     """(where it is mounted, type, options, the folder of this process) of each hierarchy."""
     own = dict(line.split(":", 2)[1:] for line in pathlib.Path("/proc/self/cgroup").read_text().splitlines())
@@ -189,17 +198,7 @@ class RealCluster(Cluster):
         named = lambda word: next(
             n for n in self.clients.run("kubeadm", "config", "images", "list", "--config", config).split() if word in n
         )
-        images = Archive()
-        images.add(
-            named("kube-proxy"),
-            [self.base, layer({**with_libraries("nft"), "/usr/local/bin/kube-proxy": NODE_PROGRAMS / "kube-proxy"})],
-        )
-        images.add(
-            named("coredns"),
-            [self.base, layer({**with_libraries("true"), "/coredns": coredns()})],
-            Entrypoint=["/coredns"],
-        )
-        self.load(images)
+        self.load(addon_images(named("kube-proxy"), named("coredns")))
         self.clients.run(
             "kubeadm", "init", "phase", "addon", "all", "--config", config, "--kubeconfig", self.kubeconfig
         )

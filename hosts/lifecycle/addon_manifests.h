@@ -1,0 +1,151 @@
+#pragma once
+// The objects of the add-ons. addons.cc replaces each @NAME@ with a quoted string, and puts the
+// objects into kube-system.
+
+namespace tools {
+
+inline constexpr const char* kCoreDnsVersion = "v1.14.6";  // as in kubeadm 1.37
+
+inline constexpr const char* kKubeProxyManifests = R"yaml(
+{apiVersion: v1, kind: ServiceAccount, metadata: {name: kube-proxy}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: "kubeadm:node-proxier"}
+roleRef: {kind: ClusterRole, name: "system:node-proxier"}
+subjects: [{kind: ServiceAccount, namespace: kube-system, name: kube-proxy}]
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: kube-proxy}
+data:
+  config.conf: |
+    apiVersion: kubeproxy.config.k8s.io/v1alpha1
+    kind: KubeProxyConfiguration
+    clientConnection: {kubeconfig: /var/lib/kube-proxy/kubeconfig.conf}
+    clusterCIDR: @POD_CIDR@
+  kubeconfig.conf: |
+    apiVersion: v1
+    kind: Config
+    current-context: pod
+    contexts: [{name: pod, context: {cluster: pod, user: pod}}]
+    users: [{name: pod, user: {tokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token}}]
+    clusters:
+    - name: pod
+      cluster:
+        server: @ENDPOINT@
+        certificate-authority: /var/run/secrets/kubernetes.io/serviceaccount/ca.crt
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: kube-proxy, labels: &labels {k8s-app: kube-proxy}}
+spec:
+  selector: {matchLabels: *labels}
+  minReadySeconds: 5
+  template:
+    metadata: {labels: *labels}
+    spec:
+      serviceAccountName: kube-proxy
+      priorityClassName: system-node-critical
+      hostNetwork: true
+      nodeSelector: {kubernetes.io/os: linux}
+      tolerations: [{operator: Exists}]
+      volumes:
+      - {name: config, configMap: {name: kube-proxy}}
+      - {name: lock, hostPath: {path: /run/xtables.lock, type: FileOrCreate}}
+      - {name: modules, hostPath: {path: /lib/modules}}
+      containers:
+      - name: kube-proxy
+        image: @IMAGE@
+        command: [/usr/local/bin/kube-proxy]
+        args: [--config=/var/lib/kube-proxy/config.conf, --hostname-override=$(NODE)]
+        env: [{name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]
+        securityContext: {privileged: true}
+        volumeMounts:
+        - {name: config, mountPath: /var/lib/kube-proxy}
+        - {name: lock, mountPath: /run/xtables.lock}
+        - {name: modules, mountPath: /lib/modules, readOnly: true}
+)yaml";
+
+inline constexpr const char* kCoreDnsManifests = R"yaml(
+{apiVersion: v1, kind: ServiceAccount, metadata: {name: coredns}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: "system:coredns"}
+rules:
+- {verbs: [list, watch], apiGroups: [""], resources: [namespaces, services, endpoints, pods]}
+- {verbs: [list, watch], apiGroups: [discovery.k8s.io], resources: [endpointslices]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: "system:coredns"}
+roleRef: {kind: ClusterRole, name: "system:coredns"}
+subjects: [{kind: ServiceAccount, namespace: kube-system, name: coredns}]
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: coredns}
+data:
+  Corefile: |
+    . {
+        kubernetes @DOMAIN@ in-addr.arpa ip6.arpa {
+            pods insecure
+            fallthrough in-addr.arpa ip6.arpa
+        }
+        forward . /etc/resolv.conf
+        cache 30
+        errors
+        health {
+            lameduck 5s
+        }
+        loadbalance
+        loop
+        prometheus :9153
+        ready
+        reload
+    }
+---
+apiVersion: v1
+kind: Service
+metadata: {name: kube-dns, labels: &labels {k8s-app: kube-dns}}
+spec:
+  selector: *labels
+  clusterIP: @DNS_IP@
+  ports: [{name: dns, port: 53, protocol: UDP}, {name: dns-tcp, port: 53}, {name: metrics, port: 9153}]
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: coredns, labels: &labels {k8s-app: kube-dns}}
+spec:
+  replicas: 2
+  selector: &selector {matchLabels: *labels}
+  template:
+    metadata: {labels: *labels}
+    spec:
+      serviceAccountName: coredns
+      priorityClassName: system-cluster-critical
+      dnsPolicy: Default
+      nodeSelector: {kubernetes.io/os: linux}
+      tolerations: [{key: CriticalAddonsOnly, operator: Exists}]
+      topologySpreadConstraints:
+      - topologyKey: kubernetes.io/hostname
+        labelSelector: *selector
+        maxSkew: 1
+        whenUnsatisfiable: ScheduleAnyway
+      volumes: [{name: config, configMap: {name: coredns}}]
+      containers:
+      - name: coredns
+        image: @IMAGE@
+        args: [-conf, /etc/coredns/Corefile]
+        volumeMounts: [{name: config, mountPath: /etc/coredns}]
+        resources: {requests: {cpu: 100m, memory: 70Mi}}
+        readinessProbe: {httpGet: {path: /ready, port: 8181}}
+        livenessProbe: {httpGet: {path: /health, port: 8080}, timeoutSeconds: 5, failureThreshold: 6}
+        securityContext:
+          readOnlyRootFilesystem: true
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL], add: [NET_BIND_SERVICE]}
+)yaml";
+
+}  // namespace tools

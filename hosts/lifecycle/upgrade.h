@@ -1,0 +1,25 @@
+#pragma once
+// `coxctl upgrade`. The server cannot replace its own programs, so the operator supplies the shell
+// commands that do, such as ssh with apt. Each runs on this host with NODE_NAME and NODE_ADDRESS
+// set, and must install a release on that node and restart it. Blocking; main thread.
+
+#include <string>
+
+#include "hosts/lifecycle/master_host.h"
+
+namespace tools {
+
+struct UpgradeOptions {
+    std::string version;  // that `install` installs
+    std::string install;
+    std::string rollback;  // empty: stop at a failure
+    bool force = false;    // continue a partial upgrade although the cluster has faults
+    bool dry_run = false;
+    base::Millis timeout{120'000};  // for each node to become healthy after its command
+};
+
+// Saves a snapshot, and upgrades the members that run another version: one at a time, the leader
+// last, with a HealthGate between them. After a failure, it rolls back those that this call began.
+base::Status upgrade_cluster(const MasterHost& host, const UpgradeOptions& options);
+
+}  // namespace tools
