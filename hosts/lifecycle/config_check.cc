@@ -20,10 +20,11 @@ std::string server_program() {
     return std::filesystem::read_symlink("/proc/self/exe", ignored).parent_path() / "coxswain";
 }
 
-base::Status check_config(const std::string& file, const std::string& data) {
-    const std::string command =
-        fmt::format("exec {} __check-config {} {}", shell_word(server_program()), shell_word(file),
-                    shell_word(data));
+namespace {
+
+base::Status run_check(const char* kind, const std::string& file, const std::string& data) {
+    const std::string command = fmt::format("exec {} {} {} {}", shell_word(server_program()), kind,
+                                            shell_word(file), shell_word(data));
     // NOLINTNEXTLINE(bugprone-command-processor): every word is quoted.
     std::FILE* output = ::popen(command.c_str(), "r");
     if (output == nullptr) return base::errno_error(errno, command);
@@ -34,6 +35,16 @@ base::Status check_config(const std::string& file, const std::string& data) {
     if (::pclose(output) == 0) return {};
     if (reason.empty()) return base::unavailable(command + " failed");
     return base::invalid_argument("coxswain rejects the configuration: " + reason);
+}
+
+}  // namespace
+
+base::Status check_config(const std::string& file, const std::string& data) {
+    return run_check("__check-config", file, data);
+}
+
+base::Status inspect_config(const std::string& file, const std::string& data) {
+    return run_check("__inspect-config", file, data);
 }
 
 base::Status check_adopted_config(HostOptions options, const AdoptedSettings& settings,

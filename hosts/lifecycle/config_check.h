@@ -21,6 +21,9 @@ inline constexpr const char* kWithRunningKeys = "running-keys:";
 // must also be able to decrypt the objects in `data`: kRunningDatastore, a snapshot's path, or
 // none.
 base::Status check_config(const std::string& file, const std::string& data = "");
+// The same beside a running server. It leaves the certificates as they are instead of reissuing
+// them for `file`, and fails if it cannot read `data`. Any thread.
+base::Status inspect_config(const std::string& file, const std::string& data);
 
 struct AdoptedSettings {
     std::vector<std::string> shared;  // Keyring::settings

@@ -22,7 +22,8 @@ namespace {
 base::Result<std::string> lasting_authority(const MasterHost& host, std::chrono::seconds life) {
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
     hosts::Authorities cas = keyring.api_cas();
-    std::erase_if(cas, [](const auto& ca) { return ca.is_revoked; });
+    // One without a key is an adopted CA's issuer, which also vouches for other servers.
+    std::erase_if(cas, [](const auto& ca) { return ca.is_revoked || ca.pair.key.empty(); });
     // Whoever believes an older one believes what the newer ones sign, too.
     for (auto a = cas.rbegin(); a != cas.rend(); ++a) {
         TRY(const auto info, net::parse_certificate(a->pair.certificate));

@@ -138,6 +138,13 @@ base::Status write_files(MasterHost& host, const hosts::JoinAnswer& answer,
     // With the credentials that it has just written.
     TRY(const std::string wildcard, api_wildcard_of(host, answer.stores.front()));
     if (wildcard.empty()) return {};
+    TRY(const auto api, net::Endpoint::parse(host.api_url()));
+    if (!can_listen(wildcard, api.port)) {
+        say("port {} is in use on another address of this host, so the API server listens only on "
+            "{}, unlike the other node's",
+            api.port, api.host);
+        return {};
+    }
     host.set_api_wildcard(wildcard);
     return host.write(keyring, answer.cluster_key, how);
 }

@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/random.h"
 #include "base/seal.h"
+#include "hosts/lifecycle/agent/node_call.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/progress.h"
 #include "kvstore/admin/identity.h"
@@ -114,6 +115,18 @@ base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept)
     return {};
 }
 
+// A restore drill must not take the VIP from the running cluster.
+base::Status check_vip_is_unused(const hosts::Keyring& keyring, std::uint16_t port) {
+    TRY(const Spec spec, spec_from_lines(keyring.settings));
+    const net::Endpoint vip{setting_of(spec, "vip"), port};
+    if (vip.host.empty() || !http_get("https://" + vip.to_string() + "/readyz?balancer",
+                                      {.skip_verify = true}, base::Millis(2000)))
+        return {};
+    return base::Error(base::Code::kFailedPrecondition,
+                       "a running cluster serves the VIP " + vip.host +
+                           "; stop its nodes first, or run coxctl restore --in-place on one");
+}
+
 }  // namespace
 
 base::Result<std::string> given_key(std::string text) {
@@ -150,6 +163,10 @@ base::Result<kvstore::SnapshotSummary> verify_snapshot(const std::string& path) 
     TRY(const auto file, kvstore::SnapshotFile::open(path));
     if (!file->has_checksum()) return base::data_loss(path + " is truncated: it has no checksum");
     return file->summary();
+}
+
+std::string safety_snapshot_path(const MasterHost& host, std::string_view change) {
+    return fmt::format("{}/before-{}-{}.db", host.state(), change, now_text());
 }
 
 base::Status restore_data(const MasterHost& host, const std::string& snapshot) {
@@ -206,6 +223,7 @@ base::Status restore(const RecoveryOptions& flags) {
     auto keyring = hosts::open_keyring(sealed, key);
     if (!keyring) return keyring.error().with_context("--cluster-key");
     TRY(const MasterHost host, MasterHost::plan(flags.host, keyring->settings, ""));
+    TRY_VOID(check_vip_is_unused(*keyring, flags.host.api_port));
     if (flags.dry_run) {
         fmt::print("write {}\nrestore the data into {}\n{}\n", host.config_file(), host.data_dir(),
                    host.describe_start());

@@ -32,6 +32,8 @@ base::Status restore(const RecoveryOptions& flags);
 // Only creates the data directory, for a cluster of this host alone.
 base::Status restore_data(const MasterHost& host, const std::string& snapshot);
 
+// Where to save the data now, before `change` replaces it or puts it at risk.
+std::string safety_snapshot_path(const MasterHost& host, std::string_view change);
 // Decodes RecoveryOptions::cluster_key.
 base::Result<std::string> given_key(std::string text);
 // The snapshot's sealed keyring. Any thread.

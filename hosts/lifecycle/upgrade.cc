@@ -1,12 +1,11 @@
 #include "hosts/lifecycle/upgrade.h"
 
-#include <fmt/chrono.h>
-
 #include "hosts/lifecycle/agent/cluster_lock.h"
 #include "hosts/lifecycle/doctor/health_gate.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/member_warning.h"
 #include "hosts/lifecycle/progress.h"
+#include "hosts/lifecycle/recovery.h"
 #include "hosts/lifecycle/retry.h"
 #include "hosts/lifecycle/shell.h"
 #include "kvstore/admin/snapshots.h"
@@ -101,8 +100,7 @@ base::Status upgrade_cluster(const MasterHost& host, const UpgradeOptions& optio
         say("{}: {} -> {}", node.name, version, options.version);
     if (options.dry_run) return {};
     if (!nodes.empty()) {
-        const std::string saved = fmt::format("{}/before-upgrade-{:%Y%m%dT%H%M%SZ}.db",
-                                              host.state(), fmt::gmtime(std::time(nullptr)));
+        const std::string saved = safety_snapshot_path(host, "upgrade");
         TRY(const Target store, host_target(host));
         TRY_VOID(save_snapshot(store, saved));
         say("saved {}", saved);

@@ -48,6 +48,9 @@ def bad_input_changes_nothing() -> None:
     ):
         a.fails("config", "apply", spec_with(lines), reason=reason)
     contains(a.coxctl("config", "apply", "--dry-run", spec_with("event-ttl: 2h")), "event-ttl: unset -> 2h")
+    certificate = (b.dir / "master.pem").read_text()
+    a.coxctl("config", "apply", "--dry-run", spec_with("certificate-lifetime: 20s"))
+    equal((b.dir / "master.pem").read_text() == certificate, True, "a check reissues no certificate")
     equal((state(), starts()), before)
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Executes docs/migration.md under load, on kubeadm's manifests with the real kube-apiserver and etcd, and hollow
-nodes. One node's commands are killed at each step. The argument is the number of control-plane nodes."""
+nodes. One node's commands are killed at each step. The first argument is the number of control-plane nodes. With the
+second, --chain, the CA is an intermediate, and ca.crt also holds its root."""
 
 import contextlib
 import re
@@ -49,6 +50,14 @@ def set_up(node):
         f"mount --bind lib /var/lib; mount --bind log /var/log; mkdir -p {PKI}/etcd /etc/encryption",
     )
     file_of(node, "/etc/encryption/config.yaml").write_text(cluster.ENCRYPTION)
+    if "--chain" in sys.argv and node is nodes[0]:
+        new_ca = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3000"
+        execute(
+            node,
+            f"cd {node.disk}; {new_ca} -subj /CN=root -keyout root.key -out root.crt\n"
+            f"{new_ca} -subj /CN=kubernetes -CA root.crt -CAkey root.key -keyout {PKI}/ca.key -out {PKI}/ca.crt\n"
+            f"cat root.crt >>{PKI}/ca.crt",
+        )
     for pattern in ("**/*ca.*", "sa.*") if node is not nodes[0] else ():
         for file in file_of(nodes[0], PKI).glob(pattern):
             shutil.copy(file, file_of(node, PKI) / file.relative_to(file_of(nodes[0], PKI)))
@@ -173,6 +182,7 @@ def the_rehearsal_finds_what_the_flags_do_not_show():
 def one_node_runs_beside_kube_apiserver_and_returns():
     execute(nodes[0], MIGRATE, kill_at="stopping kube-apiserver")
     execute(nodes[0], MIGRATE, kill_at="Coxswain serves")
+    contains(nodes[0].run("coxctl", "doctor", check=False)[1], "still serves from etcd")
     nothing_is_lost()
     execute(nodes[0], ROLL_BACK)
     equal(file_of(nodes[0], "/etc/coxswain").exists(), False)
@@ -203,6 +213,8 @@ def the_migration_survives_kills():
     nothing_is_lost()
     cluster.check_controllers("migrated", "web")
     eventually("kubeadm-config follows", lambda: "Version: v1.37" in kubectl("get", *KUBEADM_CONFIG, "-o=yaml"))
+    if "--chain" in sys.argv:
+        nodes[0].run("curl", "-sf", "--cacert", nodes[0].disk / "root.crt", f"https://{nodes[0].address}:6443/livez")
     contains(nodes[0].run("coxctl", "certs", "status"), "front-proxy-client.pem")
     eventually("doctor finds nothing", lambda: nodes[0].run("coxctl", "doctor", "--timeout=20s"), pause=1)
 

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""coxctl restore --in-place, on three control-plane nodes and a standby."""
+"""coxctl restore --in-place, on three control-plane nodes and a standby. With --long, also interruptions."""
 
 import json
 import re
 import signal
+import sys
 
 from harness import contains, equal, eventually, main
 from host_cluster import ROOT, Node, start
@@ -71,10 +72,26 @@ def a_member_that_misses_the_commit_serves_nothing_until_a_second_run() -> None:
     a.is_healthy()
 
 
+def writes_after_an_interruption_are_saved_too() -> None:
+    command = c.run_until(*RESTORE, BACKUP, line="preparing the data on spare")
+    for node in a, b:
+        (node.state / "data/restore.staged").rename(node.state / "hidden")
+    contains(command.communicate()[0], "the restore is incomplete")
+    for node in a, b:
+        (node.state / "hidden").rename(node.state / "data/restore.staged")
+    eventually("the old members serve", lambda: a.kubectl("create", "configmap", "written-meanwhile"))
+    other = next(b.state.glob("before-restore-*.db"))
+    output = a.fails(*RESTORE, other, reason="that restore was of another snapshot")
+    contains(a.kubectl("get", "configmap", "written-meanwhile", check=False)[1], "NotFound")
+    a.coxctl(*RESTORE, re.search("saved the current data in (.*)", output)[1])
+    a.kubectl("get", "configmap", "written-meanwhile")
+
+
+LONG = [a_member_that_misses_the_commit_serves_nothing_until_a_second_run, writes_after_an_interruption_are_saved_too]
 main(
     [
         bad_snapshots_change_nothing,
         it_restores_objects_but_not_keys_and_can_be_undone,
-        a_member_that_misses_the_commit_serves_nothing_until_a_second_run,
+        *(LONG if "--long" in sys.argv else []),
     ]
 )

@@ -39,7 +39,8 @@ base::Task<void> check_snapshot(ProvidersPtr providers, std::string path) {
     }
 }
 
-base::Task<void> check_data(base::Loop* loop, const Config* config, std::string data) {
+base::Task<void> check_data(base::Loop* loop, const Config* config, std::string data,
+                            bool inspects) {
     CO_TRY(auto endpoint, running_datastore(*config));
     const auto store = kvstore::make_remote_client(*loop, std::move(endpoint));
     CO_TRY(auto options, encryption_options(*config));
@@ -58,6 +59,8 @@ base::Task<void> check_data(base::Loop* loop, const Config* config, std::string 
     encryption::ReadabilityScan scan;
     scan.providers = transformer.providers();
     const auto unreadable = co_await encryption::find_unreadable(store.get(), std::move(scan));
+    if (!unreadable && inspects)
+        co_return unreadable.error().with_context("cannot read the stored objects");
     if (!unreadable)
         LOG_WARN("config", "cannot check whether the stored objects can be decrypted: {}",
                  unreadable.error().message);
@@ -68,7 +71,7 @@ base::Task<void> check_data(base::Loop* loop, const Config* config, std::string 
 
 }  // namespace
 
-base::Status check_server_config(const std::string& file, const std::string& data) {
+base::Status check_server_config(const std::string& file, const std::string& data, bool inspects) {
     constexpr FlagGroups kGroups{.store = true, .api = true, .election = true, .controllers = true};
     CLI::App app{"", "coxswain server"};
     Config config;
@@ -80,7 +83,7 @@ base::Status check_server_config(const std::string& file, const std::string& dat
     }
     base::set_log_level(base::LogLevel::kWarn);
     TRY_VOID(complete(&config, kGroups));
-    TRY_VOID(HostRole::prepare(config));
+    if (!inspects) TRY_VOID(HostRole::prepare(config));
     TRY_VOID(validate(config, kGroups));
     TRY_VOID(StoreRole::check(config));
     if (config.standby) return {};
@@ -88,7 +91,7 @@ base::Status check_server_config(const std::string& file, const std::string& dat
     TRY_VOID(ControlRole::check(config));
     if (data.empty()) return {};
     return base::run_blocking<void>(
-        [&](base::Loop& loop) { return check_data(&loop, &config, data); });
+        [&](base::Loop& loop) { return check_data(&loop, &config, data, inspects); });
 }
 
 }  // namespace tools

@@ -15,6 +15,7 @@ namespace tools {
 // `data` names the objects that the server must be able to decrypt: none if it is empty, those of
 // the running datastore if it is "datastore", and otherwise those of the snapshot at that path.
 // A datastore that cannot be read causes only a warning, because a restart may be the remedy.
-base::Status check_server_config(const std::string& file, const std::string& data);
+// With `inspects`, it behaves as inspect_config() describes.
+base::Status check_server_config(const std::string& file, const std::string& data, bool inspects);
 
 }  // namespace tools

@@ -350,11 +350,12 @@ int main(int argc, char** argv) {
     if (first == "--version") return fmt::print("{}\n", version_line()), 0;
     if (tools::asks_for_description(argc, argv)) return describe_all(argc, argv);
     if (first == "--help" || first == "-h" || first == "help") return usage(stdout);
-    if (first == "__check-config" && argc == 4) {
+    const bool inspects = first == "__inspect-config";
+    if ((first == "__check-config" || inspects) && argc == 4) {
         // The sockets of the server that has started this check.
         ::closefrom(STDERR_FILENO + 1);
         std::signal(SIGPIPE, SIG_IGN);
-        const auto valid = tools::check_server_config(argv[2], argv[3]);
+        const auto valid = tools::check_server_config(argv[2], argv[3], inspects);
         return valid ? 0 : (fmt::print("{}", valid.error().message), 1);
     }
     if (first == "simulate") return tools::run_simulate(argc - 1, argv + 1);

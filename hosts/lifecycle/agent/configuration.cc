@@ -47,7 +47,7 @@ NodeResult read_node_config(const RunningNode& node, const json::value& /*reques
 
 NodeResult check_node_config(const RunningNode& node, const json::value& request) {
     if (request.is_null()) {
-        TRY_VOID(check_config(node.host.config_file(), kRunningDatastore));
+        TRY_VOID(inspect_config(node.host.config_file(), kRunningDatastore));
         return json::object();
     }
     TRY(const TemporaryDirectory directory, make_temporary_directory(node.host.state()));
@@ -62,7 +62,7 @@ NodeResult check_node_config(const RunningNode& node, const json::value& request
     if (setting_of(settings, "vip") != setting_of(node.settings, "vip"))
         TRY_VOID(check_vip(settings));
     TRY_VOID(base::write_file_atomic(scratch + "/config.yaml", config, 0600));
-    TRY_VOID(check_config(scratch + "/config.yaml", kRunningDatastore));
+    TRY_VOID(inspect_config(scratch + "/config.yaml", kRunningDatastore));
     return json::object();
 }
 

@@ -1,7 +1,5 @@
 #include "hosts/lifecycle/backup/restore_in_place.h"
 
-#include <fmt/chrono.h>
-
 #include <boost/json.hpp>
 #include <filesystem>
 
@@ -35,15 +33,10 @@ class InPlaceRestore {
             !found)
             return found.error().with_context(
                 "every member must be running; start or remove this one");
-        if (const std::string id = interrupted_restore(); !id.empty()) {
-            say("an interrupted restore has reached only some members; this run completes it and "
-                "does not read the snapshot");
-            return options_.dry_run ? base::Status() : commit(id);
-        }
+        if (const std::string id = interrupted_restore(); !id.empty()) return complete(id);
         TRY(const kvstore::SnapshotSummary summary, check_snapshot());
         say("the snapshot has {} keys as of revision {}", summary.keys, summary.revision);
-        const std::string saved = fmt::format("{}/before-restore-{:%Y%m%dT%H%M%SZ}.db",
-                                              host_.state(), fmt::gmtime(std::time(nullptr)));
+        const std::string saved = safety_snapshot_path(host_, "restore");
         if (options_.dry_run) {
             fmt::print(
                 "save the current data in {}\nreplace the data of {} members, and restart them "
@@ -52,7 +45,7 @@ class InPlaceRestore {
             return {};
         }
         TRY(const auto lock, ClusterLock::acquire(host_, nodes_, "coxctl restore"));
-        const std::string id = base::hex_encode(base::random_bytes(8));
+        const std::string id = summary.sha256 + "-" + base::hex_encode(base::random_bytes(8));
         auto ready = stage(id, summary, saved);
         if (ready) ready = lock->renew();
         if (!ready) {
@@ -83,6 +76,28 @@ class InPlaceRestore {
         return "";
     }
 
+    base::Status complete(const std::string& id) const {
+        say("an interrupted restore has reached only some members; this run completes it");
+        if (options_.dry_run) return {};
+        // If the others still have a quorum, they have accepted writes since.
+        std::vector<std::string> behind;
+        for (const auto& node : nodes_)
+            if (!node.is_learner && string_at(reports_.at(node.name), "/restore/committed") != id)
+                behind.push_back(node.client_url);
+        if (2 * std::ssize(behind) > std::ranges::count(nodes_, false, &ClusterNode::is_learner)) {
+            const std::string saved = safety_snapshot_path(host_, "restore");
+            TRY(const Target store, host_target(host_, behind));
+            TRY_VOID(save_snapshot(store, saved));
+            say("saved the current data in {}", saved);
+        }
+        TRY_VOID(commit(id));
+        TRY(const auto wanted, verify_snapshot(options_.file));
+        if (id.starts_with(wanted.sha256)) return {};
+        return base::Error(
+            base::Code::kAborted,
+            "that restore was of another snapshot; run the command again for " + options_.file);
+    }
+
     base::Result<kvstore::SnapshotSummary> check_snapshot() const {
         TRY(auto summary, verify_snapshot(options_.file));
         TRY(const std::string sealed, keyring_in(options_.file));
@@ -94,8 +109,8 @@ class InPlaceRestore {
                 " is of another cluster, or older than the last coxctl revoke keys or revoke node. "
                 "In the second case, pass its cluster.key.before-N as --cluster-key");
         TRY_VOID(
-            check_config(host_.config_file(),
-                         kWithRunningKeys + std::filesystem::absolute(options_.file).string()));
+            inspect_config(host_.config_file(),
+                           kWithRunningKeys + std::filesystem::absolute(options_.file).string()));
         // The copy, the database while LevelDB compacts it, and room for the running member.
         const std::uint64_t needed = 3 * summary.bytes + (std::uint64_t{256} << 20);
         for (const auto& [name, report] : reports_)

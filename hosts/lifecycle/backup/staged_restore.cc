@@ -142,7 +142,7 @@ NodeResult stage_restore(const RunningNode& node, const json::value& request) {
             return base::data_loss("it has received another snapshot");
         return own_keys_tail(options.snapshot, request.at("keep").as_object(), summary.revision);
     };
-    TRY_VOID(check_config(node.host.config_file(), kWithRunningKeys + options.snapshot));
+    TRY_VOID(inspect_config(node.host.config_file(), kWithRunningKeys + options.snapshot));
     TRY_VOID(kvstore::restore_snapshot(options));
     TRY_VOID(remove_tree(options.snapshot));
     TRY_VOID(base::write_file_atomic(options.directory + "/identity", encode(identity), 0600));

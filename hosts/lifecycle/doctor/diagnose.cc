@@ -304,12 +304,14 @@ class Diagnosis {
             Groups values;
             for (const auto& [name, own] : settings)
                 values[own.contains(key) ? string_at(own.at(key), "") : "unset"].push_back(name);
-            if (values.size() > 1)
-                add(kWarning, "settings", key,
-                    fmt::format("The setting {} differs: {}", key, groups_text(values)),
-                    is_per_host(key) ? "Edit config.yaml, and run coxctl restart."
-                                     : "Run coxctl config diff, and then coxctl config apply "
-                                       "--reset-overrides.");
+            if (values.size() <= 1) continue;
+            const char* cure =
+                "Run coxctl config diff, and then coxctl config apply --reset-overrides.";
+            if (is_per_host(key)) cure = "Edit config.yaml, and run coxctl restart.";
+            if (values.begin()->first.starts_with("a file") && !values.contains("unset"))
+                cure = "Copy the right file to all nodes, and run coxctl restart --all.";
+            add(kWarning, "settings", key,
+                fmt::format("The setting {} differs: {}", key, groups_text(values)), cure);
         }
     }
 
@@ -404,6 +406,9 @@ class Diagnosis {
 }  // namespace
 
 std::vector<Finding> diagnose(const json::value& facts) {
+    if (value_at(facts, "/onEtcd") == true)
+        return {{kWarning, "unchecked", "the cluster", "This node still serves from etcd.",
+                 "Run coxctl migrate, or coxctl migrate rollback."}};
     return Diagnosis(facts).run();
 }
 

@@ -242,6 +242,8 @@ class Gatherer {
 }  // namespace
 
 json::value gather_facts(const MasterHost& host, const DoctorOptions& options) {
+    if (host.settings().value_or(Spec()).contains("migration-etcd-server"))
+        return json::object{{"onEtcd", true}};
     return Gatherer(host, options).run();
 }
 

@@ -44,23 +44,39 @@ base::Result<net::CertificateInfo> read_flag_certificate(const StaticPod& pod,
     return info;
 }
 
+// A CA, followed by its issuers. kube-apiserver trusts them all. They have no keys.
+base::Result<hosts::Authorities> parse_ca_chain(std::string_view pem) {
+    hosts::Authorities out;
+    for (std::string issuer; !pem.empty();) {
+        std::string one(pem.substr(0, pem.find("-----BEGIN", pem.find("-----END"))));
+        pem.remove_prefix(one.size());
+        TRY(const auto info, net::parse_certificate(one));
+        if (!info.is_ca || info.not_after < hosts::Clock::now() ||
+            (!out.empty() && (issuer.empty() || issuer != info.common_name)))
+            return base::invalid_argument(
+                "expected one valid CA, followed only by its issuers; complete any rotation first");
+        issuer = info.issuer == info.common_name ? "" : info.issuer;
+        if (!out.empty()) out.back().by_last = out.back().pair.certificate;
+        out.push_back({{one.ends_with('\n') ? one : one + "\n", ""}, ""});
+    }
+    if (out.empty()) return base::invalid_argument("the file is empty");
+    return out;
+}
+
 // kubeadm keeps the key beside the certificate.
 base::Result<hosts::Authorities> read_ca(const StaticPod& pod, const std::string& flag) {
-    TRY(const auto info, read_flag_certificate(pod, flag));
+    TRY(const std::string pem, read_flag_file(pod, flag));
     const std::string file = pod.value(flag), key_file = fs::path(file).replace_extension(".key");
-    TRY(const std::string pem, base::read_file(file));
-    if (!info.is_ca || info.not_after < hosts::Clock::now() ||
-        pem.find("-----BEGIN") != pem.rfind("-----BEGIN"))
-        return base::invalid_argument(file +
-                                      " must hold exactly one valid CA; complete any rotation "
-                                      "first. A chain of CAs is not supported");
+    auto chain = parse_ca_chain(pem);
+    if (!chain) return chain.error().with_context(file);
     const auto key = base::read_file(key_file);
     if (!key) return key.error().with_context("Coxswain needs the CA's key to renew certificates");
     net::ServerTls pair;
     pair.certificate.file = file;
     pair.key.file = key_file;
     TRY_VOID(net::TlsContext::for_server(pair));
-    return hosts::Authorities{{{pem.ends_with('\n') ? pem : pem + "\n", *key}, ""}};
+    chain->front().pair.key = *key;
+    return chain;
 }
 
 base::Status read_account_keys(const StaticPod& api, hosts::Keyring* keyring) {

@@ -101,6 +101,7 @@ def leave_recover_and_restore() -> None:
     c.coxctl("leave")
     equal(re.findall("haproxy|keepalived|cox", c.run("ps", "-e")), [])
     served_by(a, b)
+    contains(c.coxctl("restore", BACKUP, "--cluster-key", a.dir / "cluster.key", check=False)[1], "serves the VIP")
     a.coxctl("leave", "--force")
     b.coxctl("recover")
     served_by(b)
