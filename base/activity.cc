@@ -6,6 +6,8 @@
 #include <atomic>
 #include <cstdlib>
 
+#include "base/quarantine.h"
+
 namespace base {
 namespace {
 
@@ -54,7 +56,7 @@ ActivityRecord current_activity() {
 
 void check_failpoint() {
     static const char* const failpoints = std::getenv("COXSWAIN_FAILPOINT");
-    if (failpoints == nullptr) return;
+    if (failpoints == nullptr || is_quarantined()) return;
     const std::string all = std::string(";") + failpoints + ";";
     const std::string activity(current_activity().text());
     const auto has = [&](const char* action) {

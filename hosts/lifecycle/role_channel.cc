@@ -10,6 +10,7 @@
 #include <csignal>
 
 #include "base/check.h"
+#include "base/quarantine.h"
 
 namespace tools {
 
@@ -22,7 +23,8 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::map(int fd) {
     return error;
 }
 
-base::Result<std::unique_ptr<RoleChannel>> RoleChannel::create(const RoleAccess& access) {
+base::Result<std::unique_ptr<RoleChannel>> RoleChannel::create(const RoleAccess& access, const std::vector<std::string>& quarantined) {
+    CHECK(quarantined.size() <= kMaxQuarantined);
     CHECK(access.secret.size() == kRoleSecretChars);
     const int fd = ::memfd_create("coxswain-role", MFD_CLOEXEC);
     if (fd < 0) return base::errno_error(errno, "memfd_create");
@@ -31,6 +33,7 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::create(const RoleAccess&
     channel->page_->supervisor_pid = ::getpid();
     channel->page_->port = access.port;
     access.secret.copy(channel->page_->secret, kRoleSecretChars);
+    for (std::size_t i = 0; i < quarantined.size(); ++i) channel->page_->quarantined[i].assign({quarantined[i]});
     return channel;
 }
 
@@ -43,6 +46,8 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::inherit() {
     // In this order, so that a supervisor that has just ended is noticed.
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (::getppid() != channel->page_->supervisor_pid) return unsupervised;
+    for (const base::ActivityRecord& record : channel->page_->quarantined)
+        if (record.size > 0) base::g_quarantined_activities.emplace(record.text());
     return channel;
 }
 

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/activity.h"
 #include "base/result.h"
@@ -30,14 +31,15 @@ struct RoleAccess {
     std::string secret;      // kRoleSecretChars long
 };
 inline constexpr std::size_t kRoleSecretChars = 64;
+inline constexpr std::size_t kMaxQuarantined = 64;  // for each role
 
 class RoleChannel {
   public:
     // The descriptor under which a role's process inherits the page.
     static constexpr int kInheritedFd = 3;
 
-    // In the supervisor, for one run of a role.
-    static base::Result<std::unique_ptr<RoleChannel>> create(const RoleAccess& access);
+    // In the supervisor, for one run of a role, which skips the activities `quarantined`.
+    static base::Result<std::unique_ptr<RoleChannel>> create(const RoleAccess& access, const std::vector<std::string>& quarantined);
     // In the role's process, which is killed from then on when its supervisor ends.
     // FailedPrecondition when no supervisor started this process.
     static base::Result<std::unique_ptr<RoleChannel>> inherit();
@@ -65,6 +67,7 @@ class RoleChannel {
         char secret[kRoleSecretChars];
         std::atomic<std::uint64_t> heartbeats;
         base::ActivityRecord activity;
+        base::ActivityRecord quarantined[kMaxQuarantined];
         std::atomic<std::uint64_t> metrics_version;  // odd while the text changes
         std::atomic<std::size_t> metrics_size;
         char metrics[1 << 20];  // takes memory only as far as it is used

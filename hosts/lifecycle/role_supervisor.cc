@@ -9,7 +9,9 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/metrics.h"
+#include "client/events.h"
 #include "hosts/lifecycle/child_process.h"
+#include "hosts/lifecycle/quarantine.h"
 #include "hosts/presence.h"
 
 namespace tools {
@@ -24,12 +26,15 @@ constexpr base::Millis kMaxBackoff = 30s;
 constexpr base::Millis kStableRun = 2min;
 constexpr base::Millis kMinHangTimeout = 10s;
 constexpr base::Millis kExitTimeout = 3s;
+constexpr base::Millis kQuarantinePoll = 1s;
 
 struct Supervised {
     ElectedRole role;
     std::shared_ptr<api::Client> client;
     std::unique_ptr<RoleChannel> channel = nullptr;
     std::unique_ptr<ChildProcess> process = nullptr;  // null between runs
+    std::vector<std::string> quarantined;
+    std::unique_ptr<api::EventRecorder> events = nullptr;
 };
 
 base::Task<void> release_lease(std::shared_ptr<api::Client> client, std::string name,
@@ -54,7 +59,7 @@ struct RoleSupervisor::Impl {
                 {kSchedulerRole, options.api_client(kSchedulerRole)}} {}
 
     base::Status spawn(Supervised* s) {
-        TRY(s->channel, RoleChannel::create(options.role_access(s->role)));
+        TRY(s->channel, RoleChannel::create(options.role_access(s->role), s->quarantined));
         std::vector<std::string> words = options.argv;
         words[1] = std::string("__") + s->role.name;
         TRY(s->process,
@@ -70,14 +75,39 @@ struct RoleSupervisor::Impl {
         base::g_child_memory_bytes = bytes;
     }
 
-    // Returns how the role's process failed; Cancelled when the supervisor stops first.
+    // After an error, the last list stays.
+    base::Awaitable<void> follow_quarantine(Supervised* s) {
+        auto& count = base::metrics().gauge("coxswain_quarantined_objects", "Number of objects that the controllers or the scheduler skip after repeated crashes.", {{"role", s->role.name}});
+        while (!tasks.stopping()) {
+            if (auto read = co_await read_quarantine(store.get(), s->role.name)) s->quarantined = std::move(*read);
+            count.set(std::ssize(s->quarantined));
+            if (tasks.stopping()) co_return;
+            if (const auto slept = co_await base::sleep_for(kQuarantinePoll); !slept) co_return;
+        }
+    }
+
+    base::Task<void> note_crash(Supervised* s) const {
+        if (!s->channel) co_return base::Status();
+        const RoleCrash crash{s->role.name, std::string(s->channel->activity().text())};
+        CO_TRY(const bool is_quarantined, co_await record_crash(store.get(), crash));
+        if (!is_quarantined) co_return base::Status();
+        const std::string message = fmt::format("skipping {:?} for a day, because it has crashed the {} twice", crash.activity, crash.role);
+        LOG_ERROR("supervisor", "{}", message);
+        CO_TRY(const auto lease, co_await s->client->get<api::coordination::Lease>("kube-system", s->role.component));
+        s->events->warning(*lease, "Quarantined", message);
+        // Until the member that takes over knows it too.
+        co_return co_await base::sleep_for(kQuarantinePoll + 2 * kPollPeriod);
+    }
+
+    // Returns how the role's process failed, or "" if it has to start again because its quarantine has changed. Cancelled when the supervisor stops first.
     base::Task<std::string> run_once(Supervised* s) {
         if (const auto spawned = spawn(s); !spawned)
             co_return "did not start: " + spawned.error().message;
         std::uint64_t heartbeats = 0;
         // Counted in polls, not read from the clock: a suspended machine has not hung.
         base::Millis silence{0};
-        bool hung = false;
+        bool hung = false, is_outdated = false;
+        const std::vector<std::string> skipped = s->quarantined;
         while (!s->process->poll()) {
             CO_TRY_VOID(co_await base::sleep_for(kPollPeriod));
             measure_memory();
@@ -88,6 +118,7 @@ struct RoleSupervisor::Impl {
                     base::metrics().set_appendix(std::move(*text));
             hung = hung || silence >= hang_timeout;
             if (hung) s->process->send(SIGKILL);
+            if (skipped != s->quarantined && !std::exchange(is_outdated, true)) s->process->send(SIGTERM);
         }
         std::string failure = hung ? fmt::format("hung for {} s and was killed", hang_timeout / 1s)
                                    : *s->process->poll();
@@ -96,7 +127,7 @@ struct RoleSupervisor::Impl {
         if (s->role.name == std::string_view(kSchedulerRole.name)) base::metrics().set_appendix("");
         s->process.reset();
         measure_memory();
-        co_return failure;
+        co_return is_outdated && !hung ? "" : failure;
     }
 
     base::Awaitable<void> supervise(Supervised* s) {
@@ -106,12 +137,16 @@ struct RoleSupervisor::Impl {
         for (base::Millis backoff = kFirstBackoff; !tasks.stopping();
              backoff = std::min(2 * backoff, kMaxBackoff)) {
             const auto began = std::chrono::steady_clock::now();
-            const auto failure = co_await run_once(s);
+            auto failure = co_await run_once(s);
+            while (failure && failure->empty()) failure = co_await run_once(s);
             if (!failure) co_return;
             if (std::chrono::steady_clock::now() - began >= kStableRun) backoff = kFirstBackoff;
             restarts.add();
             LOG_ERROR("supervisor", "the {} process {}; restarting it in {} s", s->role.name,
                       *failure, backoff / 1s);
+            if (const auto noted = co_await note_crash(s); !noted && !tasks.stopping())
+                LOG_WARN("supervisor", "cannot record the crash: {}", noted.error().message);
+            if (tasks.stopping()) co_return;
             // If this fails, the Lease expires instead.
             (void)co_await release_lease(s->client, s->role.component, options.member);
             if (tasks.stopping()) co_return;
@@ -129,7 +164,13 @@ struct RoleSupervisor::Impl {
     base::Awaitable<void> close() {
         for (const auto& s : roles)
             s.client->give_up();
+        store->give_up();
         co_await tasks.stop();
+        store.reset();
+        for (auto& s : roles) {
+            co_await s.events->stop();
+            s.events.reset();
+        }
         const auto deadline = std::chrono::steady_clock::now() + kExitTimeout;
         for (const auto& s : roles)
             if (s.process) s.process->send(SIGTERM);
@@ -149,6 +190,7 @@ struct RoleSupervisor::Impl {
     base::Loop loop{"supervisor"};
     base::TaskGroup tasks{loop};
     Supervised roles[2];
+    std::shared_ptr<kvstore::Client> store;
     std::unique_ptr<hosts::Presence> presence;
     bool is_present = false;  // the roles stand for election once the store knows of this member
     bool started = false;
@@ -168,8 +210,13 @@ std::unique_ptr<RoleSupervisor> RoleSupervisor::start(Options options) {
             self->loop, self->options.store_client(self->loop), self->options.member,
             [self] { self->is_present = true; });
         self->presence->start();
-        for (auto& s : self->roles)
+        self->store = self->options.store_client(self->loop);
+        for (auto& s : self->roles) {
+            s.events = std::make_unique<api::EventRecorder>(self->loop, s.client, api::EventRecorderOptions{s.role.component, self->options.member});
+            s.events->start();
+            self->tasks.spawn("quarantine", self->follow_quarantine(&s));
             self->tasks.spawn(s.role.name, self->supervise(&s));
+        }
     });
     impl->started = true;
     return std::unique_ptr<RoleSupervisor>(new RoleSupervisor(std::move(impl)));

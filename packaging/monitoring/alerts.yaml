@@ -123,3 +123,9 @@ groups:
         annotations:
           summary: Audit events lost.
           description: "Search the log for audit."
+      - alert: CoxswainObjectQuarantined
+        expr: max by (role) (coxswain_quarantined_objects) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The scheduler or a controller skips an object that has crashed it.
+          description: "Run coxctl doctor, which names the object."

@@ -22,6 +22,8 @@ from host_cluster import CLIENT_PORT, ROOT, Node, replaced, start
 a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
 ENDPOINT = f"127.0.0.10:{free_port()}"
 TOKEN = "a-static-token-that-must-not-leak"
+CRASH = "deployment-controller: syncing default/poison"
+os.environ["COXSWAIN_FAILPOINT"] = "abort:" + CRASH
 balancers: list[subprocess.Popen[bytes]] = []
 
 
@@ -186,6 +188,18 @@ def an_alarm_and_a_member_that_never_started() -> None:
     a.coxctl("member", "remove", next(f["subject"] for f in a.findings() if f["check"] == "member"))
 
 
+def an_object_that_crashes_a_controller_costs_only_itself() -> None:
+    a.kubectl("create", "deployment", "poison", "--image=a", "--replicas=0")
+    a.names("--timeout=2s", quarantine=CRASH)
+    a.kubectl("create", "deployment", "other", "--image=a", "--replicas=0")
+    a.kubectl("rollout", "status", "deployment/other")
+    equal(a.kubectl("get", "replicasets", "-l=app=poison", "-o=name"), "", "the skipped Deployment's ReplicaSets")
+    a.kubectl("delete", "deployment", "poison")
+    cure = next(f["cure"] for f in a.findings() if f["check"] == "quarantine")
+    a.coxctl("del", cure.split("'")[1])
+    a.is_healthy()
+
+
 def hung_controllers_and_schedulers() -> None:
     lists = [file for node in nodes for file in pathlib.Path(f"/proc/{node.pid()}/task").glob("*/children")]
     with suspended(*(int(pid) for file in lists for pid in file.read_text().split())):
@@ -220,5 +234,6 @@ main(
         an_alarm_and_a_member_that_never_started,
         hung_controllers_and_schedulers,
         a_hung_member_and_a_lost_quorum,
+        an_object_that_crashes_a_controller_costs_only_itself,
     ]
 )

@@ -120,13 +120,21 @@ def a_crash_that_follows_leadership_costs_no_member():
     with clients_write_without_an_error():
         cluster.kubectl("run", "poison", "--image=nginx")
         report = f'the scheduler process was killed by signal 6 (Aborted) during "{CRASH}"'
-        eventually("each member's scheduler has crashed", lambda: all(report in log_of(m) for m in members), 90)
-        eventually("the back-off grows", lambda: report + "; restarting it in 2 s" in all_logs())
-        contains(log_of(members[0]), " scheduler::")
-        contains(log_of(members[0]), f"crash: activity: {CRASH}\n")
-        cluster.kubectl("delete", "pod", "poison")
+        eventually("the pod is quarantined", lambda: f'skipping "{CRASH}"' in all_logs(), 90)
+        crashed = next(m for m in members if report in log_of(m))
+        contains(log_of(crashed), " scheduler::")
+        contains(log_of(crashed), f"crash: activity: {CRASH}\n")
         a_deployment_becomes_available("after-crash")
-    metrics = request(connect(members[0]["api"]), "GET", "/metrics")[1]
+        equal(cluster.kubectl("get", "pod", "poison", "-o=jsonpath={.spec.nodeName}"), "", "the skipped pod's node")
+        contains(cluster.kubectl("get", "events", "-n=kube-system", "--field-selector=reason=Quarantined"), CRASH)
+
+        def backs_off():
+            cluster.coxctl("del", f"/coxswain/quarantine/scheduler/{CRASH}")
+            return report + "; restarting it in 2 s" in all_logs()
+
+        eventually("without the quarantine, the back-off grows", backs_off, 90, 1)
+        cluster.kubectl("delete", "pod", "poison")
+    metrics = request(connect(crashed["api"]), "GET", "/metrics")[1]
     equal(bool(re.search(r'^coxswain_role_restarts_total\{role="scheduler"\} [1-9]', metrics, re.M)), True)
 
 

@@ -69,6 +69,7 @@ class Diagnosis {
         check_settings();
         check_endpoint();
         check_canaries();
+        check_quarantine();
         check_kubelets();
         check_issuers();
         check_extensions();
@@ -337,6 +338,12 @@ class Diagnosis {
                     fmt::format("The {} did not act on a new object in time", role),
                     read_log("each node", "supervisor"));
         }
+    }
+
+    void check_quarantine() {
+        if (!has(value_at(facts_, "/quarantine"), "the quarantine")) return;
+        for (const auto& [activity, key] : object_at(facts_, "/quarantine"))
+            add(kError, "quarantine", activity, fmt::format("The control plane skips {:?}, which has crashed it twice", std::string(activity)), "Correct or delete that object, and run coxctl del " + shell_word(string_at(key, "")) + ".");
     }
 
     void check_kubelets() {

@@ -9,6 +9,7 @@
 #include "hosts/lifecycle/doctor/api_facts.h"
 #include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/quarantine.h"
 #include "kvstore/admin/key_calls.h"
 #include "kvstore/admin/known_peers.h"
 
@@ -166,6 +167,16 @@ class Gatherer {
         return json::object{{"hash", h.hash()}, {"compacted", h.compact_revision()}};
     }
 
+    // The keys of the quarantined activities.
+    Fact quarantine_at(const ClusterNode& node) const {
+        TRY(const Target store, store_of(node, prober_.time_left()));
+        StoreSession session(store, store.timeout);
+        TRY(const KeyValues found, read_prefix(session, kQuarantinePrefix));
+        json::object out;
+        for (const auto& [name, kv] : found) out[name.substr(name.find('/') + 1)] = kv.key();
+        return out;
+    }
+
     void look_deeper() {
         std::int64_t revision = INT64_MAX;
         for (const Member& m : members_) {
@@ -176,6 +187,8 @@ class Gatherer {
                 prober_.server.url = api_url_of(m);
         }
         Round round;
+        const auto current = std::ranges::find_if(members_, [](const Member& m) { return has_fact(m.facts, "quorum"); });
+        if (current != members_.end()) round.seek(&facts_, "quarantine", [&] { return quarantine_at(current->node); });
         std::shared_future<Fact> webhooks;
         if (!prober_.server.url.empty()) {
             webhooks = std::async(std::launch::async, [this] { return prober_.webhooks(); });

@@ -1,0 +1,49 @@
+#include "hosts/lifecycle/quarantine.h"
+
+#include "hosts/lifecycle/role_channel.h"
+#include "hosts/put_at.h"
+
+namespace tools {
+
+namespace pb = etcdserverpb;
+
+namespace {
+
+// Returns whether the key is new.
+base::Task<bool> create_expiring(kvstore::Client* store, std::string key, std::chrono::seconds ttl) {
+    pb::LeaseGrantRequest grant;
+    grant.set_ttl(ttl.count());
+    CO_TRY(const auto lease, co_await store->lease_grant(std::move(grant)));
+    pb::TxnRequest txn = hosts::put_at(0, key, "");
+    txn.mutable_success(0)->mutable_request_put()->set_lease(lease.id());
+    CO_TRY(const auto done, co_await store->txn(std::move(txn)));
+    co_return done.succeeded();
+}
+
+}  // namespace
+
+base::Task<bool> record_crash(kvstore::Client* store, RoleCrash crash) {
+    if (!crash.activity.starts_with("scheduling Pod ") && crash.activity.find(": syncing ") == std::string::npos) co_return false;
+    const std::string name = crash.role + "/" + crash.activity;
+    CO_TRY(const bool is_first, co_await create_expiring(store, "/coxswain/crashes/" + name, std::chrono::minutes(10)));
+    if (is_first) co_return false;
+    CO_TRY(const auto others, co_await read_quarantine(store, crash.role));
+    if (others.size() >= kMaxQuarantined) co_return base::unavailable("the quarantine is full");
+    CO_TRY_VOID(co_await create_expiring(store, kQuarantinePrefix + name, std::chrono::hours(24)));
+    co_return true;
+}
+
+base::Task<std::vector<std::string>> read_quarantine(kvstore::Client* store, std::string role) {
+    const std::string prefix = kQuarantinePrefix + role;
+    pb::RangeRequest request;
+    request.set_key(prefix + "/");
+    request.set_range_end(prefix + "0");
+    request.set_limit(kMaxQuarantined);
+    request.set_serializable(true);
+    CO_TRY(const auto found, co_await store->range(std::move(request)));
+    std::vector<std::string> out;
+    for (const auto& kv : found.kvs()) out.push_back(kv.key().substr(prefix.size() + 1));
+    co_return out;
+}
+
+}  // namespace tools

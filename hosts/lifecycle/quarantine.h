@@ -1,0 +1,28 @@
+#pragma once
+// The cluster's record of the objects that crash a controller or the scheduler. After two crashes
+// in the same activity (base/activity.h) within ten minutes, on any members, all skip it for a day.
+// Runs on the loop of `store`, which outlives the tasks.
+
+#include <string>
+#include <vector>
+
+#include "kvstore/client.h"
+
+namespace tools {
+
+// ROLE/ACTIVITY follows. Deleting the key ends the quarantine.
+inline constexpr const char* kQuarantinePrefix = "/coxswain/quarantine/";
+
+struct RoleCrash {
+    std::string role;
+    std::string activity;
+};
+
+// Returns whether the activity is now in quarantine. Only a controller's sync and the scheduling of
+// a pod can be: skipping an informer's handler would corrupt the state that others rely on.
+base::Task<bool> record_crash(kvstore::Client* store, RoleCrash crash);
+
+// The role's quarantined activities, as this member knows them.
+base::Task<std::vector<std::string>> read_quarantine(kvstore::Client* store, std::string role);
+
+}  // namespace tools
