@@ -186,12 +186,12 @@ def watches_end_cleanly_and_a_restart_loads_many_keys():
 main(
     [
         every_worker_serves_requests,
-        pods_that_admission_takes_from_their_owner_are_created_once,
         a_request_sees_what_another_worker_acknowledged,
         all_watchers_get_all_events_in_order,
         a_crd_that_one_worker_shows_as_established_is_served_by_all,
         pages_show_the_revision_of_the_first_page,
         controllers_and_the_scheduler_work_through_the_workers,
+        pods_that_admission_takes_from_their_owner_are_created_once,
         watches_end_cleanly_and_a_restart_loads_many_keys,
     ]
 )
