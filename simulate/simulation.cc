@@ -216,10 +216,20 @@ base::Result<json::object> Simulation::run(const Scenario& scenario, const Progr
     if (expects("downWorkloads") || expects("maxDownSeconds") || expects("affectedWorkloads"))
         diagnosis_->doubt_timing();
     // The metric does not count a rollout that began before the dump.
-    for (const auto& deployment : mirror().objects().all<api::apps::Deployment>())
-        if (expects("unfinishedRollouts") && !health_.is_rolling(id_of(*deployment)) &&
-            deployment->status().updatedreplicas() < deployment->status().replicas())
-            caveats().doubt(Doubt::kDrift, id_of(*deployment) + " (in a rollout)");
+    const auto doubt_rollout = [&](const api::Message& owner, int outdated_pods) {
+        if (outdated_pods > 0 && expects("unfinishedRollouts") && !health_.is_rolling(id_of(owner)))
+            caveats().doubt(Doubt::kDrift, id_of(owner) + " (in a rollout)");
+    };
+    for (const auto& one : mirror().objects().all<api::apps::Deployment>())
+        doubt_rollout(*one, one->status().replicas() - one->status().updatedreplicas());
+    for (const auto& one : mirror().objects().all<api::apps::StatefulSet>())
+        if (const auto& strategy = one->spec().updatestrategy(); strategy.type() != "OnDelete")
+            doubt_rollout(*one, one->status().replicas() - one->status().updatedreplicas() -
+                                    strategy.rollingupdate().partition());
+    for (const auto& one : mirror().objects().all<api::apps::DaemonSet>())
+        if (one->spec().updatestrategy().type() != "OnDelete")
+            doubt_rollout(*one, one->status().currentnumberscheduled() -
+                                    one->status().updatednumberscheduled());
     run["leftOut"] = caveats().report(health_.disturbed(), setup_.assumed);
     auto subjects = recorder_.subjects();
     for (const auto& [id, workload] : health_.workloads())

@@ -121,6 +121,10 @@ def absence_is_not_success():
     stuck = deployed("web", "ab")
     stuck[0]["spec"]["template"]["spec"]["nodeSelector"] = {"no": "node"}
     equal(decisive(replay(TWO + stuck, [], expect="rollouts-finish", code=3)), ["drift"])
+    stuck = running(workload("db", 2, "StatefulSet"), "ab")
+    stuck[0]["spec"]["template"]["spec"]["nodeSelector"] = {"no": "node"}
+    stuck[0]["status"] = {"replicas": 2, "currentRevision": "db-h", "updateRevision": "db-new"}
+    equal(decisive(replay(TWO + stuck, [], expect="rollouts-finish", code=3)), ["drift"])
     lacking = running(workload("web", 2, volumes=CLAIM, priorityClassName="gold", runtimeClassName="safe"), "ab")
     equal(decisive(replay(TWO + lacking, DRAIN, expect="no-pending-pods", code=3)), ["volumes"])
 
