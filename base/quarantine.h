@@ -13,7 +13,8 @@ inline std::set<std::string, std::less<>> g_quarantined_activities;
 
 // Whether the calling thread must skip the Activity that it has just begun.
 inline bool is_quarantined() {
-    return !g_quarantined_activities.empty() && g_quarantined_activities.contains(current_activity().text());
+    return !g_quarantined_activities.empty() &&
+           g_quarantined_activities.contains(current_activity().text());
 }
 
 }  // namespace base

@@ -10,7 +10,8 @@ namespace pb = etcdserverpb;
 namespace {
 
 // Returns whether the key is new.
-base::Task<bool> create_expiring(kvstore::Client* store, std::string key, std::chrono::seconds ttl) {
+base::Task<bool> create_expiring(kvstore::Client* store, std::string key,
+                                 std::chrono::seconds ttl) {
     pb::LeaseGrantRequest grant;
     grant.set_ttl(ttl.count());
     CO_TRY(const auto lease, co_await store->lease_grant(std::move(grant)));
@@ -23,9 +24,12 @@ base::Task<bool> create_expiring(kvstore::Client* store, std::string key, std::c
 }  // namespace
 
 base::Task<bool> record_crash(kvstore::Client* store, RoleCrash crash) {
-    if (!crash.activity.starts_with("scheduling Pod ") && crash.activity.find(": syncing ") == std::string::npos) co_return false;
+    if (!crash.activity.starts_with("scheduling Pod ") &&
+        crash.activity.find(": syncing ") == std::string::npos)
+        co_return false;
     const std::string name = crash.role + "/" + crash.activity;
-    CO_TRY(const bool is_first, co_await create_expiring(store, "/coxswain/crashes/" + name, std::chrono::minutes(10)));
+    CO_TRY(const bool is_first,
+           co_await create_expiring(store, "/coxswain/crashes/" + name, std::chrono::minutes(10)));
     if (is_first) co_return false;
     CO_TRY(const auto others, co_await read_quarantine(store, crash.role));
     if (others.size() >= kMaxQuarantined) co_return base::unavailable("the quarantine is full");
@@ -42,7 +46,8 @@ base::Task<std::vector<std::string>> read_quarantine(kvstore::Client* store, std
     request.set_serializable(true);
     CO_TRY(const auto found, co_await store->range(std::move(request)));
     std::vector<std::string> out;
-    for (const auto& kv : found.kvs()) out.push_back(kv.key().substr(prefix.size() + 1));
+    for (const auto& kv : found.kvs())
+        out.push_back(kv.key().substr(prefix.size() + 1));
     co_return out;
 }
 

@@ -23,7 +23,8 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::map(int fd) {
     return error;
 }
 
-base::Result<std::unique_ptr<RoleChannel>> RoleChannel::create(const RoleAccess& access, const std::vector<std::string>& quarantined) {
+base::Result<std::unique_ptr<RoleChannel>> RoleChannel::create(
+    const RoleAccess& access, const std::vector<std::string>& quarantined) {
     CHECK(quarantined.size() <= kMaxQuarantined);
     CHECK(access.secret.size() == kRoleSecretChars);
     const int fd = ::memfd_create("coxswain-role", MFD_CLOEXEC);
@@ -33,7 +34,8 @@ base::Result<std::unique_ptr<RoleChannel>> RoleChannel::create(const RoleAccess&
     channel->page_->supervisor_pid = ::getpid();
     channel->page_->port = access.port;
     access.secret.copy(channel->page_->secret, kRoleSecretChars);
-    for (std::size_t i = 0; i < quarantined.size(); ++i) channel->page_->quarantined[i].assign({quarantined[i]});
+    for (std::size_t i = 0; i < quarantined.size(); ++i)
+        channel->page_->quarantined[i].assign({quarantined[i]});
     return channel;
 }
 

@@ -39,7 +39,8 @@ class RoleChannel {
     static constexpr int kInheritedFd = 3;
 
     // In the supervisor, for one run of a role, which skips the activities `quarantined`.
-    static base::Result<std::unique_ptr<RoleChannel>> create(const RoleAccess& access, const std::vector<std::string>& quarantined);
+    static base::Result<std::unique_ptr<RoleChannel>> create(
+        const RoleAccess& access, const std::vector<std::string>& quarantined);
     // In the role's process, which is killed from then on when its supervisor ends.
     // FailedPrecondition when no supervisor started this process.
     static base::Result<std::unique_ptr<RoleChannel>> inherit();

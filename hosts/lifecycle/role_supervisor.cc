@@ -77,9 +77,13 @@ struct RoleSupervisor::Impl {
 
     // After an error, the last list stays.
     base::Awaitable<void> follow_quarantine(Supervised* s) {
-        auto& count = base::metrics().gauge("coxswain_quarantined_objects", "Number of objects that the controllers or the scheduler skip after repeated crashes.", {{"role", s->role.name}});
+        auto& count = base::metrics().gauge(
+            "coxswain_quarantined_objects",
+            "Number of objects that the controllers or the scheduler skip after repeated crashes.",
+            {{"role", s->role.name}});
         while (!tasks.stopping()) {
-            if (auto read = co_await read_quarantine(store.get(), s->role.name)) s->quarantined = std::move(*read);
+            if (auto read = co_await read_quarantine(store.get(), s->role.name))
+                s->quarantined = std::move(*read);
             count.set(std::ssize(s->quarantined));
             if (tasks.stopping()) co_return;
             if (const auto slept = co_await base::sleep_for(kQuarantinePoll); !slept) co_return;
@@ -91,15 +95,19 @@ struct RoleSupervisor::Impl {
         const RoleCrash crash{s->role.name, std::string(s->channel->activity().text())};
         CO_TRY(const bool is_quarantined, co_await record_crash(store.get(), crash));
         if (!is_quarantined) co_return base::Status();
-        const std::string message = fmt::format("skipping {:?} for a day, because it has crashed the {} twice", crash.activity, crash.role);
+        const std::string message =
+            fmt::format("skipping {:?} for a day, because it has crashed the {} twice",
+                        crash.activity, crash.role);
         LOG_ERROR("supervisor", "{}", message);
-        CO_TRY(const auto lease, co_await s->client->get<api::coordination::Lease>("kube-system", s->role.component));
+        CO_TRY(const auto lease,
+               co_await s->client->get<api::coordination::Lease>("kube-system", s->role.component));
         s->events->warning(*lease, "Quarantined", message);
         // Until the member that takes over knows it too.
         co_return co_await base::sleep_for(kQuarantinePoll + 2 * kPollPeriod);
     }
 
-    // Returns how the role's process failed, or "" if it has to start again because its quarantine has changed. Cancelled when the supervisor stops first.
+    // Returns how the role's process failed, or "" if it has to start again because its quarantine
+    // has changed. Cancelled when the supervisor stops first.
     base::Task<std::string> run_once(Supervised* s) {
         if (const auto spawned = spawn(s); !spawned)
             co_return "did not start: " + spawned.error().message;
@@ -118,7 +126,8 @@ struct RoleSupervisor::Impl {
                     base::metrics().set_appendix(std::move(*text));
             hung = hung || silence >= hang_timeout;
             if (hung) s->process->send(SIGKILL);
-            if (skipped != s->quarantined && !std::exchange(is_outdated, true)) s->process->send(SIGTERM);
+            if (skipped != s->quarantined && !std::exchange(is_outdated, true))
+                s->process->send(SIGTERM);
         }
         std::string failure = hung ? fmt::format("hung for {} s and was killed", hang_timeout / 1s)
                                    : *s->process->poll();
@@ -138,7 +147,8 @@ struct RoleSupervisor::Impl {
              backoff = std::min(2 * backoff, kMaxBackoff)) {
             const auto began = std::chrono::steady_clock::now();
             auto failure = co_await run_once(s);
-            while (failure && failure->empty()) failure = co_await run_once(s);
+            while (failure && failure->empty())
+                failure = co_await run_once(s);
             if (!failure) co_return;
             if (std::chrono::steady_clock::now() - began >= kStableRun) backoff = kFirstBackoff;
             restarts.add();
@@ -212,7 +222,9 @@ std::unique_ptr<RoleSupervisor> RoleSupervisor::start(Options options) {
         self->presence->start();
         self->store = self->options.store_client(self->loop);
         for (auto& s : self->roles) {
-            s.events = std::make_unique<api::EventRecorder>(self->loop, s.client, api::EventRecorderOptions{s.role.component, self->options.member});
+            s.events = std::make_unique<api::EventRecorder>(
+                self->loop, s.client,
+                api::EventRecorderOptions{s.role.component, self->options.member});
             s.events->start();
             self->tasks.spawn("quarantine", self->follow_quarantine(&s));
             self->tasks.spawn(s.role.name, self->supervise(&s));

@@ -123,7 +123,7 @@ TEST(Containers, AreNamedOrTheOnlyOne) {
 
 TEST(ProxyPaths, MeanNothingHere) {
     // Who watches does so at the other server; the right that is asked for is one to get.
-    EXPECT_EQ(parse_request("GET", "/api/v1/nodes/n/proxy/pods?watch=1")->verb, "get");
+    EXPECT_EQ(parse_request("GET", "/api/v1/nodes/n/proxy/pods?watch=1")->verb, Verb::kGet);
 }
 
 TEST(StreamQueries, SpeakAsKubeletsDo) {

@@ -90,15 +90,16 @@ std::set<std::string> members(const EndpointSlice& slice) {
 
 TEST_F(EndpointsTest, ReadyPodsAreAddedInBatchesThatALossEnds) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        constexpr int kPods = 30;
+        constexpr int kPods = 60;
         for (int i = 0; i < kPods; ++i)
             server_->put(pod(fmt::format("p{}", i)));
         server_->put(service());
         co_await start(controllers::make_endpointslice(loop_, client_, *informers_, *events_));
         const auto began = std::chrono::steady_clock::now();
-        for (const auto& one : pods()) {
+        // The first half comes at once, and uses up the burst.
+        for (int i = 0; const auto& one : pods()) {
             set_ready(*one);
-            (void)co_await base::sleep_for(base::Millis(10));
+            if (++i > kPods / 2) (void)co_await base::sleep_for(base::Millis(10));
         }
         server_->erase(api::resource_of<Pod>(), "default/p0");
         EXPECT_TRUE(co_await test::eventually([this] {
@@ -112,10 +113,10 @@ TEST_F(EndpointsTest, ReadyPodsAreAddedInBatchesThatALossEnds) {
     });
 }
 
-TEST_F(EndpointsTest, BatchesGrowWithTheNumberOfNodes) {
+TEST_F(EndpointsTest, OnlyABurstIsBatchedAndMoreSoWithMoreNodes) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         constexpr int kNodes = 1000;
-        constexpr int kPods = 6;
+        constexpr int kPods = 32;
         for (int i = 0; i < kNodes; ++i) {
             auto node = std::make_shared<api::core::Node>();
             node->mutable_metadata()->set_name(fmt::format("n{}", i));
@@ -125,17 +126,24 @@ TEST_F(EndpointsTest, BatchesGrowWithTheNumberOfNodes) {
             server_->put(pod(fmt::format("p{}", i)));
         server_->put(service());
         co_await start(controllers::make_endpointslice(loop_, client_, *informers_, *events_));
+        const auto all = pods();
+        for (int i = 0; i < 4; ++i) {
+            set_ready(*all[i]);
+            (void)co_await base::sleep_for(base::Millis(200));
+        }
+        const int unbatched = server_->count("update", "endpointslices");
+        EXPECT_GE(unbatched, 3);
         const auto began = std::chrono::steady_clock::now();
-        for (const auto& one : pods()) {
-            set_ready(*one);
-            (void)co_await base::sleep_for(controllers::time_between_progress(kPods + 1));
+        for (int i = 4; i < kPods; ++i) {
+            set_ready(*all[i]);
+            if (i > 24) (void)co_await base::sleep_for(controllers::time_between_progress(kPods));
         }
         EXPECT_TRUE(co_await test::eventually([this] {
             const auto slices = server_->all<EndpointSlice>();
             return slices.size() == 1 && slices[0]->endpoints_size() == kPods;
         }));
         const auto periods = (std::chrono::steady_clock::now() - began) / base::Millis(kNodes);
-        EXPECT_LE(server_->count("update", "endpointslices"), periods + 2);
+        EXPECT_LE(server_->count("update", "endpointslices") - unbatched, periods + 2);
         co_await stop();
     });
 }

@@ -183,7 +183,7 @@ TEST_F(ReplicaSetTest, ProgressIsWrittenInBatchesAndWithoutConflictsButNeverLeft
         co_await begin();
         (void)co_await client_->create<ReplicaSet>(replica_set("web", kPods));
         co_await has_pods(kPods);
-        // The controller's cache keeps the ReplicaSet as it is, so it must go by its own writes.
+        // The controller's cache keeps the ReplicaSet as it is, so a second write would conflict.
         server_->hold(&api::resource_of<ReplicaSet>());
         const int before = server_->count("update", "replicasets");
         const auto began = std::chrono::steady_clock::now();
@@ -192,12 +192,13 @@ TEST_F(ReplicaSetTest, ProgressIsWrittenInBatchesAndWithoutConflictsButNeverLeft
             set_ready(*all[i]);
             (void)co_await base::sleep_for(base::Millis(5));
         }
+        EXPECT_LE(server_->count("update", "replicasets") - before, 1);
+        server_->hold(nullptr);
         EXPECT_TRUE(co_await test::eventually(
             [this] { return web()->status().readyreplicas() == kPods - 1; }));
         const auto periods =
             (std::chrono::steady_clock::now() - began) / controllers::time_between_progress(kPods);
         EXPECT_LE(server_->count("update", "replicasets") - before, periods + 2);
-        server_->hold(nullptr);
         co_await stop();
     });
 }

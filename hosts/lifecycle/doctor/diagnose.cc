@@ -343,7 +343,11 @@ class Diagnosis {
     void check_quarantine() {
         if (!has(value_at(facts_, "/quarantine"), "the quarantine")) return;
         for (const auto& [activity, key] : object_at(facts_, "/quarantine"))
-            add(kError, "quarantine", activity, fmt::format("The control plane skips {:?}, which has crashed it twice", std::string(activity)), "Correct or delete that object, and run coxctl del " + shell_word(string_at(key, "")) + ".");
+            add(kError, "quarantine", activity,
+                fmt::format("The control plane skips {:?}, which has crashed it twice",
+                            std::string(activity)),
+                "Correct or delete that object, and run coxctl del " +
+                    shell_word(string_at(key, "")) + ".");
     }
 
     void check_kubelets() {

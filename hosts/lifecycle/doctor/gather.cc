@@ -173,7 +173,8 @@ class Gatherer {
         StoreSession session(store, store.timeout);
         TRY(const KeyValues found, read_prefix(session, kQuarantinePrefix));
         json::object out;
-        for (const auto& [name, kv] : found) out[name.substr(name.find('/') + 1)] = kv.key();
+        for (const auto& [name, kv] : found)
+            out[name.substr(name.find('/') + 1)] = kv.key();
         return out;
     }
 
@@ -187,8 +188,10 @@ class Gatherer {
                 prober_.server.url = api_url_of(m);
         }
         Round round;
-        const auto current = std::ranges::find_if(members_, [](const Member& m) { return has_fact(m.facts, "quorum"); });
-        if (current != members_.end()) round.seek(&facts_, "quarantine", [&] { return quarantine_at(current->node); });
+        const auto current = std::ranges::find_if(
+            members_, [](const Member& m) { return has_fact(m.facts, "quorum"); });
+        if (current != members_.end())
+            round.seek(&facts_, "quarantine", [&] { return quarantine_at(current->node); });
         std::shared_future<Fact> webhooks;
         if (!prober_.server.url.empty()) {
             webhooks = std::async(std::launch::async, [this] { return prober_.webhooks(); });
