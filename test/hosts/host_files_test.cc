@@ -14,7 +14,7 @@ class HostFilesTest : public testing::Test {
   protected:
     HostFilesTest() {
         directory_ = testing::TempDir() + "coxswain-hosts-XXXXXX";
-        ::mkdtemp(directory_.data());
+        CHECK(::mkdtemp(directory_.data()) != nullptr);
     }
     ~HostFilesTest() override { std::filesystem::remove_all(directory_); }
 

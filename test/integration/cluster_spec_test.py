@@ -37,6 +37,7 @@ def accepts_token(node: Node) -> None:
 def bad_input_changes_nothing() -> None:
     start(nodes)
     equal(b.coxctl("config", "diff"), "All nodes follow the specification.\n")
+    contains(a.coxctl("start", "--dry-run", "--dir", b.dir), str(b.config))  # overrides COXSWAIN_HOST_DIR
     before = state(), starts()
     for lines, reason in (
         ("event-tll: 1h", 'unknown key "event-tll"'),

@@ -357,10 +357,14 @@ CLI::App* command(CLI::App& app, int* exit_code, const char* name, const char* h
 CLI::App* host_command(CLI::App& parent, int* exit_code, const char* name, const char* help,
                        std::function<base::Status()> run, std::string* directory) {
     auto* sub = file_command(parent, exit_code, name, help, std::move(run));
-    sub->add_option("--dir", *directory,
-                    "Directory with this node's configuration, certificates and keys.")
+    // CLI11 also applies the variable to the commands that were not chosen, which share `directory`.
+    const auto set = [sub, directory](const std::string& value) {
+        if (sub->parsed()) *directory = value;
+    };
+    sub->add_option_function<std::string>(
+           "--dir", set, "Directory with this node's configuration, certificates and keys.")
         ->envname("COXSWAIN_HOST_DIR")
-        ->capture_default_str();
+        ->default_str(*directory);
     return sub;
 }
 

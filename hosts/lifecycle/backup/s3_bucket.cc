@@ -23,7 +23,7 @@ constexpr int kS3Attempts = 4;
 
 // The children of the document's root element, which must be `root`.
 base::Result<Xml> parse_xml(std::string_view text, const std::string& root) {
-    const auto malformed = base::unavailable("the S3 server's response is not a valid " + root);
+    auto malformed = base::unavailable("the S3 server's response is not a valid " + root);
     // The parser recurses for each open element. S3 uses no comments, and few empty elements.
     int depth = 0;
     for (auto at = text.find('<'); at != text.npos; at = text.find('<', at + 1)) {

@@ -182,6 +182,10 @@ class Diagnosis {
         if (string_at(report, "/code") == "PermissionDenied")
             return add(kError, "keys", name, name + " has another cluster.key than this node",
                        "Copy cluster.key from a healthy node, and run coxctl restart.");
+        if (string_at(report, "/code") == "Unimplemented")
+            return add(kWarning, "unchecked", name,
+                       name + " runs a release that cannot report on its host",
+                       "Upgrade it with coxctl upgrade.");
         if (!has(report, "the host of " + name)) return;
         if (const double offset = number_at(report, "/clockOffset");
             std::abs(offset) > kMaxClockOffsetSeconds)
@@ -291,7 +295,7 @@ class Diagnosis {
         if (versions.size() > 1)
             add(kWarning, "version", "",
                 "The members run different releases: " + groups_text(versions),
-                "Install one release on all nodes, and run coxctl restart --all.");
+                "Finish the upgrade with coxctl upgrade.");
     }
 
     void check_settings() {
