@@ -30,7 +30,8 @@ struct Upgrade {
     const UpgradeOptions& options;
     const HealthGate& gate;
 
-    base::Status install(const NodeRelease& wanted, const std::string& command) const {
+    base::Status install(const NodeRelease& wanted, const std::string& command,
+                         HealthGate::Scope scope) const {
         const ClusterNode& node = wanted.node;
         TRY(const auto peer, net::Endpoint::parse(node.peer_url));
         const std::string script =
@@ -46,7 +47,7 @@ struct Upgrade {
             return base::unavailable(
                 fmt::format("{} runs {} instead of {}", node.name, version, wanted.version));
         }));
-        return gate.wait(deadline);
+        return gate.wait(deadline, scope);
     }
 
     // `nodes` have their current versions.
@@ -57,14 +58,15 @@ struct Upgrade {
             TRY_VOID(lock.renew());
             const ClusterNode& node = nodes[begun++].node;
             say("upgrading {} ({} of {})", node.name, begun, nodes.size());
-            done = install({node, options.version}, options.install);
+            done = install({node, options.version}, options.install, HealthGate::Scope::kAll);
         }
         if (done) return done;
         if (options.rollback.empty()) return done.error().with_context("the upgrade has stopped");
         say("{}", done.error().message);
         while (begun-- > 0) {
             say("rolling back {}", nodes[begun].node.name);
-            if (const auto back = install(nodes[begun], options.rollback); !back)
+            const auto scope = begun > 0 ? HealthGate::Scope::kMembers : HealthGate::Scope::kAll;
+            if (const auto back = install(nodes[begun], options.rollback, scope); !back)
                 return back.error().with_context("the rollback has stopped");
         }
         return done.error().with_context("the upgrade was rolled back");

@@ -125,6 +125,7 @@ class Load:
         self.tls = ssl.create_default_context(cadata=base64.b64decode(data["certificate-authority"]).decode())
         self.pem = DISKS / "admin.pem"
         self.pem.write_bytes(base64.b64decode(data["client-certificate"]) + base64.b64decode(data["client-key"]))
+        self.tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # as in Go
         self.tls.load_cert_chain(self.pem)
         self.present, self.deleted, self.watched, self.times, self.lists = {}, set(), {}, [], 0
         self.lock = threading.Lock()

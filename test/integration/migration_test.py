@@ -68,6 +68,10 @@ def set_up(node):
     file_of(node, "/etc/kubeadm.yaml").write_text(config)
     for phase in ("certs all", "kubeconfig all", "etcd local", "control-plane all"):
         node.run("kubeadm", "init", "phase", *phase.split(), "--config", "/etc/kubeadm.yaml")
+    if "--chain" in sys.argv:
+        # kube-controller-manager's signer takes a single certificate.
+        node.run("openssl", "x509", "-in", f"{PKI}/ca.crt", "-out", f"{PKI}/signer.crt")
+        node.run("sed", "-i", "/signing-cert/s/ca.crt/signer.crt/", MANIFEST.replace("apiserver", "controller-manager"))
     pods = ["etcd", "kube-apiserver", *(["kube-controller-manager", "kube-scheduler"] if node is nodes[-1] else [])]
     node.start(sys.executable, SOURCE / "test/integration/static_pod_runner.py", *pods)
 

@@ -37,10 +37,13 @@ base::Result<HealthGate> HealthGate::open(const MasterHost& host, bool dry_run) 
     return gate;
 }
 
-base::Status HealthGate::wait(base::SteadyTime deadline) const {
+base::Status HealthGate::wait(base::SteadyTime deadline, Scope scope) const {
     for (std::string reported;; std::this_thread::sleep_for(base::Millis(2000))) {
-        const auto findings = diagnose(gather_facts(host_, {kMaxCheckTime}));
+        const auto findings =
+            diagnose(gather_facts(host_, {kMaxCheckTime, scope == Scope::kMembers}));
         const auto fault = std::ranges::find_if(findings, [&](const Finding& f) {
+            if (scope == Scope::kMembers && !forbids_restarts(f) && f.check != "apiserver")
+                return false;
             return closes_gate(f) && !known_faults_.contains({f.check, f.subject});
         });
         if (fault == findings.end()) return {};

@@ -20,8 +20,12 @@ class HealthGate {
 
     bool was_leader(const ClusterNode& node) const { return std::to_string(node.id) == leader_; }
     bool has_known_faults() const { return !known_faults_.empty(); }
+    enum class Scope : std::uint8_t {
+        kAll,
+        kMembers,  // during a rollback, while the cause of other faults may still run elsewhere
+    };
     // Prints what it waits for. The error is the finding that remains at the deadline.
-    base::Status wait(base::SteadyTime deadline) const;
+    base::Status wait(base::SteadyTime deadline, Scope scope = Scope::kAll) const;
 
   private:
     explicit HealthGate(MasterHost host) : host_(std::move(host)) {}

@@ -15,10 +15,9 @@ from host_cluster import ROOT, Node, start
 a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
 NEW = run(COXSWAIN, "--version").split()[1]
 EARLIER = pathlib.Path(os.environ.get("COXSWAIN_EARLIER", ROOT))
-STOP = f"{COXCTL} stop --dir {ROOT}/$NODE_NAME"
-START = f"start --dir {ROOT}/$NODE_NAME"
-INSTALL = f"{STOP} && {COXCTL} {START}"
-UPGRADE = ("upgrade", "--to", NEW, "--rollback", f"{STOP} && {EARLIER}/coxctl {START}", "--install")
+STOP = f"export COXSWAIN_HOST_DIR={ROOT}/$NODE_NAME && {COXCTL} stop"
+INSTALL = f"{STOP} && {COXCTL} start"
+UPGRADE = ("upgrade", "--to", NEW, "--rollback", f"{STOP} && {EARLIER}/coxctl start", "--install")
 
 
 def upgraded() -> int:
