@@ -270,6 +270,7 @@ def the_offline_form_gives_a_whole_cluster():
     first.run("cp", "-r", "/etc/kubernetes", other)
     shutil.rmtree(other / "pki")
     first.run("kubeadm", "init", "phase", "certs", "all", "--cert-dir", other / "pki", "--kubernetes-version=v1.34.3")
+    shutil.copy(other / "pki/ca.crt", other / "pki/signer.crt")
     is_rejected(init.replace("/etc/kubernetes", str(other)), "does not belong to the cluster")
     equal(file_of(first, "/etc/coxswain").exists(), False)
     second.run(*first.run("bash", "-ec", init).splitlines()[-1].split())

@@ -288,7 +288,8 @@ base::Status tell_address(const MasterHost& host) {
     TRY_VOID(insist([&] { return confirm_client_url(host); }));
     // A member that lags behind publishes its client URL together with its old peer URL.
     TRY_VOID(insist([&] { return update_peer_url(host); }));
-    say("{} moved to {}; update the load balancers with coxctl haproxy-config --from haproxy.cfg",
+    say("{} moved to {}; update separate load balancers with coxctl haproxy-config --from "
+        "haproxy.cfg",
         host.name(), host.address());
     return {};
 }

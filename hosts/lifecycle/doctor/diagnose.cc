@@ -321,17 +321,19 @@ class Diagnosis {
     }
 
     void check_endpoint() {
-        constexpr const char* kCure =
+        const char* cure =
             "Check the load balancer, and update it with coxctl haproxy-config --from haproxy.cfg.";
+        if (!up_.empty() && !string_at(up_.begin()->second, "/report/settings/vip").empty())
+            cure = "Run coxctl start on each node, and read the logs in /var/lib/coxswain/vip.";
         const json::value& endpoint = value_at(facts_, "/endpoint");
         if (!error_of(endpoint).empty())
             add(kError, "endpoint", "", "admin.kubeconfig does not work: " + error_of(endpoint),
-                kCure);
+                cure);
         for (const auto& name : array_at(endpoint, "/unused"))
             add(kWarning, "backend", string_at(name, ""),
                 fmt::format("{} sends no connections to {}", string_at(endpoint, "/url"),
                             string_at(name, "")),
-                kCure);
+                cure);
     }
 
     void check_canaries() {

@@ -131,6 +131,27 @@ def a_cluster_without_a_vip_gets_one() -> None:
     served_by(a, b)
 
 
+def an_ipv6_vip() -> None:
+    for i, node in enumerate((a, b), 1):
+        node.coxctl("leave", "--force")
+        node.run("ip", "address", "add", f"fd77::{i}/64", "dev", "eth0", "nodad")
+    a.coxctl("init", "--address=fd77::1", "--vip=fd77::9", "--set=service-cluster-ip-range: fd78::/112")
+    b.coxctl(*a.coxctl("token", "create").split()[1:])
+    eventually("doctor finds nothing", lambda: b.coxctl("doctor"), pause=0.5)
+    contains((b.dir / "admin.kubeconfig").read_text(), "[fd77::9]:6443")
+
+
+def a_joining_node_inherits_the_wildcard_that_kube_vip_needs() -> None:
+    for node in a, b:
+        node.coxctl("leave", "--force")
+    a.begin("init")
+    config = a.dir / "config.yaml"
+    config.write_text(re.sub("listen-api: .*", "listen-api: 0.0.0.0:6443", config.read_text()))
+    a.coxctl("restart")
+    join(b, a)
+    equal(b.run("curl", "-s", "--cacert", b.dir / "ca.crt", "https://127.0.0.1:6443/readyz"), "ok")
+
+
 main(
     [
         bad_addresses_change_nothing,
@@ -141,5 +162,7 @@ main(
         a_rolling_restart_and_a_restore_in_place,
         leave_recover_and_restore,
         a_cluster_without_a_vip_gets_one,
+        an_ipv6_vip,
+        a_joining_node_inherits_the_wildcard_that_kube_vip_needs,
     ]
 )
