@@ -7,6 +7,7 @@
 #include "base/activity.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/quarantine.h"
 #include "client/workqueue_metrics.h"
 
 namespace api {
@@ -41,7 +42,8 @@ base::Awaitable<void> Controller::work() {
         auto key = co_await queue_.get();
         if (!key) co_return;
         const base::Activity activity(name_, ": syncing ", *key);
-        const auto result = co_await reconcile(*key);
+        base::Status result;
+        if (!base::is_quarantined()) result = co_await reconcile(*key);
         if (result) {
             queue_.forget(*key);
         } else {

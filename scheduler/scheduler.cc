@@ -9,6 +9,7 @@
 #include "base/activity.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/quarantine.h"
 #include "client/elected.h"
 #include "client/events.h"
 #include "scheduler/binder.h"
@@ -173,8 +174,9 @@ class Term {
                 continue;
             }
             const Attempt attempt{now, queue_.last_popped()};
-            if (const base::Activity activity("scheduling Pod ", pod->key);
-                extenders_.care_for(*pod))
+            if (const base::Activity activity("scheduling Pod ", pod->key); base::is_quarantined())
+                queue_.remove(pod->key);
+            else if (extenders_.care_for(*pod))
                 co_await schedule_with_extenders(pod, attempt);
             else
                 conclude(pod, choose_node(*pod, attempt), attempt);
