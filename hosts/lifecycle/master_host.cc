@@ -401,10 +401,11 @@ base::Status MasterHost::restart_with(const std::string& config) const {
 
 base::Status MasterHost::set_vip_service(bool is_wanted) const {
     const std::string coxctl = fs::path(server_program()).replace_filename("coxctl");
-    if (has_systemd()) {
+    if (is_wanted) TRY_VOID(base::make_directories(vip_directory(*this), 0700));
+if (has_systemd()) {
         const std::string name = unit() + "-vip.service", file = kUnits + name;
         if (is_wanted) {
-            TRY_VOID(base::write_file_atomic(file, vip_unit(coxctl, options_.directory)));
+            TRY_VOID(base::write_file_atomic(file, vip_unit(coxctl, options_.directory, vip_directory(*this))));
             return run_in_shell("systemctl enable --quiet --now " + name);
         }
         if (::access(file.c_str(), F_OK) != 0) return {};
@@ -417,7 +418,6 @@ base::Status MasterHost::set_vip_service(bool is_wanted) const {
         return release_vip(*this);
     }
     if (service.pid() != 0) return {};
-    TRY_VOID(base::make_directories(vip_directory(*this), 0700));
     return service.start({coxctl, "vip", "--dir", options_.directory});
 }
 

@@ -59,6 +59,8 @@ UMask=0077
 WantedBy=multi-user.target
 )";
 
+// The server can write the files that this service reads, so it needs a sandbox too. Its /run is
+// private, except for the resolver's files and the log socket.
 constexpr const char* kVipUnitTemplate = R"([Unit]
 Description=HAProxy and keepalived for the Coxswain VIP
 Documentation=man:coxctl(1)
@@ -73,8 +75,21 @@ Restart=always
 RestartSec=1
 KillMode=mixed
 LimitNOFILE=1048576
-ProtectSystem=yes
+
+ProtectSystem=strict
+ProtectHome=read-only
+ReadWritePaths={files}
+TemporaryFileSystem=/run
+BindReadOnlyPaths=-/run/systemd/resolve -/run/NetworkManager -/run/resolvconf -/run/systemd/journal
+CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW CAP_NET_BIND_SERVICE
+CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_SYS_CHROOT CAP_KILL
 NoNewPrivileges=yes
+DevicePolicy=closed
+ProtectControlGroups=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+RestrictNamespaces=yes
+RestrictSUIDSGID=yes
 
 [Install]
 WantedBy=multi-user.target
@@ -102,10 +117,11 @@ std::string systemd_unit(const std::string& program, const std::string& config_f
         fmt::arg("config", boost::replace_all_copy(unit_word(config_file), "$", "$$")));
 }
 
-std::string vip_unit(const std::string& coxctl, const std::string& directory) {
+std::string vip_unit(const std::string& coxctl, const std::string& directory,
+                     const std::string& files) {
     return fmt::format(
         kVipUnitTemplate, fmt::arg("condition", without_specifiers(coxctl)),
-        fmt::arg("program", unit_word(coxctl)),
+        fmt::arg("program", unit_word(coxctl)), fmt::arg("files", unit_word(files)),
         fmt::arg("directory", boost::replace_all_copy(unit_word(directory), "$", "$$")));
 }
 

@@ -11,8 +11,9 @@ namespace tools {
 // once the API server is ready, and sees the file system read-only except for the default
 // directories.
 std::string systemd_unit(const std::string& program, const std::string& config_file);
-// The unit that runs `coxctl vip --dir directory`.
-std::string vip_unit(const std::string& coxctl, const std::string& directory);
+// The unit that runs `coxctl vip --dir directory`, which may write only to `files`.
+std::string vip_unit(const std::string& coxctl, const std::string& directory,
+                     const std::string& files);
 // Whether `unit`, of any release, runs `program`.
 bool unit_runs(const std::string& unit, const std::string& program);
 // A drop-in that waits for the mount of `data_dir`, and makes the directories `writable` too.

@@ -110,6 +110,9 @@ def a_second_run_does_not_accept_the_fault_of_the_first() -> None:
     a.run_until("config", "apply", spec, line="cannot use the OIDC issuer").kill()
     a.fails("config", "apply", "--timeout=8s", spec, reason="all nodes are back")
     equal(state(), before)
+    a.run_until("config", "apply", spec, line="cannot use the OIDC issuer").kill()
+    a.coxctl("config", "apply", spec_with(""))
+    equal(state(), before)
 
 
 def an_unconfirmed_node_rolls_back_by_itself() -> None:

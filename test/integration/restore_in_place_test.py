@@ -87,7 +87,23 @@ def writes_after_an_interruption_are_saved_too() -> None:
     a.kubectl("get", "configmap", "written-meanwhile")
 
 
-LONG = [a_member_that_misses_the_commit_serves_nothing_until_a_second_run, writes_after_an_interruption_are_saved_too]
+def a_second_run_after_the_commit_keeps_newer_writes() -> None:
+    a.kubectl("create", "configmap", "before-the-restore")
+    command = a.run_until(*RESTORE, BACKUP, line="restarting the members")
+    while list(ROOT.glob("**/restore.staged")):
+        time.sleep(0.01)
+    command.kill()
+    eventually("it has restored", lambda: "before-the-restore" not in a.kubectl("get", "configmaps"))
+    eventually("the members serve", lambda: a.kubectl("create", "configmap", "after-the-restore"))
+    contains(a.coxctl(*RESTORE, BACKUP), "has already restored")
+    a.kubectl("get", "configmap", "after-the-restore")
+
+
+LONG = [
+    a_second_run_after_the_commit_keeps_newer_writes,
+    a_member_that_misses_the_commit_serves_nothing_until_a_second_run,
+    writes_after_an_interruption_are_saved_too,
+]
 main(
     [
         bad_snapshots_change_nothing,

@@ -19,7 +19,7 @@ bool is_in_place = false;
 
 base::Status restore_command(const RecoveryOptions& options) {
     if (!is_in_place && options.cluster_key.empty())
-        return base::invalid_argument("--cluster-key is required, except with --in-place");
+        throw CLI::RequiredError("--cluster-key");
     return with_local_snapshot(options, s3_flags, is_in_place ? restore_in_place : restore);
 }
 

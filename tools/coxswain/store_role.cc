@@ -308,7 +308,7 @@ struct StoreRole::Impl {
         if (config.store.snapshot_schedule.empty()) return {};
         if (!config.store.snapshot_s3.url.empty())
             uploader = std::make_unique<SnapshotUploader>(
-                SnapshotUploader::Options{config.store.snapshot_s3, snapshot_dir(), config.name,
+                SnapshotUploader::Options{config.store.snapshot_s3, snapshot_dir(), config.name, identity.cluster,
                                           static_cast<std::size_t>(config.store.snapshot_s3_keep)});
         next_snapshot = times(Clock::now());
         struct stat newest {};

@@ -32,6 +32,8 @@ base::Status check_snapshot_dir(const Spec& settings) {
     if (!path.is_absolute()) return {};
     for (std::error_code ignored; !fs::exists(path, ignored) && path.has_relative_path();)
         path = path.parent_path();
+    if (std::error_code ignored; !fs::is_directory(path, ignored))
+        return base::invalid_argument("snapshot-dir: " + path.string() + " is not a directory");
     if (::access(path.c_str(), W_OK) == 0) return {};
     return base::invalid_argument("snapshot-dir: the service cannot write to " + path.string() +
                                   "; set it in config.yaml and run coxctl restart");
@@ -41,8 +43,11 @@ base::Status check_snapshot_dir(const Spec& settings) {
 
 NodeResult read_node_config(const RunningNode& node, const json::value& /*request*/) {
     TRY(const std::string config, base::read_file(node.host.config_file()));
-    return json::object{
-        {"config", config}, {"directory", node.options.directory}, {"state", node.host.state()}};
+    TRY(const std::string confirmed, ConfigTrial(node.options.directory).confirmed());
+    return json::object{{"config", config},
+                        {"confirmed", confirmed},
+                        {"directory", node.options.directory},
+                        {"state", node.host.state()}};
 }
 
 NodeResult check_node_config(const RunningNode& node, const json::value& request) {

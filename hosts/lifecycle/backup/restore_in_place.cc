@@ -35,6 +35,13 @@ class InPlaceRestore {
                 "every member must be running; start or remove this one");
         if (const std::string id = interrupted_restore(); !id.empty()) return complete(id);
         TRY(const kvstore::SnapshotSummary summary, check_snapshot());
+        if (const auto [id, saved] = unfinished();
+            id.starts_with(summary.sha256) && all_have_committed(id)) {
+            say("an interrupted run has already restored this snapshot; this one only waits for "
+                "the members. The next run restores it again");
+            say_how_to_undo(saved);
+            return options_.dry_run ? base::Status() : commit(id);
+        }
         say("the snapshot has {} keys as of revision {}", summary.keys, summary.revision);
         const std::string saved = safety_snapshot_path(host_, "restore");
         if (options_.dry_run) {
@@ -48,13 +55,13 @@ class InPlaceRestore {
         const std::string id = summary.sha256 + "-" + base::hex_encode(base::random_bytes(8));
         auto ready = stage(id, summary, saved);
         if (ready) ready = lock->renew();
+        if (ready) ready = base::write_file_atomic(unfinished_file(), id + "\n" + saved, 0600);
         if (!ready) {
             for (const auto& node : nodes_)
                 (void)call_node(host_, node, "restore-discard");
             return ready.error().with_context("the restore failed and nothing was changed");
         }
-        say("saved the current data. To return to it, run coxctl restore --in-place {}",
-            shell_word(saved));
+        say_how_to_undo(saved);
         return commit(id);
     }
 
@@ -67,6 +74,27 @@ class InPlaceRestore {
         return {};
     }
 
+    static void say_how_to_undo(const std::string& saved) {
+        say("saved the current data. To return to it, run coxctl restore --in-place {}",
+            shell_word(saved));
+    }
+
+    // Exists from the commit until this host has reported success.
+    std::string unfinished_file() const { return host_.state() + "/restore.unfinished"; }
+
+    // That restore's ID and the snapshot of the data that it replaced.
+    std::pair<std::string, std::string> unfinished() const {
+        const std::string text = base::read_file(unfinished_file()).value_or("");
+        const std::size_t end = text.find('\n');
+        return {text.substr(0, end), text.substr(end + 1)};
+    }
+
+    bool all_have_committed(const std::string& id) const {
+        return std::ranges::all_of(reports_, [&](const auto& one) {
+            return string_at(one.second, "/restore/committed") == id;
+        });
+    }
+
     std::string interrupted_restore() const {
         for (const auto& [behind, one] : reports_)
             for (const auto& [ahead, other] : reports_)
@@ -77,6 +105,7 @@ class InPlaceRestore {
     }
 
     base::Status complete(const std::string& id) const {
+        TRY(const auto wanted, verify_snapshot(options_.file));
         say("an interrupted restore has reached only some members; this run completes it");
         if (options_.dry_run) return {};
         // If the others still have a quorum, they have accepted writes since.
@@ -91,7 +120,6 @@ class InPlaceRestore {
             say("saved the current data in {}", saved);
         }
         TRY_VOID(commit(id));
-        TRY(const auto wanted, verify_snapshot(options_.file));
         if (id.starts_with(wanted.sha256)) return {};
         return base::Error(
             base::Code::kAborted,
@@ -177,7 +205,7 @@ class InPlaceRestore {
 
     base::Status commit(const std::string& id) const {
         survive_hangup();
-        say("restarting the members with the restored data");
+        if (!all_have_committed(id)) say("restarting the members with the restored data");
         // One member's failure must not keep the others from forming a quorum.
         base::Status outcome;
         for (const auto& node : nodes_)
@@ -196,6 +224,8 @@ class InPlaceRestore {
         if (!outcome)
             return outcome.error().with_context(
                 "the restore is incomplete; start that member and run the same command again");
+        std::error_code ignored;
+        std::filesystem::remove(unfinished_file(), ignored);
         say("restored: all members are ready");
         return {};
     }

@@ -24,10 +24,11 @@ void SnapshotUploader::run(const std::stop_token& stop) {
         "coxswain_snapshot_upload_failing",
         "1 if the last attempt to upload a snapshot to S3 failed, otherwise 0.");
     constexpr base::Millis kPoll{1000}, kMaxBackoff{300'000};
+    // The bucket is checked first, because a large upload may take longer than a rollout waits.
     std::optional<std::string> uploaded;
     for (base::Millis pause{0}; sleep_unless_stopped(pause, stop);) {
         const auto files = kvstore::SnapshotSeries({options_.directory, options_.member}).files();
-        const std::string newest = files.empty() ? "" : files.back();
+        const std::string newest = files.empty() || !uploaded ? "" : files.back();
         const base::Status done = newest == uploaded ? base::Status() : upload(newest, stop);
         if (stop.stop_requested()) return;
         failing.set(done ? 0 : 1);
@@ -43,7 +44,9 @@ void SnapshotUploader::run(const std::stop_token& stop) {
 
 base::Status SnapshotUploader::upload(const std::string& path, const std::stop_token& stop) const {
     TRY(const S3Bucket bucket, S3Bucket::open(options_.s3, stop));
-    const std::string start = options_.member + "-", name = std::filesystem::path(path).filename();
+    const std::string cluster = fmt::format("{:016x}-", options_.cluster);
+    const std::string start = cluster + options_.member + "-";
+    const std::string name = cluster + std::filesystem::path(path).filename().string();
     TRY(auto objects, bucket.list(start));
     if (path.empty()) return {};
     if (std::ranges::count(objects, name, &S3Bucket::Object::name) == 0) {

@@ -17,6 +17,8 @@ class SnapshotUploader {
         S3Options s3;
         std::string directory;  // of the snapshots
         std::string member;
+        std::uint64_t cluster =
+            0;  // its ID is in the objects' names, since clusters may share a URL
         std::size_t keep = 1;
     };
     explicit SnapshotUploader(Options options);
@@ -30,7 +32,8 @@ class SnapshotUploader {
     base::Status upload(const std::string& path, const std::stop_token& stop) const;
 
     const Options options_;
-    std::atomic<std::shared_ptr<std::string>> error_{std::make_shared<std::string>()};
+    std::atomic<std::shared_ptr<std::string>> error_{
+        std::make_shared<std::string>("the S3 server has not responded yet")};
     std::jthread thread_;
 };
 

@@ -19,6 +19,9 @@ class HealthGate {
     static base::Result<HealthGate> open(const MasterHost& host, bool dry_run);
 
     bool was_leader(const ClusterNode& node) const { return std::to_string(node.id) == leader_; }
+    bool was_unready(const ClusterNode& node) const {
+        return known_faults_.contains({"apiserver", node.name});
+    }
     bool has_known_faults() const { return !known_faults_.empty(); }
     enum class Scope : std::uint8_t {
         kAll,

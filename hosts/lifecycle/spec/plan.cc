@@ -39,13 +39,15 @@ base::Result<NodePlan> plan_node(const MasterHost& host, const ClusterNode& node
             for (Spec* side : {&change.from, &change.to})
                 side->try_emplace(key, 1, file);
     NodePlan out{.node = node, .before = string_at(read, "/config"), .specified = change.to};
-    TRY(const Spec own, parse_spec(out.before, node.name + ": config.yaml"));
+    // What an interrupted rollout has left on trial is not an override.
+    const std::string confirmed = string_at(read, "/confirmed");
+    TRY(const Spec own, parse_spec(confirmed, node.name + ": config.yaml"));
     for (const auto& key : differing_keys(own, change.from)) {
         if (!options.resets_overrides || may_differ(key) || key == kEncryptionKey) continue;
         change.from.erase(key);
         if (own.contains(key)) change.from[key] = own.at(key);
     }
-    const auto merged = merge_spec(out.before, change);
+    const auto merged = merge_spec(confirmed, change);
     if (!merged) return merged.error().with_context(node.name);
     out.after = *merged;
     TRY(const Spec after, parse_spec(out.after, node.name + ": config.yaml"));
@@ -103,8 +105,10 @@ base::Status print_plan(const RolloutPlan& plan, bool as_json) {
         TRY(const Spec after, parse_spec(one.after, one.node.name));
         nodes[one.node.name] = json::object{
             {"changes", section("Changes on " + one.node.name, before, after)},
-            {"overrides",
-             section("Overrides that stay on " + one.node.name, one.specified, after)}};
+            {"overrides", section("Overrides that stay on " + one.node.name, one.specified, after)},
+            {"needsRestart", one.needs_restart}};
+        if (one.needs_restart && one.before == one.after)
+            text += one.node.name + " needs a restart to apply or confirm its config.yaml.\n";
     }
     if (as_json)
         text = json::serialize(json::object{{"changes", changes}, {"nodes", nodes}}) + "\n";

@@ -38,6 +38,9 @@ class Rollout {
         TRY(gate_, HealthGate::open(host_, options_.dry_run));
         std::ranges::stable_partition(
             plan_.nodes, [&](const NodePlan& one) { return !gate_->was_leader(one.node); });
+        // Or the last API server that is ready could be the first to stop.
+        std::ranges::stable_partition(
+            plan_.nodes, [&](const NodePlan& one) { return gate_->was_unready(one.node); });
         // Or its timer could restart it while another node is down.
         std::ranges::stable_partition(plan_.nodes, &NodePlan::is_on_trial);
         if (options_.dry_run)

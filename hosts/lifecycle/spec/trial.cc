@@ -46,6 +46,10 @@ base::Status ConfigTrial::confirm() const {
     return base::sync_directory(std::filesystem::path(prefix_).parent_path());
 }
 
+base::Result<std::string> ConfigTrial::confirmed() const {
+    return base::read_file(prefix_ + (patience() ? "previous" : "yaml"));
+}
+
 base::Result<bool> ConfigTrial::revert(const std::string& reason) const {
     if (!patience()) return false;
     LOG_ERROR("config", "returning to the previous config.yaml: {}", reason);

@@ -28,6 +28,8 @@ class ConfigTrial {
     // How long after its start the server waits for confirm(). Nullopt: there is no trial.
     std::optional<base::Millis> patience() const;
     base::Status confirm() const;
+    // The last configuration that is not on trial.
+    base::Result<std::string> confirmed() const;
     // Puts the previous file back, keeps the other as config.rejected, and returns whether there
     // was a trial. The caller restarts the server.
     base::Result<bool> revert(const std::string& reason) const;

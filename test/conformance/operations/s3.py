@@ -89,7 +89,7 @@ def snapshots_are_uploaded_and_only_the_own_old_ones_deleted() -> None:
     command = [SOURCE / ".cache/seaweedfs/bin/weed", "server", *flags, "-s3", f"-s3.config={ROOT}/s3.json"]
     atexit.register(subprocess.Popen(command, cwd=ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).kill)
     eventually("SeaweedFS creates a bucket", lambda: put_empty("backups"), 90, 1)
-    others = ["cp-2-20200101T000000Z.db", "cp-1.db"]
+    others = ["cp-2-20200101T000000Z.db", "cp-1.db", "cp-20200101T000000Z.db", f"{1:016}-cp-20200101T000000Z.db"]
     for name in others:
         put_empty("backups/my%20cluster%2B1/" + name)
     CREDENTIALS.write_text(f"[default]\naws_access_key_id = {KEY}\naws_secret_access_key = {SECRET}\n")

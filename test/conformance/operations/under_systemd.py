@@ -35,6 +35,12 @@ def init_enables_both_services() -> None:
     contains(machine.run("tar -xzOf /root/bundle.tgz coxswain-support/log"), "starting coxswain")
 
 
+def the_load_balancer_is_sandboxed() -> None:
+    inside = "nsenter --mount --target $(cat /var/lib/coxswain/vip/haproxy/pid)"
+    contains(machine.run(f"{inside} touch /etc/written", check=False)[1], "Read-only file system")
+    machine.run(f"{inside} test ! -e /run/systemd/private")
+
+
 def a_specification_applies_unless_the_sandbox_forbids_it() -> None:
     contains(apply("snapshot-dir: /srv/snapshots")[1], "the service cannot write to /srv")
     contains(apply(AUDIT + "audit-log-path: /srv/audit.log")[1], "Read-only file system")
@@ -60,6 +66,7 @@ def leave_removes_everything() -> None:
 main(
     [
         init_enables_both_services,
+        the_load_balancer_is_sandboxed,
         a_specification_applies_unless_the_sandbox_forbids_it,
         a_restore_in_place,
         leave_removes_everything,
