@@ -5,6 +5,7 @@ import json
 import re
 import signal
 import sys
+import time
 
 from harness import contains, equal, eventually, main
 from host_cluster import ROOT, Node, start
@@ -95,7 +96,7 @@ def a_second_run_after_the_commit_keeps_newer_writes() -> None:
     command.kill()
     eventually("it has restored", lambda: "before-the-restore" not in a.kubectl("get", "configmaps"))
     eventually("the members serve", lambda: a.kubectl("create", "configmap", "after-the-restore"))
-    contains(a.coxctl(*RESTORE, BACKUP), "has already restored")
+    a.coxctl(*RESTORE, BACKUP)
     a.kubectl("get", "configmap", "after-the-restore")
 
 

@@ -89,10 +89,13 @@ class InPlaceRestore {
         return {text.substr(0, end), text.substr(end + 1)};
     }
 
+    bool had_committed(const ClusterNode& node, const std::string& id) const {
+        return string_at(reports_.at(node.name), "/restore/committed") == id;
+    }
+
     bool all_have_committed(const std::string& id) const {
-        return std::ranges::all_of(reports_, [&](const auto& one) {
-            return string_at(one.second, "/restore/committed") == id;
-        });
+        return std::ranges::all_of(nodes_,
+                                   [&](const auto& node) { return had_committed(node, id); });
     }
 
     std::string interrupted_restore() const {
@@ -111,8 +114,7 @@ class InPlaceRestore {
         // If the others still have a quorum, they have accepted writes since.
         std::vector<std::string> behind;
         for (const auto& node : nodes_)
-            if (!node.is_learner && string_at(reports_.at(node.name), "/restore/committed") != id)
-                behind.push_back(node.client_url);
+            if (!node.is_learner && !had_committed(node, id)) behind.push_back(node.client_url);
         if (2 * std::ssize(behind) > std::ranges::count(nodes_, false, &ClusterNode::is_learner)) {
             const std::string saved = safety_snapshot_path(host_, "restore");
             TRY(const Target store, host_target(host_, behind));
@@ -211,12 +213,12 @@ class InPlaceRestore {
         for (const auto& node : nodes_)
             if (const auto done =
                     call_node(host_, node, "restore-commit", json::object{{"id", id}});
-                !done)
+                !done && !had_committed(node, id))
                 outcome = done.error();
         for (const auto& node : nodes_) {
             if (!outcome) break;
             json::value before = reports_.at(node.name);
-            if (string_at(before, "/restore/committed") == id) before = nullptr;
+            if (had_committed(node, id)) before = nullptr;
             const auto ready = retry_for(std::chrono::minutes(5),
                                          [&] { return report_after_restart(host_, node, before); });
             if (!ready) outcome = ready.error();

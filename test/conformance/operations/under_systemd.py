@@ -36,9 +36,8 @@ def init_enables_both_services() -> None:
 
 
 def the_load_balancer_is_sandboxed() -> None:
-    inside = "nsenter --mount --target $(cat /var/lib/coxswain/vip/haproxy/pid)"
-    contains(machine.run(f"{inside} touch /etc/written", check=False)[1], "Read-only file system")
-    machine.run(f"{inside} test ! -e /run/systemd/private")
+    inside = "/proc/$(cat /var/lib/coxswain/vip/haproxy/pid)/root"
+    machine.run(f"cd {inside} && test -d etc -a ! -w etc -a ! -e run/systemd/private")
 
 
 def a_specification_applies_unless_the_sandbox_forbids_it() -> None:
