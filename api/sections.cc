@@ -76,8 +76,9 @@ Sections Sections::of_text(std::string_view text) {
         const auto* at =
             static_cast<const char*>(::memmem(text.data(), text.size(), key.data(), key.size()));
         if (at == nullptr) continue;
-        out.add(nullptr, {text.data(), at});
-        text.remove_prefix(at - text.data());
+        const std::size_t length = at - text.data();
+        out.add(nullptr, text.substr(0, length));
+        text.remove_prefix(length);
     }
     out.add(nullptr, text);
     return out;

@@ -14,6 +14,7 @@ import statistics
 import subprocess
 import sys
 import time
+from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "test/conformance"))
 from custom import SPEC, widget
@@ -50,7 +51,7 @@ class Request:
 
 
 def pod_requests(size: str, containers: int, variables: int) -> dict[str, Request]:
-    container = {
+    container: dict[str, object] = {
         "image": "registry.example/app:v1",
         "resources": {"requests": {"cpu": "100m", "memory": "64Mi"}},
         "env": [{"name": f"SETTING_{n}", "value": f"value-{n}"} for n in range(variables)],
@@ -95,7 +96,7 @@ def all_requests() -> dict[str, Request]:
 
 
 def prepare(api: Api) -> None:
-    definition = copy.deepcopy(DEFINITION)
+    definition: dict[str, Any] = copy.deepcopy(DEFINITION)
     version = definition["spec"]["versions"][0]
     part = {"type": "object", "properties": SPEC}
     version["schema"]["openAPIV3Schema"]["properties"] = {"spec": part, "status": part}

@@ -73,7 +73,7 @@ base::Status check_successor(const api::ResourceInfo& asked, const api::meta::Ob
     if (!old.has_deletiontimestamp() && m.has_deletiongraceperiodseconds())
         changed("metadata.deletionGracePeriodSeconds",
                 std::to_string(m.deletiongraceperiodseconds()));
-    if (!errors.empty()) return api::invalid(asked, name, std::move(errors));
+    if (!errors.empty()) return api::invalid(asked, name, errors);
     return {};
 }
 
@@ -190,7 +190,7 @@ base::Task<void> Registry::Write::validate() {
     auto errors = old == nullptr
                       ? kinds::validate_create(resource_, object, asked_)
                       : kinds::validate_update(resource_, object, *old, subresource, asked_);
-    if (!errors.empty()) co_return api::invalid(asked_, request_.name, std::move(errors));
+    if (!errors.empty()) co_return api::invalid(asked_, request_.name, errors);
     if (resource_.has_own_message()) draft_.encode(resource_);
     if (draft_.sections() == nullptr || !is_small(*draft_.sections(), draft_.value().size()))
         CO_TRY_VOID(check_decoded_size(resource_, object, old, subresource));

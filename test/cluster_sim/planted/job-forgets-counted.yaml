@@ -1,4 +1,4 @@
-- {"fault":"lag","ms":60000,"seed":303,"wait":3000}
-- {"apply":{"kind":"Job","metadata":{"name":"a"},"spec":{"parallelism":2,"template":{"metadata":{},"spec":{"containers":[{"name":"main","image":"serve"}],"restartPolicy":"Never"}}}},"wait":3000,"seed":721}
-- {"delete":"Pod","seed":838}
-- {"delete":"Pod","seed":578}
+- {"fault":"lag","ms":20000,"seed":103,"wait":100}
+- {"fault":"depose","of":"controllers","after_writes":1,"seed":430,"wait":3000}
+- {"apply":{"kind":"Job","metadata":{"name":"a"},"spec":{"parallelism":3,"backoffLimit":0,"completions":2,"template":{"metadata":{},"spec":{"containers":[{"name":"main","image":"serve"}],"restartPolicy":"OnFailure"}}}},"wait":1000,"seed":700}
+- {"evict":"Pod","wait":4000,"seed":689}
