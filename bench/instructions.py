@@ -57,7 +57,7 @@ def pod_requests(size: str, containers: int, variables: int) -> dict[str, Reques
         "env": [{"name": f"SETTING_{n}", "value": f"value-{n}"} for n in range(variables)],
     }
     metadata = {"name": f"{size}-#", "labels": {"app": size, "tier": "web"}}
-    spec = {"schedulerName": "none", "containers": [{"name": f"c{i}", **container} for i in range(containers)]}
+    spec = {"schedulerName": "none", "containers": [dict(container, name=f"c{i}") for i in range(containers)]}
     path = f"{CORE}/pods/{size}-#"
 
     def ready(value: str) -> Request:
