@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """How long envtest's two programs take until they answer, and how much memory they take: envtest.py [PAIRS AT ONCE…], of the release build."""
-
 import http.client
 import os
 import pathlib
@@ -21,11 +20,7 @@ ANY.verify_mode = ssl.CERT_NONE
 
 
 def answers(port, path, tls):
-    connection = (
-        http.client.HTTPSConnection("127.0.0.1", port, context=ANY)
-        if tls
-        else http.client.HTTPConnection("127.0.0.1", port)
-    )
+    connection = http.client.HTTPSConnection("127.0.0.1", port, context=ANY) if tls else http.client.HTTPConnection("127.0.0.1", port)
     try:
         connection.request("GET", path, headers={"Authorization": "Bearer secret"})
         return connection.getresponse().status == 200
@@ -44,9 +39,7 @@ def until(process, port, path, tls=False):
 
 def memory(process):
     """Resident, in MB; what is not shared with others; and that with its part of what is shared."""
-    fields = dict(
-        line.split(":") for line in pathlib.Path(f"/proc/{process.pid}/smaps_rollup").read_text().splitlines()[1:]
-    )
+    fields = dict(line.split(":") for line in pathlib.Path(f"/proc/{process.pid}/smaps_rollup").read_text().splitlines()[1:])
     return [int(fields[f].split()[0]) / 1024 for f in ("Rss", "Anonymous", "Pss")]
 
 
@@ -60,22 +53,10 @@ class Pair:
     def start(self):
         store, port = free_port(), free_port()
         began = time.monotonic()
-        etcd = self.run(
-            "etcd",
-            f"--data-dir={self.dir}/data",
-            f"--listen-client-urls=http://127.0.0.1:{store}",
-            "--listen-peer-urls=http://127.0.0.1:0",
-            "--unsafe-no-fsync",
-        )
+        etcd = self.run("etcd", f"--data-dir={self.dir}/data", f"--listen-client-urls=http://127.0.0.1:{store}", "--listen-peer-urls=http://127.0.0.1:0", "--unsafe-no-fsync")
         until(etcd, store, "/health")
         self.store = time.monotonic() - began
-        api = self.run(
-            "kube-apiserver",
-            f"--etcd-servers=http://127.0.0.1:{store}",
-            f"--secure-port={port}",
-            f"--cert-dir={self.dir}",
-            f"--token-auth-file={self.dir}/tokens",
-        )
+        api = self.run("kube-apiserver", f"--etcd-servers=http://127.0.0.1:{store}", f"--secure-port={port}", f"--cert-dir={self.dir}", f"--token-auth-file={self.dir}/tokens")
         until(api, port, "/healthz", tls=True)
         self.api = time.monotonic() - began - self.store
         until(api, port, "/api/v1/namespaces/default", tls=True)
@@ -110,12 +91,9 @@ def measure(count):
             pair.stop()
     ms = lambda what: f"{1000 * statistics.median(getattr(p, what) for p in pairs):6.0f} ms"
     size = lambda program, which: max(s[program][which] for s in sizes)
-    print(
-        f"{count:3} at once: etcd answers after{ms('store')}, kube-apiserver after{ms('api')}, with the namespace default after{ms('whole')} in all; both have ended after{ms('end')}; "
-        f"etcd takes {size(0, 0):.0f} MB, {size(0, 1):.0f} of them its own, kube-apiserver {size(1, 0):.0f} and {size(1, 1):.0f}; "
-        f"a pair, with what is shared counted once, {size(0, 2) + size(1, 2):.0f}",
-        flush=True,
-    )
+    print(f"{count:3} at once: etcd answers after{ms('store')}, kube-apiserver after{ms('api')}, with the namespace default after{ms('whole')} in all; both have ended after{ms('end')}; "
+          f"etcd takes {size(0, 0):.0f} MB, {size(0, 1):.0f} of them its own, kube-apiserver {size(1, 0):.0f} and {size(1, 1):.0f}; "
+          f"a pair, with what is shared counted once, {size(0, 2) + size(1, 2):.0f}", flush=True)
 
 
 for n in map(int, sys.argv[1:] or ["1", "1", "1", "20"]):

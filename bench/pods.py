@@ -5,7 +5,6 @@
 
 Prints a table: seconds, pods a second, and seconds of CPU of the master's threads. Everything runs on this machine.
 """
-
 import argparse
 import collections
 import http.client
@@ -34,13 +33,9 @@ class Api:
     def __call__(self, method, path, body=None):
         """APPLY: server-side apply."""
         if self.connection is None:
-            self.connection = http.client.HTTPSConnection(
-                self.address.hostname, self.address.port, context=self.context, timeout=120
-            )
+            self.connection = http.client.HTTPSConnection(self.address.hostname, self.address.port, context=self.context, timeout=120)
         headers = {"content-type": self.TYPES.get(method, "application/json")}
-        self.connection.request(
-            "PATCH" if method == "APPLY" else method, path, json.dumps(body) if body else None, headers
-        )
+        self.connection.request("PATCH" if method == "APPLY" else method, path, json.dumps(body) if body else None, headers)
         answer = self.connection.getresponse()
         text = answer.read()
         if answer.status >= 300:
@@ -64,19 +59,9 @@ def cpu_of(pid):
 
 def deployment(name, pods):
     labels = {"app": name}
-    return {
-        "apiVersion": "apps/v1",
-        "kind": "Deployment",
-        "metadata": {"name": name},
-        "spec": {
-            "replicas": pods,
-            "selector": {"matchLabels": labels},
-            "template": {
-                "metadata": {"labels": labels},
-                "spec": {"containers": [{"name": "c", "image": "example.test/a"}]},
-            },
-        },
-    }
+    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name},
+            "spec": {"replicas": pods, "selector": {"matchLabels": labels},
+                     "template": {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "example.test/a"}]}}}}
 
 
 def wait(what, done, seconds):
@@ -116,17 +101,9 @@ def main():
     rows = []
     with tempfile.TemporaryDirectory(prefix="coxswain-bench-") as root:
         cluster = root + "/c"
-        subprocess.run(
-            [coxctl, "cluster", "up", "--dir", cluster, "--members", "1", "--hollow-nodes", str(args.nodes)],
-            check=True,
-            capture_output=True,
-        )
+        subprocess.run([coxctl, "cluster", "up", "--dir", cluster, "--members", "1", "--hollow-nodes", str(args.nodes)], check=True, capture_output=True)
         try:
-            status = json.loads(
-                subprocess.run(
-                    [coxctl, "cluster", "status", "--dir", cluster, "-o", "json"], check=True, capture_output=True
-                ).stdout
-            )
+            status = json.loads(subprocess.run([coxctl, "cluster", "status", "--dir", cluster, "-o", "json"], check=True, capture_output=True).stdout)
             api = Api(status)
             wait("all nodes are there", lambda: len(api("GET", "/api/v1/nodes")["items"]) == args.nodes, 300)
             time.sleep(2)
@@ -138,12 +115,8 @@ def main():
         return print(json.dumps(rows, indent=1))
     print("| pods | ready in s | pods a second | deleted in s | CPU s | of which |\n|---|---|---|---|---|---|")
     for r in rows:
-        threads = ", ".join(
-            f"{name} {cpu:.1f}" for name, cpu in sorted(r["cpu"].items(), key=lambda e: -e[1]) if cpu >= 0.1
-        )
-        print(
-            f"| {r['pods']} | {r['seconds']:.1f} | {r['pods'] / r['seconds']:.0f} | {r['deleted in']:.1f} | {sum(r['cpu'].values()):.1f} | {threads} |"
-        )
+        threads = ", ".join(f"{name} {cpu:.1f}" for name, cpu in sorted(r["cpu"].items(), key=lambda e: -e[1]) if cpu >= 0.1)
+        print(f"| {r['pods']} | {r['seconds']:.1f} | {r['pods'] / r['seconds']:.0f} | {r['deleted in']:.1f} | {sum(r['cpu'].values()):.1f} | {threads} |")
 
 
 if __name__ == "__main__":

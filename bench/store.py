@@ -5,7 +5,6 @@
 
 Prints a table. Figures depend on the machine; only the two columns of one run compare.
 """
-
 import argparse
 import concurrent.futures
 import json
@@ -30,7 +29,6 @@ GRPC_ECHO = str(SOURCE / "build/bench/grpc_echo")
 
 
 # --- requests, as bytes of gRPC
-
 
 def varint(n):
     out = b""
@@ -71,28 +69,8 @@ def h2load(url, path, body, streams, requests):
             f.flush()
             request = ["-d", f.name, "-H", "content-type: application/grpc", "-H", "te: trailers"]
         clients = max(1, min(10, streams))
-        out = subprocess.run(
-            [
-                "h2load",
-                "-n",
-                str(requests),
-                "-c",
-                str(clients),
-                "-m",
-                str(max(1, streams // clients)),
-                "--log-file",
-                logs + "/log",
-                "-w",
-                "24",
-                "-W",
-                "24",
-                *request,
-                url + path,
-            ],
-            capture_output=True,
-            text=True,
-            timeout=600,
-        ).stdout
+        out = subprocess.run(["h2load", "-n", str(requests), "-c", str(clients), "-m", str(max(1, streams // clients)), "--log-file", logs + "/log",
+                              "-w", "24", "-W", "24", *request, url + path], capture_output=True, text=True, timeout=600).stdout
         with open(logs + "/log") as log:
             micros = sorted(int(line.split("\t")[2]) for line in log)
     done = re.search(r"finished in [\d.]+\w+, ([\d.]+) req/s", out)
@@ -104,9 +82,7 @@ def h2load(url, path, body, streams, requests):
 
 def median_of_three(url, path, body, streams, requests):
     """As h2load(): the first run still meets memory that was never touched."""
-    return [
-        statistics.median(column) for column in zip(*(h2load(url, path, body, streams, requests) for _ in range(3)))
-    ]
+    return [statistics.median(column) for column in zip(*(h2load(url, path, body, streams, requests) for _ in range(3)))]
 
 
 class LoadFailed(SystemExit):
@@ -158,15 +134,7 @@ def seconds_until_it_answers(url, began):
 
 
 class Etcd:
-    name = (
-        "etcd "
-        + (
-            re.search(
-                r"etcd Version: (\d+\.\d+)", subprocess.run([ETCD, "--version"], capture_output=True, text=True).stdout
-            )
-            or [None, "?"]
-        )[1]
-    )
+    name = "etcd " + (re.search(r"etcd Version: (\d+\.\d+)", subprocess.run([ETCD, "--version"], capture_output=True, text=True).stdout) or [None, "?"])[1]
 
     def __init__(self, root, members=3):
         self.root = root
@@ -180,39 +148,14 @@ class Etcd:
     def start(self, i):
         cluster = ",".join(f"e{n}={p}" for n, p in enumerate(self.peers))
         return subprocess.Popen(
-            [
-                ETCD,
-                "--name",
-                f"e{i}",
-                "--data-dir",
-                f"{self.root}/e{i}",
-                "--listen-client-urls",
-                self.urls[i],
-                "--advertise-client-urls",
-                self.urls[i],
-                "--listen-peer-urls",
-                self.peers[i],
-                "--initial-advertise-peer-urls",
-                self.peers[i],
-                "--initial-cluster",
-                cluster,
-                "--quota-backend-bytes",
-                str(QUOTA),
-                "--log-level",
-                "error",
-            ],
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-        )
+            [ETCD, "--name", f"e{i}", "--data-dir", f"{self.root}/e{i}", "--listen-client-urls", self.urls[i], "--advertise-client-urls", self.urls[i],
+             "--listen-peer-urls", self.peers[i], "--initial-advertise-peer-urls", self.peers[i], "--initial-cluster", cluster,
+             "--quota-backend-bytes", str(QUOTA), "--log-level", "error"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def leader_index(self):
         while True:
-            out = subprocess.run(
-                ["etcdctl", "--endpoints", ",".join(self.urls), "endpoint", "status", "-w", "json"],
-                capture_output=True,
-                text=True,
-                env={**os.environ, "ETCDCTL_API": "3"},
-            )
+            out = subprocess.run(["etcdctl", "--endpoints", ",".join(self.urls), "endpoint", "status", "-w", "json"], capture_output=True, text=True,
+                                 env={**os.environ, "ETCDCTL_API": "3"})
             try:
                 for row in json.loads(out.stdout):
                     if row["Status"]["leader"] == row["Status"]["header"]["member_id"]:
@@ -245,26 +188,9 @@ class Coxswain:
         self.dir = root + "/c"
         began = time.monotonic()
         base = random.randrange(10000, 32000, 10)
-        up = subprocess.Popen(
-            [
-                COXCTL,
-                "cluster",
-                "up",
-                "--dir",
-                self.dir,
-                "--members",
-                str(members),
-                "--insecure",
-                "--set",
-                "log-level: error",
-                "--set",
-                f"quota-backend-bytes: {QUOTA}",
-                "--base-port",
-                str(base),
-            ],
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-        )
+        up = subprocess.Popen([COXCTL, "cluster", "up", "--dir", self.dir, "--members", str(members), "--insecure", "--set", "log-level: error",
+                               "--set", f"quota-backend-bytes: {QUOTA}", "--base-port", str(base)],
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         # The first port is the load balancer's, the next the first member's for clients.
         self.ready_s = seconds_until_it_answers(f"http://127.0.0.1:{base + 1}", began)
         if up.wait() != 0:
@@ -275,9 +201,7 @@ class Coxswain:
         return json.loads(self.cluster("status", "-o", "json"))["members"]
 
     def cluster(self, command, *args):
-        return subprocess.run(
-            [COXCTL, "cluster", command, "--dir", self.dir, *args], check=True, capture_output=True, text=True
-        ).stdout
+        return subprocess.run([COXCTL, "cluster", command, "--dir", self.dir, *args], check=True, capture_output=True, text=True).stdout
 
     def leader_index(self):
         while True:
@@ -293,18 +217,13 @@ class Coxswain:
         os.kill(self.pid(i), signal.SIGKILL)
 
     def restart(self, i):
-        subprocess.Popen(
-            [COXCTL, "cluster", "start-member", str(self.members()[i]["id"]), "--dir", self.dir],
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-        )
+        subprocess.Popen([COXCTL, "cluster", "start-member", str(self.members()[i]["id"]), "--dir", self.dir], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def stop(self):
         subprocess.run([COXCTL, "cluster", "down", "--dir", self.dir], capture_output=True)
 
 
 # --- what is measured: each yields (row, figure, whether more is better; None: it is the machine's)
-
 
 def start(system, options):
     yield "start to first acknowledged put, s", system.ready_s, False
@@ -315,20 +234,13 @@ def floors_ms(system):
     with subprocess.Popen([GRPC_ECHO], stdout=subprocess.PIPE, text=True) as echo:
         rate, _ = h2load("http://" + echo.stdout.readline().split()[-1], "/bench.Echo/Unary", PUT, 1, 5000)
         echo.kill()
-    floors = json.loads(
-        subprocess.run([ETCD_LOAD, "floors", system.root], check=True, capture_output=True, text=True).stdout
-    )
+    floors = json.loads(subprocess.run([ETCD_LOAD, "floors", system.root], check=True, capture_output=True, text=True).stdout)
     both = 1000 / rate + floors["peer_ms"]
     return both + floors["fdatasync_ms"], both + floors["majority_ms"]
 
 
 def revision(url: str) -> int:
-    done = subprocess.run(
-        ["etcdctl", "--endpoints", url, "get", "bench/key", "-w", "json"],
-        check=True,
-        stdout=subprocess.PIPE,
-        env={**os.environ, "ETCDCTL_API": "3"},
-    )
+    done = subprocess.run(["etcdctl", "--endpoints", url, "get", "bench/key", "-w", "json"], check=True, stdout=subprocess.PIPE, env={**os.environ, "ETCDCTL_API": "3"})
     return json.loads(done.stdout)["header"]["revision"]
 
 
@@ -354,22 +266,14 @@ def txns(system, options):
     url = system.urls[system.leader_index()]
     etcd_load("fill", [url], "--keys", 1, "--prefix", "bench/key")
     h2load(url, "/etcdserverpb.KV/Put", PUT, 1, 1)
-    yield (
-        "compare-and-put txns/s, 100 streams",
-        median_of_three(url, "/etcdserverpb.KV/Txn", TXN, 100, int(30000 * options.scale))[0],
-        True,
-    )
+    yield "compare-and-put txns/s, 100 streams", median_of_three(url, "/etcdserverpb.KV/Txn", TXN, 100, int(30000 * options.scale))[0], True
 
 
 def gets(system, options):
     url = system.urls[system.leader_index()]
     h2load(url, "/etcdserverpb.KV/Put", PUT, 1, 1)
     for how, body in (("linearizable", GET), ("serializable", SERIALIZABLE)):
-        yield (
-            f"{how} gets/s, 1000 streams",
-            median_of_three(url, "/etcdserverpb.KV/Range", body, 1000, int(100000 * options.scale))[0],
-            True,
-        )
+        yield f"{how} gets/s, 1000 streams", median_of_three(url, "/etcdserverpb.KV/Range", body, 1000, int(100000 * options.scale))[0], True
 
 
 def files_a_second(root, size, requests):
@@ -380,9 +284,7 @@ def files_a_second(root, size, requests):
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))
         port = s.getsockname()[1]
-    with subprocess.Popen(
-        ["nghttpd", "--no-tls", "-a", "127.0.0.1", "-d", directory, str(port)], stdout=subprocess.DEVNULL
-    ) as server:
+    with subprocess.Popen(["nghttpd", "--no-tls", "-a", "127.0.0.1", "-d", directory, str(port)], stdout=subprocess.DEVNULL) as server:
         try:
             while True:
                 with socket.socket() as s:
@@ -402,22 +304,13 @@ def ranges(system, options):
     etcd_load("fill", [url], "--keys", 10000, "--value-bytes", 1024, "--prefix", "r/")
     requests = max(20, int(300 * options.scale))
     before = cpu_seconds(pid)
-    yield (
-        "ranges/s of 10,000 keys x 1 KB, 10 streams",
-        h2load(url, "/etcdserverpb.KV/Range", RANGE, 10, requests)[0],
-        True,
-    )
+    yield "ranges/s of 10,000 keys x 1 KB, 10 streams", h2load(url, "/etcdserverpb.KV/Range", RANGE, 10, requests)[0], True
     yield "  the leader's CPU ms a range", (cpu_seconds(pid) - before) * 1000 / requests, False
     # Who asks for the same at the same time may share what is read. These do not: each has its own limit.
     questions = [frame(data(1, b"r/") + data(2, b"r0") + number(3, 10000 + i)) for i in range(10)]
     before = cpu_seconds(pid)
     with concurrent.futures.ThreadPoolExecutor(len(questions)) as pool:
-        rates = [
-            rate
-            for rate, _ in pool.map(
-                lambda body: h2load(url, "/etcdserverpb.KV/Range", body, 1, requests // 10), questions
-            )
-        ]
+        rates = [rate for rate, _ in pool.map(lambda body: h2load(url, "/etcdserverpb.KV/Range", body, 1, requests // 10), questions)]
     yield "ranges/s, 10 streams with a question each", sum(rates), True
     yield "  the leader's CPU ms for one of these", (cpu_seconds(pid) - before) * 1000 / (requests // 10 * 10), False
     yield "  the ceiling: nghttpd's files/s of that size", files_a_second(system.root, 10000 * 1050, requests), None
@@ -436,22 +329,8 @@ def watch(system, options):
     watchers = 10000
     for puts, in_flight in ((max(30, int(200 * options.scale)), 1), (max(100, int(800 * options.scale)), 64)):
         cpu = cpu_seconds(pid)
-        load = subprocess.Popen(
-            [
-                ETCD_LOAD,
-                "watch",
-                "--endpoint",
-                system.urls[leader].removeprefix("http://"),
-                "--watchers",
-                str(watchers),
-                "--puts",
-                str(puts),
-                "--in-flight",
-                str(in_flight),
-            ],
-            stdout=subprocess.PIPE,
-            text=True,
-        )
+        load = subprocess.Popen([ETCD_LOAD, "watch", "--endpoint", system.urls[leader].removeprefix("http://"), "--watchers", str(watchers),
+                                 "--puts", str(puts), "--in-flight", str(in_flight)], stdout=subprocess.PIPE, text=True)
         while load.poll() is None:
             peak = max(peak, resident_mb(pid))
             time.sleep(0.02)
@@ -509,13 +388,8 @@ def check_perf(system, options):
 
 def run_check_perf(name, urls):
     """(puts a second, seconds of the slowest)"""
-    done = subprocess.run(
-        ["etcdctl", "--endpoints", ",".join(urls), "check", "perf", "--load", "xl"],
-        capture_output=True,
-        text=True,
-        timeout=180,
-        env={**os.environ, "ETCDCTL_API": "3"},
-    )
+    done = subprocess.run(["etcdctl", "--endpoints", ",".join(urls), "check", "perf", "--load", "xl"], capture_output=True, text=True, timeout=180,
+                          env={**os.environ, "ETCDCTL_API": "3"})
     rate = re.search(r"hroughput (?:is|too low): (\d+) writes/s", done.stdout)
     slowest = re.search(r"lowest request took (?:too long: )?([\d.]+)s", done.stdout)
     if not rate or not slowest:
@@ -529,17 +403,7 @@ def growth(system, options):
     rates, worst, slowest = [], 0, 0
     for gigabyte in range(options.gigabytes):
         try:
-            filled = etcd_load(
-                "fill",
-                system.urls,
-                "--keys",
-                (gigabyte + 1) << 18,
-                "--from",
-                gigabyte << 18,
-                "--value-bytes",
-                4096,
-                "--scattered",
-            )
+            filled = etcd_load("fill", system.urls, "--keys", (gigabyte + 1) << 18, "--from", gigabyte << 18, "--value-bytes", 4096, "--scattered")
             got = etcd_load("read", system.urls, "--keys", (gigabyte + 1) << 18, "--reads", 2000, "--scattered")
         except LoadFailed as e:
             if not rates:
@@ -549,11 +413,8 @@ def growth(system, options):
         rates.append(filled["keys_per_second"])
         slowest = max(slowest, filled["slowest_ms"])
         worst = max(worst, got["p99_ms"])
-        print(
-            f"{system.name}: {gigabyte + 1} GB: {rates[-1]:.0f} keys/s, slowest {filled['slowest_ms']:.0f} ms, a get {got['p99_ms']:.2f} ms at the 99th percentile, {resident_mb(system.pid(0)):.0f} MB resident",
-            file=sys.stderr,
-            flush=True,
-        )
+        print(f"{system.name}: {gigabyte + 1} GB: {rates[-1]:.0f} keys/s, slowest {filled['slowest_ms']:.0f} ms, a get {got['p99_ms']:.2f} ms at the 99th percentile, {resident_mb(system.pid(0)):.0f} MB resident",
+              file=sys.stderr, flush=True)
     yield f"GB of 4 KB values carried, of {options.gigabytes}", len(rates), True
     yield "  keys/s, the first GB", rates[0], True
     yield "  the slowest GB", min(rates), True
@@ -562,10 +423,7 @@ def growth(system, options):
     yield "  gets of random keys between, worst p99, ms", worst, False
 
 
-PARTS = {
-    f.__name__.replace("_", "-"): f
-    for f in (start, puts, txns, gets, ranges, memory, watch, failover, many_keys, check_perf, growth)
-}
+PARTS = {f.__name__.replace("_", "-"): f for f in (start, puts, txns, gets, ranges, memory, watch, failover, many_keys, check_perf, growth)}
 # One member, and only when it is asked for.
 ALONE = ("growth",)
 
@@ -633,14 +491,8 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--scale", type=float, default=1.0, help="more or fewer requests")
     parser.add_argument("--rounds", type=int, default=1, help="each part so often, and the medians")
     parser.add_argument("--keys", type=int, default=1_000_000, help="of the row with many keys")
-    parser.add_argument(
-        "--gigabytes", type=int, default=4, help="of growth, which is measured only when asked for: --only growth"
-    )
-    parser.add_argument(
-        "--only",
-        default=",".join(p for p in PARTS if p not in ALONE),
-        help="parts, with commas between: " + ", ".join(PARTS),
-    )
+    parser.add_argument("--gigabytes", type=int, default=4, help="of growth, which is measured only when asked for: --only growth")
+    parser.add_argument("--only", default=",".join(p for p in PARTS if p not in ALONE), help="parts, with commas between: " + ", ".join(PARTS))
     parser.add_argument("-o", "--output", choices=["table", "json"], default="table")
     parser.add_argument("--plot", metavar="FILE.svg", help="draw the factors, too")
     options = parser.parse_args(arguments)

@@ -6,7 +6,6 @@
 DIR is a build directory, such as that of an earlier commit. Prints, for each kind of write, the median over the rounds of the
 master's CPU and of the time a request takes, in microseconds. Everything runs on this machine.
 """
-
 import argparse
 import json
 import pathlib
@@ -25,31 +24,10 @@ CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 PODS = "/api/v1/namespaces/default/pods"
 WIDGETS = "/apis/example.test/v1/namespaces/default/widgets"
-DEFINITION = {
-    "apiVersion": "apiextensions.k8s.io/v1",
-    "kind": "CustomResourceDefinition",
-    "metadata": {"name": "widgets.example.test"},
-    "spec": {
-        "group": "example.test",
-        "scope": "Namespaced",
-        "names": {"plural": "widgets", "singular": "widget", "kind": "Widget", "listKind": "WidgetList"},
-        "versions": [
-            {
-                "name": "v1",
-                "served": True,
-                "storage": True,
-                "schema": {
-                    "openAPIV3Schema": {
-                        "type": "object",
-                        "properties": {
-                            "spec": {"type": "object", "properties": {"size": {"type": "integer", "minimum": 0}}}
-                        },
-                    }
-                },
-            }
-        ],
-    },
-}
+DEFINITION = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "widgets.example.test"},
+              "spec": {"group": "example.test", "scope": "Namespaced", "names": {"plural": "widgets", "singular": "widget", "kind": "Widget", "listKind": "WidgetList"},
+                       "versions": [{"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {
+                           "type": "object", "properties": {"spec": {"type": "object", "properties": {"size": {"type": "integer", "minimum": 0}}}}}}}]}}
 
 
 class Master:
@@ -74,9 +52,7 @@ class Master:
             time.sleep(0.03)
 
     def run(self, command, *args):
-        return subprocess.run(
-            [self.coxctl, "cluster", command, "--dir", self.dir, *args], check=True, capture_output=True, text=True
-        ).stdout
+        return subprocess.run([self.coxctl, "cluster", command, "--dir", self.dir, *args], check=True, capture_output=True, text=True).stdout
 
 
 def config_map(name, value="1"):
@@ -84,12 +60,7 @@ def config_map(name, value="1"):
 
 
 def pod(name):
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": name},
-        "spec": deployment(name, 0)["spec"]["template"]["spec"],
-    }
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": deployment(name, 0)["spec"]["template"]["spec"]}
 
 
 def widget(name):
@@ -123,9 +94,7 @@ def measure(masters, write, count, round_):
                 master.api(*write(f"n{round_}-{n}"))
             seconds[i] += time.monotonic() - began
             master.settle()
-    return [
-        ((master.cpu() - cpu) * 1e6 / count, took * 1e6 / count) for master, cpu, took in zip(masters, before, seconds)
-    ]
+    return [((master.cpu() - cpu) * 1e6 / count, took * 1e6 / count) for master, cpu, took in zip(masters, before, seconds)]
 
 
 def main():
@@ -146,29 +115,18 @@ def main():
                 masters.append(Master(build, f"{root}/{i}"))
             for round_ in range(args.rounds):
                 for name, write in WRITES.items():
-                    for kept, figure in zip(
-                        figures[name] + figures[name][::-1], measure(masters, write, args.requests, round_)
-                    ):
+                    for kept, figure in zip(figures[name] + figures[name][::-1], measure(masters, write, args.requests, round_)):
                         kept.append(figure)
         finally:
             for master in masters:
                 master.run("down")
-    rows = {
-        name: [[statistics.median(column) for column in zip(*of_build)] for of_build in both]
-        for name, both in figures.items()
-    }
+    rows = {name: [[statistics.median(column) for column in zip(*of_build)] for of_build in both] for name, both in figures.items()}
     if args.o == "json":
         return print(json.dumps(rows, indent=1))
-    print(
-        "| write | CPU us | time us |"
-        + (" CPU us beside | time us beside | CPU, times | time, times |" if args.beside else "")
-    )
+    print("| write | CPU us | time us |" + (" CPU us beside | time us beside | CPU, times | time, times |" if args.beside else ""))
     print("|---|---|---|" + ("---|---|---|---|" if args.beside else ""))
     for name, (own, *other) in rows.items():
-        print(
-            f"| {name} | {own[0]:.0f} | {own[1]:.0f} |"
-            + "".join(f" {o[0]:.0f} | {o[1]:.0f} | {own[0] / o[0]:.2f} | {own[1] / o[1]:.2f} |" for o in other)
-        )
+        print(f"| {name} | {own[0]:.0f} | {own[1]:.0f} |" + "".join(f" {o[0]:.0f} | {o[1]:.0f} | {own[0] / o[0]:.2f} | {own[1] / o[1]:.2f} |" for o in other))
 
 
 if __name__ == "__main__":

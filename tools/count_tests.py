@@ -4,7 +4,6 @@
 What failed stands at the end, because a long log's end is what is read, and what some machines keep. Exit code 1 when something failed or nothing ran.
 If ALLOWED_SKIPS names a file, a skipped test that it does not list counts as failed.
 """
-
 import json
 import os
 import re
@@ -22,7 +21,7 @@ def reason(lines, at):
         end = at + 1
         while end < len(lines) and lines[end].startswith("#"):
             end += 1
-        return lines[at + 1 : end][-LINES:]
+        return lines[at + 1:end][-LINES:]
     begin = at
     while begin > 0 and not lines[begin - 1].startswith("[ RUN "):
         begin -= 1
@@ -31,11 +30,8 @@ def reason(lines, at):
 
 def last_words(lines):
     """Of a program that crashed: where a sanitizer begins, or else the end."""
-    begin = next(
-        (i for i, line in enumerate(lines) if "Sanitizer:" in line or "runtime error:" in line),
-        max(0, len(lines) - LINES),
-    )
-    return lines[begin : begin + LINES]
+    begin = next((i for i, line in enumerate(lines) if "Sanitizer:" in line or "runtime error:" in line), max(0, len(lines) - LINES))
+    return lines[begin:begin + LINES]
 
 
 def is_allowed_skip(name: str) -> bool:

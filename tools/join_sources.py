@@ -7,7 +7,6 @@ Files have private helpers of the same names. In Meson's own unity builds these 
 only if it uses no name that the other keeps to itself; where it is safe, a macro gives such a name a number. Declarations are found by their format: they
 begin in the first column.
 """
-
 import functools
 import os
 import pathlib
@@ -15,11 +14,8 @@ import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-NO_CODE = re.compile(r"""//[^\n]*|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\])\'""", re.S)
-DECLARED = re.compile(
-    r"^(?:(?:enum class|enum|class|struct|#define) (\w+)\b(?!::)|(?!namespace|using|template)(?=[\w\[}])[^(={;\n]*?(?<![:\w])(\w+)(?:[(\[{;]| =))",
-    re.M,
-)
+NO_CODE = re.compile(r'''//[^\n]*|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\])\'''', re.S)
+DECLARED = re.compile(r"^(?:(?:enum class|enum|class|struct|#define) (\w+)\b(?!::)|(?!namespace|using|template)(?=[\w\[}])[^(={;\n]*?(?<![:\w])(\w+)(?:[(\[{;]| =))", re.M)
 ALIAS = re.compile(r"^(?:using|namespace) (?:(\w+) =\s+([^;]+)|([\w:]+::(\w+)));", re.M)
 # Local variables hide what other files declare, and members are looked up elsewhere.
 USED = re.compile(r"(?<![.:\w])(?<!->)(\w+(?=\(|::)|k?[A-Z]\w*)")
@@ -36,12 +32,8 @@ class File:
         self.name, self.lines = path.relative_to(ROOT), text.count("\n")
         self.qualified = set(re.findall(r"(?:\.|->|::)(\w+)", code))
         self.includes = re.findall(r"^#include (?!.*\.inc).*", text, re.M)
-        self.included = [
-            ROOT / name for name in re.findall(r'^#include "(.*\.h)"', text, re.M) if (ROOT / name).exists()
-        ]
-        self.aliases = {
-            name or last: (meant or whole).removeprefix("::") for name, meant, whole, last in ALIAS.findall(code)
-        }
+        self.included = [ROOT / name for name in re.findall(r'^#include "(.*\.h)"', text, re.M) if (ROOT / name).exists()]
+        self.aliases = {name or last: (meant or whole).removeprefix("::") for name, meant, whole, last in ALIAS.findall(code)}
         self.declared = declared_in(code) | self.aliases.keys()
         self.used = set(USED.findall(code)) | self.declared
         unnamed = "".join(re.findall(r"^namespace \{$.*?^\} +$", code, re.M | re.S))
@@ -53,24 +45,16 @@ class File:
 
     @functools.cached_property
     def private(self):
-        return (
-            self.unnamed | self.aliases.keys() | self.declared.difference(*(header.declared for header in self.headers))
-        )
+        return self.unnamed | self.aliases.keys() | self.declared.difference(*(header.declared for header in self.headers))
 
     @functools.cached_property
     def renamable(self):
         """Private names that mean nothing else in this file."""
-        return (self.unnamed | self.aliases.keys()).difference(
-            self.qualified, *(header.used for header in self.headers)
-        )
+        return (self.unnamed | self.aliases.keys()).difference(self.qualified, *(header.used for header in self.headers))
 
     def clashes(self, later):
         """Names that would mean something else if `later` followed this file."""
-        alike = {
-            name
-            for name, meant in self.aliases.items() & later.aliases.items()
-            if self.unnamed.isdisjoint(USED.findall(meant))
-        }
+        alike = {name for name, meant in self.aliases.items() & later.aliases.items() if self.unnamed.isdisjoint(USED.findall(meant))}
         return (self.private & (later.used | later.brings(self)) | later.private & self.brings(later)) - alike
 
     def brings(self, other):
@@ -82,7 +66,6 @@ read = functools.cache(File)
 
 class Generated:
     """What protoc makes of a .proto file."""
-
     renamable = {"schemas", "file_default_instances"}
 
     def __init__(self, path):
@@ -100,10 +83,7 @@ def may_follow(first, later):
 
 def lines_of(unit):
     for number, file in enumerate(unit):
-        renamed = sorted(
-            file.renamable
-            & set().union(*(file.clashes(other) | other.clashes(file) for other in unit if other is not file))
-        )
+        renamed = sorted(file.renamable & set().union(*(file.clashes(other) | other.clashes(file) for other in unit if other is not file)))
         yield from file.includes
         yield from (f"#define {name} {name}_{number}" for name in renamed)
         yield f'#include "{file.name}"'
@@ -113,13 +93,8 @@ def lines_of(unit):
 def units_of(files, most_lines):
     units = []
     for file in files:
-        places = (
-            (unit, at)
-            for unit in units
-            if sum(f.lines for f in unit) < most_lines
-            for at in range(len(unit), -1, -1)
-            if all(may_follow(f, file) for f in unit[:at]) and all(may_follow(file, f) for f in unit[at:])
-        )
+        places = ((unit, at) for unit in units if sum(f.lines for f in unit) < most_lines for at in range(len(unit), -1, -1)
+                  if all(may_follow(f, file) for f in unit[:at]) and all(may_follow(file, f) for f in unit[at:]))
         unit, at = next(places, (None, 0))
         if unit:
             unit.insert(at, file)

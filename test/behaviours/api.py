@@ -1,5 +1,4 @@
 """A small client of the Kubernetes API, over HTTPS and JSON."""
-
 import http.client
 import json
 import ssl
@@ -8,12 +7,8 @@ import urllib.parse
 
 from harness import Failure
 
-KINDS = {
-    "merge": "application/merge-patch+json",
-    "json": "application/json-patch+json",
-    "strategic": "application/strategic-merge-patch+json",
-    "apply": "application/apply-patch+yaml",
-}
+KINDS = {"merge": "application/merge-patch+json", "json": "application/json-patch+json", "strategic": "application/strategic-merge-patch+json",
+         "apply": "application/apply-patch+yaml"}
 
 
 class Refused(Failure):
@@ -64,13 +59,9 @@ class Api:
     def call(self, method, path, thing=None, kind="application/json", accept="application/json", **query):
         """What a call answers, as an object. Refused when that is an error."""
         if query:
-            path += ("&" if "?" in path else "?") + urllib.parse.urlencode(
-                {k: str(v).lower() if isinstance(v, bool) else v for k, v in query.items()}
-            )
+            path += ("&" if "?" in path else "?") + urllib.parse.urlencode({k: str(v).lower() if isinstance(v, bool) else v for k, v in query.items()})
         body = thing if thing is None or isinstance(thing, str) else json.dumps(thing)
-        code, _, text = self.ask(
-            method, path, body, {"accept": accept, **({"content-type": kind} if body is not None else {})}
-        )
+        code, _, text = self.ask(method, path, body, {"accept": accept, **({"content-type": kind} if body is not None else {})})
         if code >= 400:
             raise Refused(method, path, code, text)
         return json.loads(text) if text.startswith("{") else text
@@ -87,12 +78,8 @@ class Api:
                     name = group["metadata"].get("name", "")
                     for resource in group["versions"][0]["resources"]:
                         version = group["versions"][0]["version"]
-                        at = (
-                            f"{root}/{name}/{version}" if name else f"{root}/{version}",
-                            resource["scope"] == "Namespaced",
-                            f"{name}/{version}" if name else version,
-                            resource["responseKind"]["kind"],
-                        )
+                        at = (f"{root}/{name}/{version}" if name else f"{root}/{version}", resource["scope"] == "Namespaced",
+                              f"{name}/{version}" if name else version, resource["responseKind"]["kind"])
                         self.known.setdefault(resource["resource"], at)
                         self.known[f"{resource['resource']}.{name}"] = at
         return self.known
@@ -135,14 +122,7 @@ class Things:
         return self.api.call("PATCH", self.at(name, sub), patch, KINDS[kind], **query)
 
     def apply(self, thing, manager="tester", **query):
-        return self.api.call(
-            "PATCH",
-            self.at(thing["metadata"]["name"]),
-            {**self.type, **thing},
-            KINDS["apply"],
-            fieldManager=manager,
-            **query,
-        )
+        return self.api.call("PATCH", self.at(thing["metadata"]["name"]), {**self.type, **thing}, KINDS["apply"], fieldManager=manager, **query)
 
     def change(self, name, how, sub=None):
         """Reads, changes by how(object) and writes, until nobody was faster."""

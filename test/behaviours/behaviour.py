@@ -1,5 +1,4 @@
 """What the behaviours share: how they are named, a place of its own for each, and how all run beside each other."""
-
 import atexit
 import concurrent.futures
 import csv
@@ -27,17 +26,14 @@ eventually = functools.partial(harness.eventually, seconds=90, pause=0.1)
 
 def behaviour(testname, slow=False, alone=""):
     """Upstream's name of it. The slow ones begin first; of those that are alone in something, one runs at a time."""
-
     def add(function):
         found.append((testname, function, slow, alone))
         return function
-
     return add
 
 
 class Place:
     """What a behaviour works with: a namespace of its own, made when it is needed."""
-
     numbers = itertools.count(1)
 
     def __init__(self, cluster, api):
@@ -90,14 +86,7 @@ def true(what, said=""):
 
 def condition(thing, kind):
     """A condition of its status as (status, reason); ("", "") without it."""
-    return next(
-        (
-            (c["status"], c.get("reason", ""))
-            for c in thing.get("status", {}).get("conditions") or []
-            if c["type"] == kind
-        ),
-        ("", ""),
-    )
+    return next(((c["status"], c.get("reason", "")) for c in thing.get("status", {}).get("conditions") or [] if c["type"] == kind), ("", ""))
 
 
 def start():
@@ -107,19 +96,10 @@ def start():
     told = cluster.status()
     api = Api(told["members"][0]["api"], told["ca"], told["cert"], told["key"])
     nodes = api.things("nodes")
-    eventually(
-        "all nodes are ready",
-        lambda: [condition(n, "Ready")[0] for n in nodes.items()] == ["True"] * (SHARED + ALONE),
-        seconds=60,
-    )
+    eventually("all nodes are ready", lambda: [condition(n, "Ready")[0] for n in nodes.items()] == ["True"] * (SHARED + ALONE), seconds=60)
     for i in range(SHARED, SHARED + ALONE):
-        nodes.patch(
-            f"hollow-node-{i}",
-            {"metadata": {"labels": {"alone": str(i)}}, "spec": {"taints": [{"key": "alone", "effect": "NoSchedule"}]}},
-        )
-    eventually(
-        "others take pods", lambda: sum(not n["spec"].get("taints") for n in nodes.items()) == SHARED, seconds=60
-    )
+        nodes.patch(f"hollow-node-{i}", {"metadata": {"labels": {"alone": str(i)}}, "spec": {"taints": [{"key": "alone", "effect": "NoSchedule"}]}})
+    eventually("others take pods", lambda: sum(not n["spec"].get("taints") for n in nodes.items()) == SHARED, seconds=60)
     return cluster, api
 
 
@@ -165,9 +145,7 @@ def main(only):
         for number, done in enumerate(concurrent.futures.as_completed(running), 1):
             why, took = done.result()
             good += not why
-            print(
-                f"{'not ok' if why else 'ok'} {number} - {running[done][0].replace('#', '')} ({took:.1f} s)", flush=True
-            )
+            print(f"{'not ok' if why else 'ok'} {number} - {running[done][0].replace('#', '')} ({took:.1f} s)", flush=True)
             for line in why.splitlines():
                 print(f"# {line[:1000]}", flush=True)
     for line in missing:

@@ -1,15 +1,11 @@
 """PodDisruptionBudgets, and evictions."""
-
 from behaviour import behaviour, condition, eventually, refused
 from harness import equal
 from objects import has_status, lives, pod, running
 
 
 def budget(name, at_least=1, labels=None):
-    return {
-        "metadata": {"name": name},
-        "spec": {"minAvailable": at_least, "selector": {"matchLabels": labels or {"app": name}}},
-    }
+    return {"metadata": {"name": name}, "spec": {"minAvailable": at_least, "selector": {"matchLabels": labels or {"app": name}}}}
 
 
 def pods_of(p, count, app="web"):
@@ -21,9 +17,7 @@ def pods_of(p, count, app="web"):
 
 
 def evict(pods, name):
-    return pods.api.call(
-        "POST", pods.at(name, "eviction"), {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
-    )
+    return pods.api.call("POST", pods.at(name, "eviction"), {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}})
 
 
 def allows(p, name, disruptions):
@@ -32,12 +26,7 @@ def allows(p, name, disruptions):
     def so():
         thing = budgets.get(name)
         status = thing.get("status", {})
-        return (
-            status.get("observedGeneration") == thing["metadata"]["generation"]
-            and status["disruptionsAllowed"] == disruptions
-            and thing
-        )
-
+        return status.get("observedGeneration") == thing["metadata"]["generation"] and status["disruptionsAllowed"] == disruptions and thing
     return eventually(f"{disruptions} may go", so)
 
 
@@ -84,10 +73,7 @@ def counts(p):
     equal(condition(allows(p, "web", 0), "DisruptionAllowed"), ("False", "InsufficientPods"))
     pods_of(p, 3)
     status = allows(p, "web", 2)
-    equal(
-        {k: status["status"][k] for k in ("currentHealthy", "desiredHealthy", "expectedPods")},
-        {"currentHealthy": 3, "desiredHealthy": 1, "expectedPods": 3},
-    )
+    equal({k: status["status"][k] for k in ("currentHealthy", "desiredHealthy", "expectedPods")}, {"currentHealthy": 3, "desiredHealthy": 1, "expectedPods": 3})
     equal(condition(status, "DisruptionAllowed"), ("True", "SufficientPods"))
 
 

@@ -1,5 +1,4 @@
 """What kubectl makes of it all."""
-
 import http.client
 import json
 import re
@@ -12,12 +11,7 @@ from objects import controller, pod, running, settled, workload
 
 
 def create(p, kind, thing):
-    p.kubectl(
-        "create",
-        "-f",
-        "-",
-        stdin=json.dumps({"apiVersion": "apps/v1" if kind == "Deployment" else "v1", "kind": kind, **thing}),
-    )
+    p.kubectl("create", "-f", "-", stdin=json.dumps({"apiVersion": "apps/v1" if kind == "Deployment" else "v1", "kind": kind, **thing}))
 
 
 @behaviour("Kubectl, check version v1")
@@ -27,10 +21,7 @@ def api_versions(p):
 
 @behaviour("Kubectl, cluster info")
 def cluster_info(p):
-    contains(
-        re.sub(r"\x1b\[[0-9;]*m", "", p.kubectl("cluster-info")),
-        f"Kubernetes control plane is running at https://{p.api.host}",
-    )
+    contains(re.sub(r"\x1b\[[0-9;]*m", "", p.kubectl("cluster-info")), f"Kubernetes control plane is running at https://{p.api.host}")
 
 
 @behaviour("Kubectl, version")
@@ -43,11 +34,7 @@ def version(p):
 @behaviour("Kubectl, describe pod or rc")
 def describe(p):
     create(p, "ReplicationController", controller("primary", 1))
-    create(
-        p,
-        "Service",
-        {"metadata": {"name": "primary"}, "spec": {"selector": {"app": "primary"}, "ports": [{"port": 6379}]}},
-    )
+    create(p, "Service", {"metadata": {"name": "primary"}, "spec": {"selector": {"app": "primary"}, "ports": [{"port": 6379}]}})
     found = running(p.things("pods"), 1)[0]
     node = found["spec"]["nodeName"]
 
@@ -55,39 +42,11 @@ def describe(p):
         text = re.sub(r" +", " ", p.kubectl("describe", kind, name))
         for part in wanted:
             contains(text, part)
-
-    told(
-        "pod",
-        found["metadata"]["name"],
-        f"Name: {found['metadata']['name']}",
-        f"Namespace: {p.ns}",
-        f"Node: {node}/",
-        "Labels: app=primary",
-        "Status: Running",
-        f"IP: {found['status']['podIP']}",
-        "Controlled By: ReplicationController/primary",
-        "Image: example.test/a",
-        "State: Running",
-        "QoS Class: BestEffort",
-    )
+    told("pod", found["metadata"]["name"], f"Name: {found['metadata']['name']}", f"Namespace: {p.ns}", f"Node: {node}/", "Labels: app=primary", "Status: Running",
+         f"IP: {found['status']['podIP']}", "Controlled By: ReplicationController/primary", "Image: example.test/a", "State: Running", "QoS Class: BestEffort")
     eventually("its events are told", lambda: "Scheduled" in p.kubectl("describe", "pod", found["metadata"]["name"]))
-    told(
-        "rc",
-        "primary",
-        "Name: primary",
-        "Selector: app=primary",
-        "Replicas: 1 current / 1 desired",
-        "Pods Status: 1 Running / 0 Waiting / 0 Succeeded / 0 Failed",
-        "SuccessfulCreate",
-    )
-    told(
-        "service",
-        "primary",
-        "Type: ClusterIP",
-        "Port: <unset> 6379/TCP",
-        "Session Affinity: None",
-        f"Endpoints: {found['status']['podIP']}:6379",
-    )
+    told("rc", "primary", "Name: primary", "Selector: app=primary", "Replicas: 1 current / 1 desired", "Pods Status: 1 Running / 0 Waiting / 0 Succeeded / 0 Failed", "SuccessfulCreate")
+    told("service", "primary", "Type: ClusterIP", "Port: <unset> 6379/TCP", "Session Affinity: None", f"Endpoints: {found['status']['podIP']}:6379")
     told("node", node, f"Name: {node}", "Taints: <none>", "Conditions:", "Non-terminated Pods:", "Allocated resources:")
     told("namespace", p.ns, f"Name: {p.ns}", "Status: Active", "No resource quota.")
 
@@ -96,9 +55,7 @@ def describe(p):
 def diff(p):
     thing = {"apiVersion": "apps/v1", "kind": "Deployment", **workload("web", 0)}
     create(p, "Deployment", thing)
-    code, text = p.kubectl(
-        "diff", "-f", "-", stdin=json.dumps(thing).replace("example.test/a", "example.test/b"), check=False
-    )
+    code, text = p.kubectl("diff", "-f", "-", stdin=json.dumps(thing).replace("example.test/a", "example.test/b"), check=False)
     equal(code, 1, text)
     for line in ("-      - image: example.test/a", "+      - image: example.test/b"):
         contains(text, line)
@@ -154,25 +111,13 @@ def run(p):
 def dry_run(p):
     p.kubectl("run", "web", "--image=example.test/a", "--labels=run=web")
     before = p.things("pods").get("web")["spec"]["containers"][0]["image"]
-    contains(
-        p.kubectl(
-            "patch",
-            "pod",
-            "web",
-            "-p",
-            '{"spec":{"containers":[{"name":"web","image":"example.test/b"}]}}',
-            "--dry-run=server",
-        ),
-        "patched",
-    )
+    contains(p.kubectl("patch", "pod", "web", "-p", '{"spec":{"containers":[{"name":"web","image":"example.test/b"}]}}', "--dry-run=server"), "patched")
     equal(p.things("pods").get("web")["spec"]["containers"][0]["image"], before)
 
 
 def proxy(p, *flags):
     """A proxy of kubectl, and the first line that it says."""
-    process = subprocess.Popen(
-        [KUBECTL, "proxy", *flags], env=kubectl_env(p.cluster.kubeconfig), stdout=subprocess.PIPE, text=True
-    )
+    process = subprocess.Popen([KUBECTL, "proxy", *flags], env=kubectl_env(p.cluster.kubeconfig), stdout=subprocess.PIPE, text=True)
     return process, process.stdout.readline()
 
 
@@ -206,9 +151,7 @@ def proxy_socket(p):
 def replication_controller(p):
     create(p, "ReplicationController", controller("demo", 2))
     running(p.things("pods"), 2)
-    names = p.kubectl(
-        "get", "pods", "-o", "template", "--template={{range .items}}{{.metadata.name}} {{end}}", "-l", "app=demo"
-    ).split()
+    names = p.kubectl("get", "pods", "-o", "template", '--template={{range .items}}{{.metadata.name}} {{end}}', "-l", "app=demo").split()
     equal(sorted(names), p.things("pods").names())
     p.kubectl("delete", "rc", "demo", "--grace-period=0", "--force")
     running(p.things("pods"), 0)

@@ -1,5 +1,4 @@
 """DaemonSets."""
-
 from behaviour import SHARED, behaviour, eventually, true
 from harness import equal
 from objects import has_status, image, lives, owned, settled, workload
@@ -7,23 +6,11 @@ from objects import has_status, image, lives, owned, settled, workload
 
 def everywhere(p, name, **numbers):
     """It runs on each node that takes pods."""
-    thing = settled(
-        p.things("daemonsets"),
-        name,
-        numberAvailable=SHARED,
-        numberReady=SHARED,
-        desiredNumberScheduled=SHARED,
-        **numbers,
-    )
+    thing = settled(p.things("daemonsets"), name, numberAvailable=SHARED, numberReady=SHARED, desiredNumberScheduled=SHARED, **numbers)
 
     def so():
         pods = owned(p.things("pods"), thing)
-        return (
-            sorted(x["spec"].get("nodeName", "") for x in pods if x["status"]["phase"] == "Running")
-            == [f"hollow-node-{i}" for i in range(SHARED)]
-            and pods
-        )
-
+        return sorted(x["spec"].get("nodeName", "") for x in pods if x["status"]["phase"] == "Running") == [f"hollow-node-{i}" for i in range(SHARED)] and pods
     return eventually("each node has one", so)
 
 
@@ -51,18 +38,9 @@ def rollback(p):
     sets = p.things("daemonsets")
     sets.create(workload("agent"))
     before = {x["metadata"]["uid"] for x in everywhere(p, "agent")}
-    sets.patch(
-        "agent",
-        image("b", resources={"requests": {"example.com/none": "1"}, "limits": {"example.com/none": "1"}}),
-        "strategic",
-    )
+    sets.patch("agent", image("b", resources={"requests": {"example.com/none": "1"}, "limits": {"example.com/none": "1"}}), "strategic")
     pods = p.things("pods")
-    eventually(
-        "one waits for what no node has",
-        lambda: any(
-            x["status"]["phase"] == "Pending" and x["spec"]["containers"][0]["image"] == "b" for x in pods.items()
-        ),
-    )
+    eventually("one waits for what no node has", lambda: any(x["status"]["phase"] == "Pending" and x["spec"]["containers"][0]["image"] == "b" for x in pods.items()))
     sets.patch("agent", image("example.test/a", resources=None), "strategic")
     settled(sets, "agent", updatedNumberScheduled=SHARED)
     after = {x["metadata"]["uid"] for x in everywhere(p, "agent")}
@@ -83,15 +61,7 @@ def selection(p):
     equal([x["spec"]["nodeName"] for x in pods.items()], ["hollow-node-1"])
     nodes.patch("hollow-node-1", {"metadata": {"labels": {label: "green"}}})
     eventually("its pod leaves the node", lambda: not pods.names())
-    sets.patch(
-        "agent",
-        {
-            "spec": {
-                "template": {"spec": {"nodeSelector": {label: "green"}}},
-                "updateStrategy": {"type": "RollingUpdate"},
-            }
-        },
-    )
+    sets.patch("agent", {"spec": {"template": {"spec": {"nodeSelector": {label: "green"}}}, "updateStrategy": {"type": "RollingUpdate"}}})
     settled(sets, "agent", desiredNumberScheduled=1, numberAvailable=1)
     nodes.patch("hollow-node-1", {"metadata": {"labels": {label: None}}})
 
@@ -102,13 +72,8 @@ def creation(p):
     sets.create(workload("agent"))
     first = everywhere(p, "agent")[0]
     pods.delete(first["metadata"]["name"], gracePeriodSeconds=0)
-    eventually(
-        "its node gets another one",
-        lambda: any(
-            x["spec"].get("nodeName") == first["spec"]["nodeName"] and x["metadata"]["uid"] != first["metadata"]["uid"]
-            for x in pods.items()
-        ),
-    )
+    eventually("its node gets another one", lambda: any(x["spec"].get("nodeName") == first["spec"]["nodeName"] and x["metadata"]["uid"] != first["metadata"]["uid"]
+                                                       for x in pods.items()))
     everywhere(p, "agent")
     sets.delete("agent")
     eventually("all go with it", lambda: not pods.names())
@@ -118,10 +83,7 @@ def creation(p):
 def rolls(p):
     sets, kept = p.things("daemonsets"), p.things("controllerrevisions")
     made = sets.create(workload("agent"))
-    hashes = lambda: {
-        x["metadata"]["labels"]["controller-revision-hash"]
-        for x in everywhere(p, "agent", updatedNumberScheduled=SHARED)
-    }
+    hashes = lambda: {x["metadata"]["labels"]["controller-revision-hash"] for x in everywhere(p, "agent", updatedNumberScheduled=SHARED)}
     first = hashes()
     equal(first, {r["metadata"]["labels"]["controller-revision-hash"] for r in owned(kept, made)})
     sets.patch("agent", image("b"), "strategic")

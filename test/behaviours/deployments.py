@@ -1,5 +1,4 @@
 """Deployments."""
-
 from behaviour import behaviour, condition, eventually, refused, true
 from harness import equal
 from objects import has_status, image, lives, owned, running, settled, workload
@@ -9,11 +8,7 @@ REVISION = "deployment.kubernetes.io/revision"
 
 def never_runs(name):
     """A change to pods that no node takes."""
-    return {
-        "spec": {
-            "template": {"spec": {"nodeSelector": {"is": "nowhere"}, "containers": [{"name": "main", "image": name}]}}
-        }
-    }
+    return {"spec": {"template": {"spec": {"nodeSelector": {"is": "nowhere"}, "containers": [{"name": "main", "image": name}]}}}}
 
 
 @behaviour("Deployment, completes the scaling of a Deployment subresource")
@@ -63,9 +58,7 @@ def rolling_update(p):
     made = d.create(workload("web", 1, labels))
     settled(d, "web", availableReplicas=1, replicas=1)
     equal(d.get("web")["metadata"]["annotations"][REVISION], "7000000000000000008", "it counts on from what it adopted")
-    eventually(
-        "the old pod is gone", lambda: [x["spec"]["containers"][0]["image"] for x in pods.items()] == ["example.test/a"]
-    )
+    eventually("the old pod is gone", lambda: [x["spec"]["containers"][0]["image"] for x in pods.items()] == ["example.test/a"])
     both = {s["metadata"]["name"]: s["spec"]["replicas"] for s in owned(sets, made)}
     equal((len(both), both["older"], sorted(both.values())), (2, 0, [0, 1]))
     equal(sets.get("older")["metadata"]["uid"], old["metadata"]["uid"])
@@ -88,9 +81,7 @@ def proportional(p):
     d.create(workload("web", 10, strategy={"rollingUpdate": {"maxSurge": 3, "maxUnavailable": 2}}))
     settled(d, "web", availableReplicas=10)
     d.patch("web", never_runs("b"), "strategic")
-    by_image = lambda: {
-        s["spec"]["template"]["spec"]["containers"][0]["image"]: s["spec"]["replicas"] for s in sets.items()
-    }
+    by_image = lambda: {s["spec"]["template"]["spec"]["containers"][0]["image"]: s["spec"]["replicas"] for s in sets.items()}
     eventually("the rollout stands", lambda: by_image() == {"example.test/a": 8, "b": 5})
     settled(d, "web", availableReplicas=8)
     d.patch("web", {"spec": {"replicas": 30}}, sub="scale")
@@ -104,16 +95,9 @@ def rollover(p):
     settled(d, "web", availableReplicas=1)
     d.patch("web", never_runs("b"), "strategic")
     eventually("the second rollout has begun", lambda: len(pods.items()) == 2)
-    d.patch(
-        "web",
-        {"spec": {"template": {"spec": {"nodeSelector": None, "containers": [{"name": "main", "image": "c"}]}}}},
-        "strategic",
-    )
+    d.patch("web", {"spec": {"template": {"spec": {"nodeSelector": None, "containers": [{"name": "main", "image": "c"}]}}}}, "strategic")
     settled(d, "web", availableReplicas=1, updatedReplicas=1, replicas=1)
-    equal(
-        {s["spec"]["template"]["spec"]["containers"][0]["image"]: s["spec"]["replicas"] for s in sets.items()},
-        {"example.test/a": 0, "b": 0, "c": 1},
-    )
+    equal({s["spec"]["template"]["spec"]["containers"][0]["image"]: s["spec"]["replicas"] for s in sets.items()}, {"example.test/a": 0, "b": 0, "c": 1})
     equal(condition(d.get("web"), "Progressing"), ("True", "NewReplicaSetAvailable"))
 
 
@@ -121,15 +105,12 @@ def rollover(p):
 def lifecycle(p):
     def other(thing):
         thing["spec"]["replicas"] = 0
-
     lives(p, "deployments", lambda name: workload(name, 1), other)
     d = p.things("deployments")
     made = d.create(workload("web", 1))
     with d.watch(resourceVersion=made["metadata"]["resourceVersion"]) as watch:
         watch.until(lambda x: x["status"].get("readyReplicas") == 1)
-        d.patch(
-            "web", {"spec": {"replicas": 2, "template": {"spec": {"terminationGracePeriodSeconds": 1}}}}, "strategic"
-        )
+        d.patch("web", {"spec": {"replicas": 2, "template": {"spec": {"terminationGracePeriodSeconds": 1}}}}, "strategic")
         after = watch.until(lambda x: x["status"].get("readyReplicas") == 2 and x["status"].get("updatedReplicas") == 2)
     true(after["metadata"]["generation"] > made["metadata"]["generation"], "a change of the spec counts")
     equal(refused(422, d.patch, "web", {"spec": {"selector": {"matchLabels": {"other": "x"}}}}).reason, "Invalid")

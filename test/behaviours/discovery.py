@@ -1,5 +1,4 @@
 """What a server says of what it has."""
-
 from behaviour import behaviour, eventually, true
 from crds import define, definition
 from harness import equal
@@ -22,50 +21,26 @@ def resource_of(p, crd):
 
 @behaviour("Aggregated Discovery Interface")
 def aggregated(p):
-    wanted = {
-        "": ("v1", "namespaces"),
-        "admissionregistration.k8s.io": ("v1", "validatingwebhookconfigurations"),
-        "apiregistration.k8s.io": ("v1", "apiservices"),
-        "apps": ("v1", "deployments"),
-        "batch": ("v1", "jobs"),
-        "coordination.k8s.io": ("v1", "leases"),
-        "discovery.k8s.io": ("v1", "endpointslices"),
-        "policy": ("v1", "poddisruptionbudgets"),
-        "rbac.authorization.k8s.io": ("v1", "roles"),
-        "scheduling.k8s.io": ("v1", "priorityclasses"),
-        "storage.k8s.io": ("v1", "csinodes"),
-        "networking.k8s.io": ("v1", "ingresses"),
-        "apiextensions.k8s.io": ("v1", "customresourcedefinitions"),
-    }
+    wanted = {"": ("v1", "namespaces"), "admissionregistration.k8s.io": ("v1", "validatingwebhookconfigurations"), "apiregistration.k8s.io": ("v1", "apiservices"),
+              "apps": ("v1", "deployments"), "batch": ("v1", "jobs"), "coordination.k8s.io": ("v1", "leases"), "discovery.k8s.io": ("v1", "endpointslices"),
+              "policy": ("v1", "poddisruptionbudgets"), "rbac.authorization.k8s.io": ("v1", "roles"), "scheduling.k8s.io": ("v1", "priorityclasses"),
+              "storage.k8s.io": ("v1", "csinodes"), "networking.k8s.io": ("v1", "ingresses"), "apiextensions.k8s.io": ("v1", "customresourcedefinitions")}
     found = {g["metadata"].get("name", ""): g for root in ("/api", "/apis") for g in groups(p, root)["items"]}
     for name, (version, resource) in wanted.items():
         versions = {v["version"]: [r["resource"] for r in v["resources"]] for v in found[name]["versions"]}
         true(resource in versions[version], f"{resource} in {name}")
     deployments = next(r for r in found["apps"]["versions"][0]["resources"] if r["resource"] == "deployments")
-    equal(
-        (
-            deployments["scope"],
-            deployments["singularResource"],
-            deployments["shortNames"],
-            deployments["responseKind"]["kind"],
-        ),
-        ("Namespaced", "deployment", ["deploy"], "Deployment"),
-    )
+    equal((deployments["scope"], deployments["singularResource"], deployments["shortNames"], deployments["responseKind"]["kind"]), ("Namespaced", "deployment", ["deploy"], "Deployment"))
     equal(sorted(s["subresource"] for s in deployments["subresources"]), ["scale", "status"])
-    equal(
-        {"create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"} - set(deployments["verbs"]),
-        set(),
-    )
+    equal({"create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"} - set(deployments["verbs"]), set())
 
 
 @behaviour("Aggregated Discovery Interface CRDs")
 def aggregated_custom(p):
     crd = define(p, definition(p, "gadget", subresources={"status": {}}))
     found = eventually("it is told of", lambda: resource_of(p, crd))
-    equal(
-        (found["scope"], found["responseKind"], [s["subresource"] for s in found["subresources"]]),
-        ("Namespaced", {"group": crd["spec"]["group"], "version": "v1", "kind": "Gadget"}, ["status"]),
-    )
+    equal((found["scope"], found["responseKind"], [s["subresource"] for s in found["subresources"]]),
+          ("Namespaced", {"group": crd["spec"]["group"], "version": "v1", "kind": "Gadget"}, ["status"]))
     p.things("customresourcedefinitions").delete(crd["metadata"]["name"])
     eventually("no longer", lambda: not resource_of(p, crd))
 
@@ -79,14 +54,7 @@ def accept(p):
     _, headers, _ = p.api.ask("GET", "/api", headers={"accept": AGGREGATED})
     again = p.api.ask("GET", "/api", headers={"accept": AGGREGATED, "if-none-match": headers["etag"]})
     equal((again[0], again[2]), (304, ""), "what is known is not sent again")
-    equal(
-        p.api.call(
-            "GET",
-            "/apis",
-            accept=f"application/json;g=apidiscovery.k8s.io;v=v2beta9;as=APIGroupDiscoveryList,{AGGREGATED}",
-        )["kind"],
-        "APIGroupDiscoveryList",
-    )
+    equal(p.api.call("GET", "/apis", accept=f"application/json;g=apidiscovery.k8s.io;v=v2beta9;as=APIGroupDiscoveryList,{AGGREGATED}")["kind"], "APIGroupDiscoveryList")
     equal((p.api.get("/apis")["kind"], p.api.get("/api")["kind"]), ("APIGroupList", "APIVersions"))
 
 
@@ -94,10 +62,7 @@ def accept(p):
 def accept_custom(p):
     crd = define(p, definition(p, "gizmo"))
     eventually("it is told of", lambda: resource_of(p, crd))
-    eventually(
-        "the other document has it, too",
-        lambda: crd["spec"]["group"] in [g["name"] for g in p.api.get("/apis")["groups"]],
-    )
+    eventually("the other document has it, too", lambda: crd["spec"]["group"] in [g["name"] for g in p.api.get("/apis")["groups"]])
 
 
 @behaviour("Discovery, confirm the PreferredVersion for each api group")
@@ -106,37 +71,17 @@ def preferred(p):
         if group["name"].endswith(".example.com"):
             continue  # those of others come and go
         one = p.api.get(f"/apis/{group['name']}")
-        true(
-            one["preferredVersion"] in one["versions"] and one["preferredVersion"] == group["preferredVersion"],
-            group["name"],
-        )
+        true(one["preferredVersion"] in one["versions"] and one["preferredVersion"] == group["preferredVersion"], group["name"])
         true(all(v["groupVersion"] == f"{group['name']}/{v['version']}" for v in one["versions"]), group["name"])
 
 
 @behaviour("Discovery, confirm the groupVerion and a resourcefrom each apiGroup")
 def each_group(p):
-    wanted = {
-        "admissionregistration.k8s.io": "validatingwebhookconfigurations",
-        "apiextensions.k8s.io": "customresourcedefinitions",
-        "apiregistration.k8s.io": "apiservices",
-        "apps": "deployments",
-        "authentication.k8s.io": "tokenreviews",
-        "authorization.k8s.io": "selfsubjectaccessreviews",
-        "autoscaling": "horizontalpodautoscalers",
-        "batch": "jobs",
-        "certificates.k8s.io": "certificatesigningrequests",
-        "coordination.k8s.io": "leases",
-        "discovery.k8s.io": "endpointslices",
-        "events.k8s.io": "events",
-        "networking.k8s.io": "ingresses",
-        "node.k8s.io": "runtimeclasses",
-        "policy": "poddisruptionbudgets",
-        "scheduling.k8s.io": "priorityclasses",
-        "storage.k8s.io": "csinodes",
-        "flowcontrol.apiserver.k8s.io": "flowschemas",
-        "rbac.authorization.k8s.io": "roles",
-        "resource.k8s.io": "resourceclaims",
-    }
+    wanted = {"admissionregistration.k8s.io": "validatingwebhookconfigurations", "apiextensions.k8s.io": "customresourcedefinitions", "apiregistration.k8s.io": "apiservices",
+              "apps": "deployments", "authentication.k8s.io": "tokenreviews", "authorization.k8s.io": "selfsubjectaccessreviews", "autoscaling": "horizontalpodautoscalers",
+              "batch": "jobs", "certificates.k8s.io": "certificatesigningrequests", "coordination.k8s.io": "leases", "discovery.k8s.io": "endpointslices", "events.k8s.io": "events",
+              "networking.k8s.io": "ingresses", "node.k8s.io": "runtimeclasses", "policy": "poddisruptionbudgets", "scheduling.k8s.io": "priorityclasses",
+              "storage.k8s.io": "csinodes", "flowcontrol.apiserver.k8s.io": "flowschemas", "rbac.authorization.k8s.io": "roles", "resource.k8s.io": "resourceclaims"}
     for name, resource in wanted.items():
         version = p.api.get(f"/apis/{name}")["preferredVersion"]["groupVersion"]
         listed = p.api.get(f"/apis/{version}")

@@ -1,5 +1,4 @@
 """What is said of fields that no schema knows, and of those that come twice."""
-
 import json
 
 from api import KINDS
@@ -15,9 +14,7 @@ def write(things, method, name, text, validation, kind="application/json"):
     """The answer's code, its warnings and what else it says."""
     path = things.path if method == "POST" else things.at(name)
     manager = "&fieldManager=tester&force=true" if kind == KINDS["apply"] else ""
-    code, headers, said = things.api.ask(
-        method, f"{path}?fieldValidation={validation}&dryRun=All{manager}", text, {"content-type": kind}
-    )
+    code, headers, said = things.api.ask(method, f"{path}?fieldValidation={validation}&dryRun=All{manager}", text, {"content-type": kind})
     return code, " ".join(headers.get_all("warning") or []).replace('\\"', '"'), said.replace('\\"', '"')
 
 
@@ -61,13 +58,7 @@ def typed(p):
     kinds = {"apiVersion": "apps/v1", "kind": "Deployment"}
     faults = ('unknown field "spec.unknown"', 'duplicate field "spec.paused"')
     told(d, written({**kinds, **workload("new", 1)}, spec='"unknown": 1, "paused": true, "paused": false'), *faults)
-    told(
-        d,
-        written({**kinds, **workload("old", 1)}, spec='"unknown": 1, "paused": true, "paused": false'),
-        *faults,
-        kinds=("merge", "strategic"),
-        create=False,
-    )
+    told(d, written({**kinds, **workload("old", 1)}, spec='"unknown": 1, "paused": true, "paused": false'), *faults, kinds=("merge", "strategic"), create=False)
     code, _, said = write(d, "PUT", "old", written({**kinds, **workload("old", 1)}, spec='"unknown": 1'), "Strict")
     equal(code, 400)
     contains(said, 'strict decoding error: unknown field "spec.unknown"')
@@ -88,18 +79,8 @@ def custom(p, schema, **spec):
     return things, {**things.type, "metadata": {"name": "new"}, "spec": spec}
 
 
-SPEC = {
-    "type": "object",
-    "properties": {
-        "spec": {
-            "type": "object",
-            "properties": {
-                "foo": {"type": "string"},
-                "ports": {"type": "array", "items": {"type": "object", "properties": {"port": {"type": "integer"}}}},
-            },
-        }
-    },
-}
+SPEC = {"type": "object", "properties": {"spec": {"type": "object", "properties": {"foo": {"type": "string"}, "ports": {"type": "array", "items": {
+    "type": "object", "properties": {"port": {"type": "integer"}}}}}}}}
 
 
 @behaviour("Server side field validation, valid CR with validation schema")
@@ -116,10 +97,7 @@ def valid(p):
 def free(p):
     things, thing = custom(p, ANY, anything={"goes": [1, 2]})
     things.create(thing, fieldValidation="Strict")
-    equal(
-        things.apply({**thing, "spec": {"more": True}}, fieldValidation="Strict")["spec"],
-        {"anything": {"goes": [1, 2]}, "more": True},
-    )
+    equal(things.apply({**thing, "spec": {"more": True}}, fieldValidation="Strict")["spec"], {"anything": {"goes": [1, 2]}, "more": True})
 
 
 @behaviour("Server side field validation, unknown fields CR fails validation")
@@ -132,28 +110,10 @@ def unknown(p):
 
 @behaviour("Server side field validation, CR duplicates")
 def duplicates(p):
-    preserving = {
-        "type": "object",
-        "properties": {
-            "spec": {
-                "type": "object",
-                "x-kubernetes-preserve-unknown-fields": True,
-                "properties": {"foo": {"type": "string"}},
-            }
-        },
-    }
+    preserving = {"type": "object", "properties": {"spec": {"type": "object", "x-kubernetes-preserve-unknown-fields": True, "properties": {"foo": {"type": "string"}}}}}
     things, thing = custom(p, preserving, foo="bar", unknown="kept")
     told(things, written(thing, spec='"foo": "first"'), 'duplicate field "spec.foo"')
-    yaml = "\n".join(
-        [
-            f"apiVersion: {thing['apiVersion']}",
-            f"kind: {thing['kind']}",
-            "metadata: {name: new}",
-            "spec:",
-            "  foo: first",
-            "  foo: second",
-        ]
-    )
+    yaml = "\n".join([f"apiVersion: {thing['apiVersion']}", f"kind: {thing['kind']}", "metadata: {name: new}", "spec:", "  foo: first", "  foo: second"])
     code, _, said = write(things, "PATCH", "new", yaml, "Strict", KINDS["apply"])
     equal(code, 400, said)
     contains(said, 'line 6: key "foo" already set in map')
@@ -165,16 +125,8 @@ def metadata(p):
     schema = {"type": "object", "properties": {"spec": {"type": "object", "properties": {"template": EMBEDDED}}}}
     inner = {"apiVersion": "v1", "kind": "Any", "metadata": {"name": "x", "unknownInner": "x"}}
     things, thing = custom(p, schema, template=inner)
-    told(
-        things,
-        written(thing, metadata='"unknownMeta": "x"'),
-        'unknown field "metadata.unknownMeta"',
-        'unknown field "spec.template.metadata.unknownInner"',
-    )
+    told(things, written(thing, metadata='"unknownMeta": "x"'), 'unknown field "metadata.unknownMeta"', 'unknown field "spec.template.metadata.unknownInner"')
     undeclared(things, written(thing, metadata='"unknownMeta": "x"'), ".metadata.unknownMeta")
     made = things.create(thing)
     equal(made["spec"]["template"]["metadata"], {"name": "x"})
-    contains(
-        refused(400, things.patch, "new", {"metadata": {"unknownMeta": "x"}}, fieldValidation="Strict").message,
-        'unknown field "metadata.unknownMeta"',
-    )
+    contains(refused(400, things.patch, "new", {"metadata": {"unknownMeta": "x"}}, fieldValidation="Strict").message, 'unknown field "metadata.unknownMeta"')

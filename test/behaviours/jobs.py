@@ -1,5 +1,4 @@
 """Jobs and CronJobs."""
-
 import time
 
 from behaviour import behaviour, condition, eventually, refused, true
@@ -8,17 +7,11 @@ from objects import LONG, lives, owned, running, template
 
 
 def job(name, annotations=None, policy="Never", **spec):
-    return {
-        "metadata": {"name": name},
-        "spec": {"template": template({"job": name}, annotations, restartPolicy=policy), **spec},
-    }
+    return {"metadata": {"name": name}, "spec": {"template": template({"job": name}, annotations, restartPolicy=policy), **spec}}
 
 
 def cron(name, annotations=None, schedule="* * * * *", **spec):
-    return {
-        "metadata": {"name": name},
-        "spec": {"schedule": schedule, "jobTemplate": {"spec": job("", annotations)["spec"]}, **spec},
-    }
+    return {"metadata": {"name": name}, "spec": {"schedule": schedule, "jobTemplate": {"spec": job("", annotations)["spec"]}, **spec}}
 
 
 @behaviour("Jobs, orphan pods, re-adoption")
@@ -39,39 +32,18 @@ def status(p):
     jobs.create(job("work", LONG, parallelism=2, completions=4, backoffLimit=6))
     eventually("they are active", lambda: jobs.get("work")["status"].get("active") == 2)
     custom = {"type": "CustomConditionType", "status": "True", "reason": "E2E", "message": "Set from a test"}
-    patched = jobs.patch(
-        "work",
-        {"metadata": {"annotations": {"patchedstatus": "true"}}, "status": {"conditions": [custom]}},
-        sub="status",
-    )
-    equal(
-        (condition(patched, "CustomConditionType"), patched["metadata"]["annotations"]["patchedstatus"]),
-        (("True", "E2E"), "true"),
-    )
+    patched = jobs.patch("work", {"metadata": {"annotations": {"patchedstatus": "true"}}, "status": {"conditions": [custom]}}, sub="status")
+    equal((condition(patched, "CustomConditionType"), patched["metadata"]["annotations"]["patchedstatus"]), (("True", "E2E"), "true"))
 
     def later(thing):
         thing["status"]["conditions"][0]["reason"] = "Updated"
-
     jobs.change("work", later, "status")
     equal(condition(jobs.get("work", "status"), "CustomConditionType"), ("True", "Updated"))
     jobs.create(job("rests", suspend=True))
     eventually("it is suspended", lambda: condition(jobs.get("rests"), "Suspended")[0] == "True")
-    equal(
-        jobs.patch("rests", {"status": {"startTime": "2026-01-01T00:00:00Z"}}, sub="status")["status"]["startTime"],
-        "2026-01-01T00:00:00Z",
-    )
-    equal(
-        jobs.change("rests", lambda j: j["status"].update(startTime="2026-01-01T00:00:01Z"), "status")["status"][
-            "startTime"
-        ],
-        "2026-01-01T00:00:01Z",
-    )
-    wrong = {
-        "status": {
-            "startTime": None,
-            "conditions": [{"type": "Complete", "status": "True"}, {"type": "Failed", "status": "True"}],
-        }
-    }
+    equal(jobs.patch("rests", {"status": {"startTime": "2026-01-01T00:00:00Z"}}, sub="status")["status"]["startTime"], "2026-01-01T00:00:00Z")
+    equal(jobs.change("rests", lambda j: j["status"].update(startTime="2026-01-01T00:00:01Z"), "status")["status"]["startTime"], "2026-01-01T00:00:01Z")
+    wrong = {"status": {"startTime": None, "conditions": [{"type": "Complete", "status": "True"}, {"type": "Failed", "status": "True"}]}}
     equal(refused(422, jobs.patch, "work", wrong, sub="status").reason, "Invalid")
 
 
@@ -82,16 +54,10 @@ def indexed(p):
     done = eventually("it completes", lambda: condition(jobs.get("work"), "Complete")[0] == "True" and jobs.get("work"))
     equal((done["status"]["succeeded"], done["status"]["completedIndexes"]), (4, "0-3"))
     index = "batch.kubernetes.io/job-completion-index"
-    said = sorted(
-        (x["metadata"]["annotations"][index], x["metadata"]["labels"][index], x["spec"]["hostname"])
-        for x in pods.items()
-    )
+    said = sorted((x["metadata"]["annotations"][index], x["metadata"]["labels"][index], x["spec"]["hostname"]) for x in pods.items())
     equal(said, [(str(i), str(i), f"work-{i}") for i in range(4)])
     variable = pods.items()[0]["spec"]["containers"][0]["env"][0]
-    equal(
-        (variable["name"], variable["valueFrom"]["fieldRef"]["fieldPath"]),
-        ("JOB_COMPLETION_INDEX", f"metadata.labels['{index}']"),
-    )
+    equal((variable["name"], variable["valueFrom"]["fieldRef"]["fieldPath"]), ("JOB_COMPLETION_INDEX", f"metadata.labels['{index}']"))
 
 
 @behaviour("Jobs, active pods, graceful termination")
@@ -111,9 +77,7 @@ def lifecycle(p):
     jobs.create(job("work", parallelism=2, completions=4, suspend=True))
     eventually("it is suspended", lambda: condition(jobs.get("work"), "Suspended") == ("True", "JobSuspended"))
     equal(p.things("pods").names(), [])
-    with jobs.watch(
-        resourceVersion=jobs.patch("work", {"spec": {"suspend": False}})["metadata"]["resourceVersion"]
-    ) as watch:
+    with jobs.watch(resourceVersion=jobs.patch("work", {"spec": {"suspend": False}})["metadata"]["resourceVersion"]) as watch:
         done = watch.until(lambda j: condition(j, "Complete")[0] == "True")
     equal((condition(done, "Suspended")[0], done["status"]["succeeded"]), ("False", 4))
     true(done["status"]["startTime"] and done["status"]["completionTime"], "it says when")
@@ -125,30 +89,11 @@ def lifecycle(p):
 @behaviour("Ensure that job with successPolicy succeeded when all indexes succeeded")
 def success_policy(p):
     jobs = p.things("jobs")
-    jobs.create(
-        job(
-            "all",
-            parallelism=2,
-            completions=2,
-            completionMode="Indexed",
-            successPolicy={"rules": [{"succeededIndexes": "0-1"}]},
-        )
-    )
-    jobs.create(
-        job(
-            "first",
-            parallelism=2,
-            completions=2,
-            completionMode="Indexed",
-            successPolicy={"rules": [{"succeededCount": 1}]},
-        )
-    )
+    jobs.create(job("all", parallelism=2, completions=2, completionMode="Indexed", successPolicy={"rules": [{"succeededIndexes": "0-1"}]}))
+    jobs.create(job("first", parallelism=2, completions=2, completionMode="Indexed", successPolicy={"rules": [{"succeededCount": 1}]}))
     for name in ("all", "first"):
         done = eventually("it completes", lambda: condition(jobs.get(name), "Complete")[0] == "True" and jobs.get(name))
-        equal(
-            (condition(done, "SuccessCriteriaMet"), condition(done, "Complete")),
-            (("True", "SuccessPolicy"), ("True", "SuccessPolicy")),
-        )
+        equal((condition(done, "SuccessCriteriaMet"), condition(done, "Complete")), (("True", "SuccessPolicy"), ("True", "SuccessPolicy")))
     equal(jobs.get("all")["status"]["completedIndexes"], "0,1")
 
 
@@ -187,11 +132,7 @@ def forbidden(p):
 def replaced(p):
     crons, made = missed(p, "tick", concurrencyPolicy="Replace")
     first = eventually("it says what runs", lambda: active(crons, "tick"))
-    eventually(
-        "the next one takes its place",
-        lambda: len(active(crons, "tick")) == 1 and active(crons, "tick") != first,
-        seconds=90,
-    )
+    eventually("the next one takes its place", lambda: len(active(crons, "tick")) == 1 and active(crons, "tick") != first, seconds=90)
     eventually("the first is gone", lambda: p.things("jobs").gone(first[0]))
 
 
@@ -203,28 +144,18 @@ def suspended(p):
     crons.patch("rests", {"status": {"lastScheduleTime": before}}, sub="status")
     missed(p, "runs")
     time.sleep(62)
-    equal(
-        (owned(jobs, made), crons.get("rests")["status"].get("lastScheduleTime")),
-        ([], before),
-        "a minute began, and nothing with it",
-    )
+    equal((owned(jobs, made), crons.get("rests")["status"].get("lastScheduleTime")), ([], before), "a minute began, and nothing with it")
     crons.patch("rests", {"spec": {"suspend": False}})
     eventually("it goes on", lambda: owned(jobs, made))
 
 
 @behaviour("CronJob API Operations")
 def operations(p):
-    lives(
-        p, "cronjobs", lambda name: cron(name, schedule="0 0 1 1 *"), lambda x: x["spec"].update(schedule="0 0 2 1 *")
-    )
+    lives(p, "cronjobs", lambda name: cron(name, schedule="0 0 1 1 *"), lambda x: x["spec"].update(schedule="0 0 2 1 *"))
     crons = p.things("cronjobs")
     crons.create(cron("tick", schedule="0 0 1 1 *"))
     now = "2020-01-01T00:00:00Z"
-    patched = crons.patch(
-        "tick",
-        {"metadata": {"annotations": {"patchedstatus": "true"}}, "status": {"lastScheduleTime": now}},
-        sub="status",
-    )
+    patched = crons.patch("tick", {"metadata": {"annotations": {"patchedstatus": "true"}}, "status": {"lastScheduleTime": now}}, sub="status")
     equal((patched["status"]["lastScheduleTime"], patched["metadata"]["annotations"]["patchedstatus"]), (now, "true"))
     crons.change("tick", lambda c: c["status"].update(lastScheduleTime="2021-01-01T00:00:00Z"), "status")
     equal(crons.get("tick", "status")["status"]["lastScheduleTime"], "2021-01-01T00:00:00Z")

@@ -1,5 +1,4 @@
 """Namespaces: their lives, and what becomes of what is in them."""
-
 from behaviour import behaviour, condition, eventually, refused
 from harness import equal
 from objects import pod
@@ -8,12 +7,7 @@ from objects import pod
 @behaviour("Namespace patching")
 def patching(p):
     spaces = p.api.things("namespaces")
-    equal(
-        spaces.patch(p.ns, {"metadata": {"labels": {"testLabel": "testValue"}}}, "strategic")["metadata"]["labels"][
-            "testLabel"
-        ],
-        "testValue",
-    )
+    equal(spaces.patch(p.ns, {"metadata": {"labels": {"testLabel": "testValue"}}}, "strategic")["metadata"]["labels"]["testLabel"], "testValue")
     equal(spaces.names(labelSelector=f"testLabel=testValue,place={p.name}"), [p.ns])
     equal(spaces.get(p.ns)["metadata"]["labels"]["kubernetes.io/metadata.name"], p.ns)
 
@@ -31,9 +25,7 @@ def status(p):
     spaces = p.api.things("namespaces")
     equal(spaces.get(p.ns, "status")["status"]["phase"], "Active")
     added = {"type": "StatusPatch", "status": "True", "reason": "E2E", "message": "Patched by a test"}
-    equal(
-        condition(spaces.patch(p.ns, {"status": {"conditions": [added]}}, sub="status"), "StatusPatch"), ("True", "E2E")
-    )
+    equal(condition(spaces.patch(p.ns, {"status": {"conditions": [added]}}, sub="status"), "StatusPatch"), ("True", "E2E"))
     spaces.change(p.ns, lambda n: n["status"]["conditions"].append({**added, "type": "StatusUpdate"}), "status")
     equal([c["type"] for c in spaces.get(p.ns)["status"]["conditions"]], ["StatusPatch", "StatusUpdate"])
 
@@ -86,20 +78,10 @@ def pods_first(p):
     pods.create(held)
     maps.create({"metadata": {"name": "needed"}})
     spaces.delete(name)
-    eventually(
-        "it says what it waits for",
-        lambda: condition(spaces.get(name), "NamespaceContentRemaining") == ("True", "SomeResourcesRemain"),
-    )
-    equal(
-        sorted(c["type"] for c in spaces.get(name)["status"]["conditions"]),
-        [
-            "NamespaceContentRemaining",
-            "NamespaceDeletionContentFailure",
-            "NamespaceDeletionDiscoveryFailure",
-            "NamespaceDeletionGroupVersionParsingFailure",
-            "NamespaceFinalizersRemaining",
-        ],
-    )
+    eventually("it says what it waits for", lambda: condition(spaces.get(name), "NamespaceContentRemaining") == ("True", "SomeResourcesRemain"))
+    equal(sorted(c["type"] for c in spaces.get(name)["status"]["conditions"]),
+          ["NamespaceContentRemaining", "NamespaceDeletionContentFailure", "NamespaceDeletionDiscoveryFailure", "NamespaceDeletionGroupVersionParsingFailure",
+           "NamespaceFinalizersRemaining"])
     equal(condition(spaces.get(name), "NamespaceFinalizersRemaining")[0], "True")
     late = refused(403, maps.create, {"metadata": {"name": "late"}})
     equal(late.status["details"]["causes"][0]["reason"], "NamespaceTerminating")

@@ -1,5 +1,4 @@
 """Objects that behaviours make, and the life that all kinds have in common."""
-
 from behaviour import eventually, refused, true
 from harness import equal
 
@@ -8,15 +7,8 @@ LONG = {"hollow/run-for": "1h"}
 
 
 def template(labels=None, annotations=None, requests=None, image=IMAGE, **spec):
-    container = {
-        "name": "main",
-        "image": image,
-        **({"resources": {"requests": requests, "limits": requests}} if requests else {}),
-    }
-    return {
-        "metadata": {"labels": labels or {}, "annotations": annotations or {}},
-        "spec": {"terminationGracePeriodSeconds": 0, "containers": [container], **spec},
-    }
+    container = {"name": "main", "image": image, **({"resources": {"requests": requests, "limits": requests}} if requests else {})}
+    return {"metadata": {"labels": labels or {}, "annotations": annotations or {}}, "spec": {"terminationGracePeriodSeconds": 0, "containers": [container], **spec}}
 
 
 def pod(name, labels=None, **kw):
@@ -28,15 +20,8 @@ def pod(name, labels=None, **kw):
 def workload(name, replicas=None, labels=None, **spec):
     """For all that have a selector and a template."""
     labels = labels or {"app": name}
-    return {
-        "metadata": {"name": name, "labels": labels},
-        "spec": {
-            "selector": {"matchLabels": labels},
-            "template": template(labels),
-            **({} if replicas is None else {"replicas": replicas}),
-            **spec,
-        },
-    }
+    return {"metadata": {"name": name, "labels": labels},
+            "spec": {"selector": {"matchLabels": labels}, "template": template(labels), **({} if replicas is None else {"replicas": replicas}), **spec}}
 
 
 def image(name, **container):
@@ -46,52 +31,29 @@ def image(name, **container):
 
 def controller(name, replicas=1, **kw):
     """A ReplicationController."""
-    return {
-        "metadata": {"name": name, "labels": {"app": name}},
-        "spec": {"replicas": replicas, "selector": {"app": name}, "template": template({"app": name}, **kw)},
-    }
+    return {"metadata": {"name": name, "labels": {"app": name}}, "spec": {"replicas": replicas, "selector": {"app": name}, "template": template({"app": name}, **kw)}}
 
 
 def owned(things, thing, **query):
     """Those whose controller this is."""
     uid = thing["metadata"]["uid"]
-    return [
-        t
-        for t in things.items(**query)
-        if any(o["uid"] == uid and o.get("controller") for o in t["metadata"].get("ownerReferences", []))
-    ]
+    return [t for t in things.items(**query) if any(o["uid"] == uid and o.get("controller") for o in t["metadata"].get("ownerReferences", []))]
 
 
 def running(things, count, **query):
     """Waits until so many pods run, and no others are there."""
-
     def run():
         pods = things.items(**query)
-        return (
-            len(pods) == count
-            and all(p["status"]["phase"] == "Running" and "deletionTimestamp" not in p["metadata"] for p in pods)
-            and pods
-        )
-
-    return (
-        eventually(f"{count} pods run", run, seconds=90)
-        if count
-        else eventually("no pod is left", lambda: not things.items(**query), seconds=90)
-    )
+        return len(pods) == count and all(p["status"]["phase"] == "Running" and "deletionTimestamp" not in p["metadata"] for p in pods) and pods
+    return eventually(f"{count} pods run", run, seconds=90) if count else eventually("no pod is left", lambda: not things.items(**query), seconds=90)
 
 
 def settled(things, name, **numbers):
     """Waits until the status has these numbers and is about the present spec."""
-
     def so():
         thing = things.get(name)
         status = thing["status"]
-        return (
-            status.get("observedGeneration", 0) >= thing["metadata"].get("generation", 0)
-            and all(status.get(k, 0) == v for k, v in numbers.items())
-            and thing
-        )
-
+        return status.get("observedGeneration", 0) >= thing["metadata"].get("generation", 0) and all(status.get(k, 0) == v for k, v in numbers.items()) and thing
     return eventually(f"{name} has {numbers}", so, seconds=90)
 
 
@@ -110,10 +72,7 @@ def lives(place, resource, make, change=None, collection=True):
     with every.watch(**query, resourceVersion=every.list(**query)["metadata"]["resourceVersion"]) as watch:
         made = things.create(wanted(name))
         equal((made["kind"], made["metadata"]["name"]), (things.type["kind"], name))
-        true(
-            made["metadata"]["uid"] and made["metadata"]["creationTimestamp"] and made["metadata"]["resourceVersion"],
-            "the server fills in metadata",
-        )
+        true(made["metadata"]["uid"] and made["metadata"]["creationTimestamp"] and made["metadata"]["resourceVersion"], "the server fills in metadata")
         equal(refused(409, things.create, wanted(name)).reason, "AlreadyExists")
         equal(watch.next()["type"], "ADDED")
         equal(things.get(name)["metadata"]["uid"], made["metadata"]["uid"])
@@ -127,7 +86,6 @@ def lives(place, resource, make, change=None, collection=True):
             thing["metadata"]["annotations"]["updated"] = "true"
             if change:
                 change(thing)
-
         updated = things.change(name, alter)
         watch.until(lambda t: t["metadata"]["annotations"].get("updated") == "true")
         if change:
@@ -160,49 +118,21 @@ def lives_together(place, things, wanted, query):
 
 def has_status(place, things, name, condition_type="StatusUpdate", conditions="conditions"):
     """Its status is read, patched and updated at a path of its own, where nothing else changes."""
-    ready = {
-        "type": condition_type,
-        "status": "True",
-        "reason": "E2E",
-        "message": "Set from a test",
-        "lastTransitionTime": "2020-01-01T00:00:00Z",
-    }
+    ready = {"type": condition_type, "status": "True", "reason": "E2E", "message": "Set from a test", "lastTransitionTime": "2020-01-01T00:00:00Z"}
     before = things.get(name, "status")
     equal(before["metadata"]["name"], name)
 
     def add(thing):
         thing["status"].setdefault(conditions, []).append(ready)
-
     updated = things.change(name, add, "status")
-    equal(
-        [(c["status"], c["reason"]) for c in updated["status"][conditions] if c["type"] == condition_type],
-        [("True", "E2E")],
-    )
-    patch = {
-        "metadata": {"annotations": {"patchedstatus": "true"}},
-        "status": {conditions: [{**ready, "reason": "Patched"}]},
-    }
-    with things.watch(
-        fieldSelector=f"metadata.name={name}", resourceVersion=updated["metadata"]["resourceVersion"]
-    ) as watch:
+    equal([(c["status"], c["reason"]) for c in updated["status"][conditions] if c["type"] == condition_type], [("True", "E2E")])
+    patch = {"metadata": {"annotations": {"patchedstatus": "true"}}, "status": {conditions: [{**ready, "reason": "Patched"}]}}
+    with things.watch(fieldSelector=f"metadata.name={name}", resourceVersion=updated["metadata"]["resourceVersion"]) as watch:
         patched = things.patch(name, patch, sub="status")
-        resets_metadata = patched["kind"] in (
-            "FlowSchema",
-            "PriorityLevelConfiguration",
-            "ServiceCIDR",
-            "ValidatingAdmissionPolicy",
-        )
+        resets_metadata = patched["kind"] in ("FlowSchema", "PriorityLevelConfiguration", "ServiceCIDR", "ValidatingAdmissionPolicy")
         equal(patched["metadata"].get("annotations", {}).get("patchedstatus"), None if resets_metadata else "true")
         equal([c["reason"] for c in patched["status"][conditions] if c["type"] == condition_type], ["Patched"])
-        watch.until(
-            lambda t: any(
-                c["type"] == condition_type and c["reason"] == "Patched" for c in t["status"].get(conditions, [])
-            )
-        )
+        watch.until(lambda t: any(c["type"] == condition_type and c["reason"] == "Patched" for c in t["status"].get(conditions, [])))
     # A status that comes with the whole object has no effect, and neither has a spec that comes with a status.
-    equal(
-        things.patch(name, {"status": {conditions: []}})["status"].get(conditions, []) != [],
-        True,
-        "the status is written at its own path only",
-    )
+    equal(things.patch(name, {"status": {conditions: []}})["status"].get(conditions, []) != [], True, "the status is written at its own path only")
     return patched

@@ -1,5 +1,4 @@
 """Pods, and what their nodes say of them."""
-
 import time
 
 from behaviour import behaviour, condition, eventually, refused, true
@@ -10,25 +9,15 @@ from objects import has_status, pod, running
 def started(p, thing):
     pods = p.things("pods")
     pods.create(thing)
-    return eventually(
-        "it runs",
-        lambda: (
-            pods.get(thing["metadata"]["name"])["status"]["phase"] == "Running" and pods.get(thing["metadata"]["name"])
-        ),
-    )
+    return eventually("it runs", lambda: pods.get(thing["metadata"]["name"])["status"]["phase"] == "Running" and pods.get(thing["metadata"]["name"]))
 
 
 @behaviour("Pods, assigned hostip")
 def host_ip(p):
     found = started(p, pod("x"))
     node = p.things("nodes").get(found["spec"]["nodeName"])
-    true(
-        found["status"]["hostIP"] and found["status"]["hostIPs"] == [{"ip": found["status"]["hostIP"]}], found["status"]
-    )
-    true(
-        found["status"]["podIP"] != found["status"]["hostIP"] and condition(node, "Ready")[0] == "True",
-        "its own address is another one",
-    )
+    true(found["status"]["hostIP"] and found["status"]["hostIPs"] == [{"ip": found["status"]["hostIP"]}], found["status"])
+    true(found["status"]["podIP"] != found["status"]["hostIP"] and condition(node, "Ready")[0] == "True", "its own address is another one")
 
 
 @behaviour("Pods, lifecycle")
@@ -55,14 +44,8 @@ def updated(p):
     pods.change("x", lambda x: x["metadata"]["labels"].update(time="after"))
     equal((pods.names(labelSelector="time=after"), pods.names(labelSelector="time=before")), (["x"], []))
     pods.patch("x", {"spec": {"containers": [{"name": "main", "image": "b"}]}}, "strategic")
-    eventually(
-        "its container is made anew",
-        lambda: [(s["image"], s["restartCount"]) for s in pods.get("x")["status"]["containerStatuses"]] == [("b", 1)],
-    )
-    contains(
-        refused(422, pods.patch, "x", {"spec": {"hostname": "other"}}).message,
-        "pod updates may not change fields other than",
-    )
+    eventually("its container is made anew", lambda: [(s["image"], s["restartCount"]) for s in pods.get("x")["status"]["containerStatuses"]] == [("b", 1)])
+    contains(refused(422, pods.patch, "x", {"spec": {"hostname": "other"}}).message, "pod updates may not change fields other than")
 
 
 @behaviour("Pods, ActiveDeadlineSeconds")
@@ -98,19 +81,8 @@ def whole_life(p):
     with pods.watch(labelSelector="test=static") as watch:
         pods.create(pod("x", {"test": "static"}))
         watch.until(lambda x: x["status"]["phase"] == "Running")
-        pods.patch(
-            "x",
-            {
-                "metadata": {"labels": {"test": "static", "patched": "yes"}},
-                "spec": {"containers": [{"name": "main", "image": "b"}]},
-            },
-            "strategic",
-        )
-        watch.until(
-            lambda x: (
-                x["metadata"]["labels"].get("patched") == "yes" and x["status"]["containerStatuses"][0]["image"] == "b"
-            )
-        )
+        pods.patch("x", {"metadata": {"labels": {"test": "static", "patched": "yes"}}, "spec": {"containers": [{"name": "main", "image": "b"}]}}, "strategic")
+        watch.until(lambda x: x["metadata"]["labels"].get("patched") == "yes" and x["status"]["containerStatuses"][0]["image"] == "b")
         equal(p.api.things("pods").names(labelSelector="patched=yes"), ["x"])
         ready = lambda value: [{"type": "Ready", "status": value, "lastTransitionTime": "2020-01-01T00:00:00Z"}]
         pods.patch("x", {"status": {"conditions": ready("False")}}, "strategic", "status")
@@ -132,11 +104,7 @@ def quality(p):
 def observed(pods, name, generation):
     def so():
         found = pods.get(name)
-        return (found["metadata"]["generation"], found["status"].get("observedGeneration")) == (
-            generation,
-            generation,
-        ) and found
-
+        return (found["metadata"]["generation"], found["status"].get("observedGeneration")) == (generation, generation) and found
     return eventually(f"generation {generation} is observed", so)
 
 
@@ -147,22 +115,10 @@ def generations(p):
     observed(pods, "x", 1)
     pods.patch("x", {"metadata": {"labels": {"a": "b"}}})
     equal(pods.get("x")["metadata"]["generation"], 1, "labels are not what it shall do")
-    steps = [
-        ({"spec": {"containers": [{"name": "main", "image": "b"}]}}, None),
-        ({"spec": {"activeDeadlineSeconds": 4000}}, None),
-        ([{"op": "add", "path": "/spec/tolerations/-", "value": {"key": "a", "operator": "Exists"}}], None),
-        ({"spec": {"ephemeralContainers": [{"name": "debug", "image": "d"}]}}, "ephemeralcontainers"),
-        (
-            {
-                "spec": {
-                    "containers": [
-                        {"name": "main", "resources": {"requests": {"cpu": "30m"}, "limits": {"cpu": "30m"}}}
-                    ]
-                }
-            },
-            "resize",
-        ),
-    ]
+    steps = [({"spec": {"containers": [{"name": "main", "image": "b"}]}}, None), ({"spec": {"activeDeadlineSeconds": 4000}}, None),
+             ([{"op": "add", "path": "/spec/tolerations/-", "value": {"key": "a", "operator": "Exists"}}], None),
+             ({"spec": {"ephemeralContainers": [{"name": "debug", "image": "d"}]}}, "ephemeralcontainers"),
+             ({"spec": {"containers": [{"name": "main", "resources": {"requests": {"cpu": "30m"}, "limits": {"cpu": "30m"}}}]}}, "resize")]
     for i, (patch, sub) in enumerate(steps):
         pods.patch("x", patch, "json" if isinstance(patch, list) else "strategic", sub)
         found = observed(pods, "x", i + 2)
@@ -189,9 +145,7 @@ def many_generations(p):
     for i in range(500):
         pods.patch("x", {"spec": {"containers": [{"name": "main", "image": f"i{i}"}]}}, "strategic")
     found = observed(pods, "x", 501)
-    eventually(
-        "its container is the last one", lambda: pods.get("x")["status"]["containerStatuses"][0]["image"] == "i499"
-    )
+    eventually("its container is the last one", lambda: pods.get("x")["status"]["containerStatuses"][0]["image"] == "i499")
     equal(found["spec"]["containers"][0]["image"], "i499")
 
 
@@ -201,34 +155,15 @@ def ephemeral(p):
     started(p, pod("x"))
     one = {"name": "debugger", "image": "d", "command": ["/bin/sh"], "stdin": True, "tty": True}
     pods.patch("x", {"spec": {"ephemeralContainers": [one]}}, "strategic", "ephemeralcontainers")
-    both = pods.change(
-        "x", lambda x: x["spec"]["ephemeralContainers"].append({**one, "name": "debugger2"}), "ephemeralcontainers"
-    )
+    both = pods.change("x", lambda x: x["spec"]["ephemeralContainers"].append({**one, "name": "debugger2"}), "ephemeralcontainers")
     equal([c["name"] for c in both["spec"]["ephemeralContainers"]], ["debugger", "debugger2"])
-    eventually(
-        "both run",
-        lambda: (
-            [
-                (s["name"], "running" in s["state"])
-                for s in pods.get("x")["status"].get("ephemeralContainerStatuses", [])
-            ]
-            == [("debugger", True), ("debugger2", True)]
-        ),
-    )
-    refused(
-        422,
-        pods.patch,
-        "x",
-        {"spec": {"ephemeralContainers": [{**one, "image": "other"}]}},
-        "strategic",
-        "ephemeralcontainers",
-    )
+    eventually("both run", lambda: [(s["name"], "running" in s["state"]) for s in pods.get("x")["status"].get("ephemeralContainerStatuses", [])] ==
+               [("debugger", True), ("debugger2", True)])
+    refused(422, pods.patch, "x", {"spec": {"ephemeralContainers": [{**one, "image": "other"}]}}, "strategic", "ephemeralcontainers")
 
 
 def with_init(policy, fails=False):
-    made = pod(
-        "x", annotations={"hollow/init-exit-code": "1"} if fails else {"hollow/run-for": "1ms"}, restartPolicy=policy
-    )
+    made = pod("x", annotations={"hollow/init-exit-code": "1"} if fails else {"hollow/run-for": "1ms"}, restartPolicy=policy)
     made["spec"]["initContainers"] = [{"name": name, "image": "i"} for name in ("init1", "init2")]
     return made
 
@@ -241,10 +176,7 @@ def init_states(thing):
 def init_always(p):
     found = started(p, with_init("Always"))
     equal((init_states(found), condition(found, "Initialized")[0]), (["terminated", "terminated"], "True"))
-    equal(
-        [(s["ready"], s["state"]["terminated"]["exitCode"]) for s in found["status"]["initContainerStatuses"]],
-        [(True, 0), (True, 0)],
-    )
+    equal([(s["ready"], s["state"]["terminated"]["exitCode"]) for s in found["status"]["initContainerStatuses"]], [(True, 0), (True, 0)])
     true("running" in found["status"]["containerStatuses"][0]["state"], "then it runs")
 
 
@@ -261,10 +193,7 @@ def init_fails_never(p):
     pods = p.things("pods")
     pods.create(with_init("Never", fails=True))
     found = eventually("it fails", lambda: pods.get("x")["status"]["phase"] == "Failed" and pods.get("x"))
-    equal(
-        (init_states(found), condition(found, "Initialized")),
-        (["terminated", "waiting"], ("False", "ContainersNotInitialized")),
-    )
+    equal((init_states(found), condition(found, "Initialized")), (["terminated", "waiting"], ("False", "ContainersNotInitialized")))
     equal(found["status"]["initContainerStatuses"][0]["state"]["terminated"]["exitCode"], 1)
     equal(found["status"]["containerStatuses"][0]["state"]["waiting"]["reason"], "PodInitializing")
 
@@ -273,14 +202,8 @@ def init_fails_never(p):
 def init_fails_always(p):
     pods = p.things("pods")
     pods.create(with_init("Always", fails=True))
-    found = eventually(
-        "it is tried again",
-        lambda: pods.get("x")["status"]["initContainerStatuses"][0]["restartCount"] >= 3 and pods.get("x"),
-    )
-    equal(
-        (found["status"]["phase"], init_states(found), condition(found, "Initialized")),
-        ("Pending", ["waiting", "waiting"], ("False", "ContainersNotInitialized")),
-    )
+    found = eventually("it is tried again", lambda: pods.get("x")["status"]["initContainerStatuses"][0]["restartCount"] >= 3 and pods.get("x"))
+    equal((found["status"]["phase"], init_states(found), condition(found, "Initialized")), ("Pending", ["waiting", "waiting"], ("False", "ContainersNotInitialized")))
     equal(found["status"]["containerStatuses"][0]["state"]["waiting"]["reason"], "PodInitializing")
     contains(p.kubectl("get", "pod", "x"), "Init:")
 
@@ -291,9 +214,7 @@ def deleted_class(p):
     classes.create({"metadata": {"name": p.name}, "handler": "h"})
     p.things("pods").create(pod("before", runtimeClassName=p.name))
     classes.delete(p.name)
-    eventually(
-        "it is refused", lambda: refused(403, p.things("pods").create, pod("x", runtimeClassName=p.name), dryRun="All")
-    )
+    eventually("it is refused", lambda: refused(403, p.things("pods").create, pod("x", runtimeClassName=p.name), dryRun="All"))
 
 
 @behaviour("Pod with the non-existing RuntimeClass is rejected.")
@@ -304,23 +225,11 @@ def no_class(p):
 
 @behaviour("RuntimeClass Overhead field must be respected.")
 def overhead(p):
-    p.things("runtimeclasses").create(
-        {
-            "metadata": {"name": p.name},
-            "handler": "h",
-            "overhead": {"podFixed": {"cpu": "10m", "memory": "1Mi"}},
-            "scheduling": {"nodeSelector": {"kubernetes.io/os": "linux"}},
-        }
-    )
+    p.things("runtimeclasses").create({"metadata": {"name": p.name}, "handler": "h", "overhead": {"podFixed": {"cpu": "10m", "memory": "1Mi"}},
+                                       "scheduling": {"nodeSelector": {"kubernetes.io/os": "linux"}}})
     found = started(p, pod("x", runtimeClassName=p.name))
-    equal(
-        (found["spec"]["overhead"], found["spec"]["nodeSelector"]),
-        ({"cpu": "10m", "memory": "1Mi"}, {"kubernetes.io/os": "linux"}),
-    )
-    contains(
-        refused(403, p.things("pods").create, pod("y", runtimeClassName=p.name, overhead={"cpu": "20m"})).message,
-        "Pod's Overhead doesn't match RuntimeClass's defined Overhead",
-    )
+    equal((found["spec"]["overhead"], found["spec"]["nodeSelector"]), ({"cpu": "10m", "memory": "1Mi"}, {"kubernetes.io/os": "linux"}))
+    contains(refused(403, p.things("pods").create, pod("y", runtimeClassName=p.name, overhead={"cpu": "20m"})).message, "Pod's Overhead doesn't match RuntimeClass's defined Overhead")
 
 
 @behaviour("Can schedule a pod requesting existing RuntimeClass.")
@@ -332,13 +241,8 @@ def with_class(p):
 @behaviour("Sysctls, reject invalid sysctls")
 def sysctls(p):
     names = ("foo-", "kernel.shmmax", "safe-and-unsafe", "bar..")
-    no = refused(
-        422, p.things("pods").create, pod("x", securityContext={"sysctls": [{"name": n, "value": "1"} for n in names]})
-    )
-    for wanted in (
-        'spec.securityContext.sysctls[0].name: Invalid value: "foo-"',
-        'spec.securityContext.sysctls[3].name: Invalid value: "bar.."',
-    ):
+    no = refused(422, p.things("pods").create, pod("x", securityContext={"sysctls": [{"name": n, "value": "1"} for n in names]}))
+    for wanted in ('spec.securityContext.sysctls[0].name: Invalid value: "foo-"', 'spec.securityContext.sysctls[3].name: Invalid value: "bar.."'):
         contains(no.message, wanted)
     equal("kernel.shmmax" in no.message, False)
 
@@ -358,23 +262,12 @@ def evicted(p, node, tolerates, remove):
     pods, nodes = p.things("pods"), p.things("nodes")
     taint = {"key": "evict-taint-key", "value": "evictTaintVal", "effect": "NoExecute"}
     for name, seconds in tolerates.items():
-        pods.create(
-            pod(
-                name,
-                nodeName=node,
-                tolerations=[
-                    {"key": "alone", "operator": "Exists"},
-                    {**taint, "operator": "Equal", "tolerationSeconds": seconds},
-                ],
-            )
-        )
+        pods.create(pod(name, nodeName=node, tolerations=[{"key": "alone", "operator": "Exists"}, {**taint, "operator": "Equal", "tolerationSeconds": seconds}]))
     running(pods, len(tolerates))
     nodes.change(node, lambda n: n["spec"]["taints"].append(taint))
     try:
         if remove:
-            nodes.change(
-                node, lambda n: n["spec"].update(taints=[t for t in n["spec"]["taints"] if t["key"] != taint["key"]])
-            )
+            nodes.change(node, lambda n: n["spec"].update(taints=[t for t in n["spec"]["taints"] if t["key"] != taint["key"]]))
             before = pods.get("x")["metadata"]["uid"]
             time.sleep(tolerates["x"] + 2)
             found = pods.get("x")
@@ -386,6 +279,4 @@ def evicted(p, node, tolerates, remove):
         true(gone, "each after its time")
         eventually("the Event", lambda: "TaintManagerEviction" in [e["reason"] for e in p.things("events").items()])
     finally:
-        nodes.change(
-            node, lambda n: n["spec"].update(taints=[t for t in n["spec"]["taints"] if t["key"] != taint["key"]])
-        )
+        nodes.change(node, lambda n: n["spec"].update(taints=[t for t in n["spec"]["taints"] if t["key"] != taint["key"]]))

@@ -1,5 +1,4 @@
 """Custom resources in the OpenAPI documents, from which kubectl explains them."""
-
 import json
 
 from behaviour import behaviour, eventually, true
@@ -7,27 +6,9 @@ from crds import ANY, define, definition, things_of
 from harness import contains, equal
 
 TEXT = {"type": "string"}
-FOO = {
-    "type": "object",
-    "description": "Foo CRD for Testing",
-    "properties": {
-        "spec": {
-            "type": "object",
-            "description": "Specification of Foo",
-            "properties": {
-                "bars": {
-                    "type": "array",
-                    "description": "List of Bars and their specs.",
-                    "items": {
-                        "type": "object",
-                        "required": ["name"],
-                        "properties": {"name": {**TEXT, "description": "Name of Bar."}, "age": TEXT},
-                    },
-                }
-            },
-        }
-    },
-}
+FOO = {"type": "object", "description": "Foo CRD for Testing", "properties": {
+    "spec": {"type": "object", "description": "Specification of Foo", "properties": {"bars": {"type": "array", "description": "List of Bars and their specs.", "items": {
+        "type": "object", "required": ["name"], "properties": {"name": {**TEXT, "description": "Name of Bar."}, "age": TEXT}}}}}}}
 
 
 def described(p, crd, version=None):
@@ -42,15 +23,7 @@ def described(p, crd, version=None):
 
 def explained(p, crd, path=""):
     names = crd["spec"]["names"]
-    return eventually(
-        "kubectl explains it",
-        lambda: p.kubectl(
-            "explain",
-            names["plural"] + path,
-            f"--api-version={crd['spec']['group']}/{crd['spec']['versions'][0]['name']}",
-            timeout=60,
-        ),
-    )
+    return eventually("kubectl explains it", lambda: p.kubectl("explain", names["plural"] + path, f"--api-version={crd['spec']['group']}/{crd['spec']['versions'][0]['name']}", timeout=60))
 
 
 def written(p, crd, thing, *flags):
@@ -67,10 +40,7 @@ def with_schema(p):
     contains(explained(p, crd), "Foo CRD for Testing")
     contains(explained(p, crd, ".spec.bars"), "-required-")
     equal(written(p, crd, {"spec": {"bars": [{"name": "b", "age": "10"}]}})[0], 0)
-    for wrong, said in (
-        ({"bars": [{"name": "b", "size": "1"}]}, 'unknown field "spec.bars[0].size"'),
-        ({"bars": [{"age": "10"}]}, "spec.bars[0].name: Required value"),
-    ):
+    for wrong, said in (({"bars": [{"name": "b", "size": "1"}]}, 'unknown field "spec.bars[0].size"'), ({"bars": [{"age": "10"}]}, "spec.bars[0].name: Required value")):
         code, text = written(p, crd, {"spec": wrong})
         equal(code, 1)
         contains(text, said)
@@ -97,23 +67,12 @@ def without_schema(p):
 
 @behaviour("Custom Resource OpenAPI Publish, with x-kubernetes-preserve-unknown-fields at root")
 def at_root(p):
-    preserves(
-        p,
-        {**ANY, "description": "Has whatever it is given."},
-        {"a": {"b": [{"c": "d"}]}},
-        said="Has whatever it is given.",
-    )
+    preserves(p, {**ANY, "description": "Has whatever it is given."}, {"a": {"b": [{"c": "d"}]}}, said="Has whatever it is given.")
 
 
 @behaviour("Custom Resource OpenAPI Publish, with x-kubernetes-preserve-unknown-fields in embedded object")
 def embedded(p):
-    nested = {
-        "type": "object",
-        "properties": {
-            "spec": {**ANY, "description": "Specification of Waldo"},
-            "status": {**ANY, "description": "Status of Waldo"},
-        },
-    }
+    nested = {"type": "object", "properties": {"spec": {**ANY, "description": "Specification of Waldo"}, "status": {**ANY, "description": "Status of Waldo"}}}
     found = preserves(p, nested, {"spec": {"a": {"b": [{"c": "d"}]}}})
     equal(found["properties"]["spec"]["description"], "Specification of Waldo")
 
@@ -145,10 +104,7 @@ def versions(p):
     for version in ("v2", "v3"):
         eventually("each version is described", lambda: described(p, crd, version))
         document = p.api.get(f"/openapi/v3/apis/{crd['spec']['group']}/{version}")
-        true(
-            any("Foo CRD for Testing" == s.get("description") for s in document["components"]["schemas"].values()),
-            "in the group version's own document, too",
-        )
+        true(any("Foo CRD for Testing" == s.get("description") for s in document["components"]["schemas"].values()), "in the group version's own document, too")
 
 
 def changed(p, patch):

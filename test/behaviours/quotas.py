@@ -1,5 +1,4 @@
 """ResourceQuotas and LimitRanges."""
-
 from behaviour import behaviour, eventually, refused, true
 from harness import equal
 from objects import lives, pod, workload
@@ -7,9 +6,7 @@ from objects import lives, pod, workload
 
 def hard(p, limits, name="q", scopes=None):
     """Makes a quota, and waits until it counts."""
-    p.things("resourcequotas").create(
-        {"metadata": {"name": name}, "spec": {"hard": limits, **({"scopes": scopes} if scopes else {})}}
-    )
+    p.things("resourcequotas").create({"metadata": {"name": name}, "spec": {"hard": limits, **({"scopes": scopes} if scopes else {})}})
     used(p, {k: "0" for k in limits}, name)
 
 
@@ -18,7 +15,6 @@ def used(p, amounts, name="q"):
         status = p.things("resourcequotas").get(name).get("status", {})
         now = status.get("used", {})
         return all(now.get(k) == v for k, v in amounts.items()) or None if now else None
-
     eventually(f"{name} says {amounts}", so)
 
 
@@ -58,15 +54,8 @@ def replica_sets(p):
 
 @behaviour("ResourceQuota, object count quota, replicationController")
 def replication_controllers(p):
-    counted(
-        p,
-        "replicationcontrollers",
-        "replicationcontrollers",
-        lambda name: {
-            "metadata": {"name": name},
-            "spec": {"replicas": 0, "selector": {"a": "b"}, "template": pod("x", {"a": "b"})},
-        },
-    )
+    counted(p, "replicationcontrollers", "replicationcontrollers", lambda name: {"metadata": {"name": name}, "spec": {"replicas": 0, "selector": {"a": "b"},
+                                                                                                       "template": pod("x", {"a": "b"})}})
 
 
 @behaviour("ResourceQuota, object count quota, resourcequotas")
@@ -88,20 +77,10 @@ def pods(p):
     things.create(pod("fits", requests=asks))
     used(p, {"pods": "1", "requests.cpu": "500m", "requests.memory": "252Mi", "requests.ephemeral-storage": "5Gi"})
     no = refused(403, things.create, pod("large", requests={**asks, "cpu": "600m", "memory": "1Mi"}))
-    true(
-        "exceeded quota: q, requested: requests.cpu=600m, used: requests.cpu=500m, limited: requests.cpu=1"
-        in no.message,
-        no.message,
-    )
+    true("exceeded quota: q, requested: requests.cpu=600m, used: requests.cpu=500m, limited: requests.cpu=1" in no.message, no.message)
     no = refused(403, things.create, pod("silent"))
     true("failed quota: q: must specify requests.cpu for: main" in no.message, no.message)
-    refused(
-        422,
-        things.patch,
-        "fits",
-        {"spec": {"containers": [{"name": "main", "resources": {"requests": {"cpu": "100m"}}}]}},
-        "strategic",
-    )
+    refused(422, things.patch, "fits", {"spec": {"containers": [{"name": "main", "resources": {"requests": {"cpu": "100m"}}}]}}, "strategic")
     things.delete("fits", gracePeriodSeconds=0)
     used(p, {k: "0" for k in limits})
 
@@ -134,9 +113,7 @@ def update(p):
 
 @behaviour("ResourceQuota, manage lifecycle of a ResourceQuota")
 def lifecycle(p):
-    lives(
-        p, "resourcequotas", lambda name: {"spec": {"hard": {"cpu": "1"}}}, lambda q: q["spec"]["hard"].update(cpu="2")
-    )
+    lives(p, "resourcequotas", lambda name: {"spec": {"hard": {"cpu": "1"}}}, lambda q: q["spec"]["hard"].update(cpu="2"))
 
 
 @behaviour("ResourceQuota, apply changes to a ResourceQuota status")
@@ -176,21 +153,8 @@ def terminating(p):
 
 
 def limits(name="limits", **kw):
-    return {
-        "metadata": {"name": name},
-        "spec": {
-            "limits": [
-                {
-                    "type": "Container",
-                    "defaultRequest": {"cpu": "100m", "memory": "200Mi"},
-                    "default": {"cpu": "500m", "memory": "500Mi"},
-                    "min": {"cpu": "50m"},
-                    "max": {"cpu": "1"},
-                    **kw,
-                }
-            ]
-        },
-    }
+    return {"metadata": {"name": name}, "spec": {"limits": [{"type": "Container", "defaultRequest": {"cpu": "100m", "memory": "200Mi"},
+                                                             "default": {"cpu": "500m", "memory": "500Mi"}, "min": {"cpu": "50m"}, "max": {"cpu": "1"}, **kw}]}}
 
 
 @behaviour("LimitRange, resources")
@@ -204,22 +168,14 @@ def limit_range(p):
     equal(filled, {"requests": {"cpu": "100m", "memory": "200Mi"}, "limits": {"cpu": "500m", "memory": "500Mi"}})
     partial = pod("partial")
     partial["spec"]["containers"][0]["resources"] = {"requests": {"cpu": "300m"}}
-    equal(
-        resources(pods_.create(partial)),
-        {"requests": {"cpu": "300m", "memory": "200Mi"}, "limits": {"cpu": "500m", "memory": "500Mi"}},
-    )
-    for name, cpu, said in (
-        ("small", "10m", "minimum cpu usage per Container is 50m, but request is 10m"),
-        ("large", "2", "maximum cpu usage per Container is 1, but limit is 2"),
-    ):
+    equal(resources(pods_.create(partial)), {"requests": {"cpu": "300m", "memory": "200Mi"}, "limits": {"cpu": "500m", "memory": "500Mi"}})
+    for name, cpu, said in (("small", "10m", "minimum cpu usage per Container is 50m, but request is 10m"),
+                            ("large", "2", "maximum cpu usage per Container is 1, but limit is 2")):
         true(said in refused(403, pods_.create, pod(name, requests={"cpu": cpu})).message, said)
     things.change("limits", lambda x: x["spec"]["limits"][0].update(min={"cpu": "5m"}))
     eventually("the change counts", lambda: pods_.create(pod("small", requests={"cpu": "10m"})))
     things.delete("limits")
-    eventually(
-        "its end does, too",
-        lambda: resources(pods_.create({"metadata": {"generateName": "free-"}, "spec": pod("x")["spec"]})) == {},
-    )
+    eventually("its end does, too", lambda: resources(pods_.create({"metadata": {"generateName": "free-"}, "spec": pod("x")["spec"]})) == {})
 
 
 @behaviour("LimitRange, list, patch and delete a LimitRange by collection")

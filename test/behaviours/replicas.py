@@ -1,5 +1,4 @@
 """ReplicaSets and ReplicationControllers."""
-
 from behaviour import behaviour, condition, eventually, true
 from harness import equal
 from objects import controller, has_status, lives, owned, pod, running, settled, workload
@@ -10,14 +9,9 @@ def adopts(p, resource, owner):
     pods, sets = p.things("pods"), p.things(resource)
     orphan = pods.create(pod("orphan", {"app": "web"}))
     made = sets.create(owner("web", 1))
-    eventually(
-        "it is adopted", lambda: [x["metadata"]["uid"] for x in owned(pods, made)] == [orphan["metadata"]["uid"]]
-    )
+    eventually("it is adopted", lambda: [x["metadata"]["uid"] for x in owned(pods, made)] == [orphan["metadata"]["uid"]])
     reference = pods.get("orphan")["metadata"]["ownerReferences"][0]
-    equal(
-        (reference["kind"], reference["name"], reference["controller"], reference["blockOwnerDeletion"]),
-        (made["kind"], "web", True, True),
-    )
+    equal((reference["kind"], reference["name"], reference["controller"], reference["blockOwnerDeletion"]), (made["kind"], "web", True, True))
     return made
 
 
@@ -34,10 +28,7 @@ def scales(p, resource, owner):
     sets.create(owner("web", 1))
     settled(sets, "web", readyReplicas=1)
     now = sets.get("web", "scale")
-    equal(
-        (now["kind"], now["apiVersion"], now["spec"]["replicas"], now["status"]["replicas"], now["status"]["selector"]),
-        ("Scale", "autoscaling/v1", 1, 1, "app=web"),
-    )
+    equal((now["kind"], now["apiVersion"], now["spec"]["replicas"], now["status"]["replicas"], now["status"]["selector"]), ("Scale", "autoscaling/v1", 1, 1, "app=web"))
     now["spec"]["replicas"] = 2
     equal(p.api.call("PUT", sets.at("web", "scale"), now)["spec"]["replicas"], 2)
     settled(sets, "web", readyReplicas=2)
@@ -52,10 +43,7 @@ def runs_pods(p, resource, owner):
     made = sets.create(owner("web", 3))
     running(pods, 3)
     equal(len({x["status"]["podIP"] for x in owned(pods, made)}), 3)
-    equal(
-        all(x["metadata"]["name"].startswith("web-") and x["metadata"]["generateName"] == "web-" for x in pods.items()),
-        True,
-    )
+    equal(all(x["metadata"]["name"].startswith("web-") and x["metadata"]["generateName"] == "web-" for x in pods.items()), True)
     pods.delete(pods.names()[0], gracePeriodSeconds=0)
     settled(sets, "web", readyReplicas=3)
 
@@ -65,9 +53,7 @@ def set_replaced(p):
     sets = p.things("replicasets")
     sets.create(workload("web", 1))
     settled(sets, "web", readyReplicas=1)
-    sets.patch(
-        "web", {"spec": {"replicas": 3, "template": {"spec": {"terminationGracePeriodSeconds": 1}}}}, "strategic"
-    )
+    sets.patch("web", {"spec": {"replicas": 3, "template": {"spec": {"terminationGracePeriodSeconds": 1}}}}, "strategic")
     with sets.watch() as watch:
         found = watch.until(lambda s: s["status"].get("readyReplicas") == 3)
     equal(found["spec"]["template"]["spec"]["terminationGracePeriodSeconds"], 1)
@@ -129,15 +115,10 @@ def controller_runs(p):
 @behaviour("Replication Controller, check for issues like exceeding allocated quota")
 def controller_fails(p):
     p.things("resourcequotas").create({"metadata": {"name": "two"}, "spec": {"hard": {"pods": "2"}}})
-    eventually(
-        "the quota counts", lambda: p.things("resourcequotas").get("two").get("status", {}).get("hard") == {"pods": "2"}
-    )
+    eventually("the quota counts", lambda: p.things("resourcequotas").get("two").get("status", {}).get("hard") == {"pods": "2"})
     sets = p.things("replicationcontrollers")
     sets.create(controller("web", 3))
-    failed = eventually(
-        "it says so",
-        lambda: condition(sets.get("web"), "ReplicaFailure") == ("True", "FailedCreate") and sets.get("web"),
-    )
+    failed = eventually("it says so", lambda: condition(sets.get("web"), "ReplicaFailure") == ("True", "FailedCreate") and sets.get("web"))
     said = next(c["message"] for c in failed["status"]["conditions"] if c["type"] == "ReplicaFailure")
     true("exceeded quota: two, requested: pods=1, used: pods=2, limited: pods=2" in said, said)
     sets.patch("web", {"spec": {"replicas": 2}})
@@ -148,7 +129,6 @@ def controller_fails(p):
 def controller_lives(p):
     def other(thing):
         thing["spec"]["replicas"] = 0
-
     lives(p, "replicationcontrollers", controller, other)
     sets = p.things("replicationcontrollers")
     sets.create(controller("web", 1))
@@ -190,21 +170,13 @@ def foreground(p):
     sets.delete("web", propagationPolicy="Foreground")
     eventually("the other pod is gone", lambda: pods.names() == [held])
     waits = sets.get("web")
-    equal(
-        (waits["metadata"]["uid"], waits["metadata"]["finalizers"]), (made["metadata"]["uid"], ["foregroundDeletion"])
-    )
+    equal((waits["metadata"]["uid"], waits["metadata"]["finalizers"]), (made["metadata"]["uid"], ["foregroundDeletion"]))
     pods.patch(held, {"metadata": {"finalizers": None}})
     eventually("it follows its last pod", lambda: not pods.names() and sets.gone("web"))
 
 
 def reference(thing, **more):
-    return {
-        "apiVersion": thing["apiVersion"],
-        "kind": thing["kind"],
-        "name": thing["metadata"]["name"],
-        "uid": thing["metadata"]["uid"],
-        **more,
-    }
+    return {"apiVersion": thing["apiVersion"], "kind": thing["kind"], "name": thing["metadata"]["name"], "uid": thing["metadata"]["uid"], **more}
 
 
 @behaviour("Garbage Collector, dependency cycle")
@@ -212,9 +184,7 @@ def cycle(p):
     pods = p.things("pods")
     made = [pods.create(pod(f"pod{i}")) for i in range(3)]
     for i, owner in enumerate((made[2], made[0], made[1])):
-        pods.patch(
-            f"pod{i}", {"metadata": {"ownerReferences": [reference(owner, controller=True, blockOwnerDeletion=True)]}}
-        )
+        pods.patch(f"pod{i}", {"metadata": {"ownerReferences": [reference(owner, controller=True, blockOwnerDeletion=True)]}})
     pods.delete("pod0", propagationPolicy="Foreground")
     running(pods, 0)
 

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """The behaviours that upstream's conformance tests check, on one cluster that all share. With words: those whose name has one of them, or of that file."""
-
 import importlib
 import pathlib
 import sys

@@ -1,5 +1,4 @@
 """Services, endpoints, ingresses, addresses."""
-
 import statistics
 import time
 
@@ -11,10 +10,7 @@ SLICE = "kubernetes.io/service-name"
 
 
 def service(name="web", port=80, **spec):
-    return {
-        "metadata": {"name": name},
-        "spec": {"selector": {"app": name}, "ports": [{"name": "http", "port": port, "targetPort": 8080}], **spec},
-    }
+    return {"metadata": {"name": name}, "spec": {"selector": {"app": name}, "ports": [{"name": "http", "port": port, "targetPort": 8080}], **spec}}
 
 
 @behaviour("kubernetes.default Endpoints and EndpointSlices")
@@ -35,23 +31,14 @@ def own_service(p):
 
 @behaviour("Find Kubernetes Service in default Namespace")
 def found_service(p):
-    true(
-        ("default", "kubernetes")
-        in [(s["metadata"]["namespace"], s["metadata"]["name"]) for s in p.api.things("services").items()],
-        "in the list of all",
-    )
+    true(("default", "kubernetes") in [(s["metadata"]["namespace"], s["metadata"]["name"]) for s in p.api.things("services").items()], "in the list of all")
 
 
 def matching(p, seen):
     """Two services of two pods, one of which is not ready for both: seen(service) is the addresses that it has."""
     services, pods = p.things("services"), p.things("pods")
     services.create(service())
-    services.create(
-        {
-            "metadata": {"name": "named"},
-            "spec": {"selector": {"app": "web"}, "ports": [{"name": "a", "port": 3000, "targetPort": "a-port"}]},
-        }
-    )
+    services.create({"metadata": {"name": "named"}, "spec": {"selector": {"app": "web"}, "ports": [{"name": "a", "port": 3000, "targetPort": "a-port"}]}})
     equal(eventually("it is told that there are none", lambda: [seen("web")]), [[]])
     for i in range(2):
         made = pod(f"web-{i}", {"app": "web"})
@@ -69,44 +56,19 @@ def matching(p, seen):
 def slices_of_pods(p):
     slices = p.things("endpointslices")
     mine = lambda name: slices.items(labelSelector=f"{SLICE}={name}")
-    matching(
-        p,
-        lambda name: sorted(
-            (a, s["ports"][0]["port"])
-            for s in mine(name)
-            for e in s["endpoints"] or []
-            if e["conditions"]["ready"]
-            for a in e["addresses"]
-        ),
-    )
+    matching(p, lambda name: sorted((a, s["ports"][0]["port"]) for s in mine(name) for e in s["endpoints"] or [] if e["conditions"]["ready"] for a in e["addresses"]))
     eventually("they go with their service", lambda: not mine("web"))
     left = mine("named")[0]
-    equal(
-        (
-            left["addressType"],
-            left["metadata"]["labels"]["endpointslice.kubernetes.io/managed-by"],
-            left["metadata"]["ownerReferences"][0]["kind"],
-        ),
-        ("IPv4", "endpointslice-controller.k8s.io", "Service"),
-    )
+    equal((left["addressType"], left["metadata"]["labels"]["endpointslice.kubernetes.io/managed-by"], left["metadata"]["ownerReferences"][0]["kind"]),
+          ("IPv4", "endpointslice-controller.k8s.io", "Service"))
     one = left["endpoints"][0]
-    equal(
-        (one["targetRef"]["kind"], one["targetRef"]["name"], one["conditions"]),
-        ("Pod", "web-1", {"ready": True, "serving": True, "terminating": False}),
-    )
+    equal((one["targetRef"]["kind"], one["targetRef"]["name"], one["conditions"]), ("Pod", "web-1", {"ready": True, "serving": True, "terminating": False}))
 
 
 @behaviour("Endpoints, creation/deletion")
 def endpoints_of_pods(p):
     endpoints = p.things("endpoints")
-    matching(
-        p,
-        lambda name: sorted(
-            (a["ip"], s["ports"][0]["port"])
-            for s in endpoints.get(name).get("subsets", [])
-            for a in s.get("addresses", [])
-        ),
-    )
+    matching(p, lambda name: sorted((a["ip"], s["ports"][0]["port"]) for s in endpoints.get(name).get("subsets", []) for a in s.get("addresses", [])))
     eventually("they go with their service", lambda: endpoints.gone("web"))
 
 
@@ -132,12 +94,7 @@ def empty_endpoints(p):
 @behaviour("EndpointSlice API")
 def slice_api(p):
     def make(name):
-        return {
-            "addressType": "IPv4",
-            "endpoints": [{"addresses": ["10.9.8.7"]}],
-            "ports": [{"name": "http", "port": 80}],
-        }
-
+        return {"addressType": "IPv4", "endpoints": [{"addresses": ["10.9.8.7"]}], "ports": [{"name": "http", "port": 80}]}
     made = lives(p, "endpointslices", make, lambda x: x["endpoints"][0].update(addresses=["10.9.8.6"]))
     equal(made["ports"], [{"name": "http", "port": 80, "protocol": "TCP"}])
 
@@ -146,20 +103,11 @@ def slice_api(p):
 def mirroring(p):
     p.things("services").create({"metadata": {"name": "outside"}, "spec": {"ports": [{"port": 80}]}})
     endpoints, slices = p.things("endpoints"), p.things("endpointslices")
-    mirrored = lambda: [
-        (e["addresses"], s["ports"][0]["port"])
-        for s in slices.items(
-            labelSelector=f"{SLICE}=outside,endpointslice.kubernetes.io/managed-by=endpointslicemirroring-controller.k8s.io"
-        )
-        for e in s["endpoints"] or []
-    ]
-    endpoints.create(
-        {"metadata": {"name": "outside"}, "subsets": [{"addresses": [{"ip": "10.1.2.3"}], "ports": [{"port": 80}]}]}
-    )
+    mirrored = lambda: [(e["addresses"], s["ports"][0]["port"]) for s in slices.items(labelSelector=f"{SLICE}=outside,endpointslice.kubernetes.io/managed-by=endpointslicemirroring-controller.k8s.io")
+                        for e in s["endpoints"] or []]
+    endpoints.create({"metadata": {"name": "outside"}, "subsets": [{"addresses": [{"ip": "10.1.2.3"}], "ports": [{"port": 80}]}]})
     eventually("what is made", lambda: mirrored() == [(["10.1.2.3"], 80)])
-    endpoints.change(
-        "outside", lambda e: e.update(subsets=[{"addresses": [{"ip": "10.2.3.4"}], "ports": [{"port": 81}]}])
-    )
+    endpoints.change("outside", lambda e: e.update(subsets=[{"addresses": [{"ip": "10.2.3.4"}], "ports": [{"port": 81}]}]))
     eventually("what is changed", lambda: mirrored() == [(["10.2.3.4"], 81)])
     endpoints.delete("outside")
     eventually("what is deleted", lambda: not mirrored())
@@ -168,26 +116,14 @@ def mirroring(p):
 @behaviour("Endpoint resource lifecycle")
 def endpoints_live(p):
     def make(name):
-        return {
-            "subsets": [
-                {"addresses": [{"ip": "10.0.0.24"}], "ports": [{"name": "http", "port": 80, "protocol": "TCP"}]}
-            ]
-        }
-
+        return {"subsets": [{"addresses": [{"ip": "10.0.0.24"}], "ports": [{"name": "http", "port": 80, "protocol": "TCP"}]}]}
     lives(p, "endpoints", make, lambda x: x["subsets"][0]["addresses"][0].update(ip="10.0.0.25"))
 
 
 def ingress(name):
     back = {"service": {"name": "default-backend", "port": {"number": 80}}}
-    return {
-        "spec": {
-            "ingressClassName": "none",
-            "defaultBackend": back,
-            "rules": [
-                {"host": "a.example.com", "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": back}]}}
-            ],
-        }
-    }
+    return {"spec": {"ingressClassName": "none", "defaultBackend": back, "rules": [{"host": "a.example.com", "http": {"paths": [
+        {"path": "/", "pathType": "Prefix", "backend": back}]}}]}}
 
 
 @behaviour("Ingress API")
@@ -196,26 +132,15 @@ def ingresses(p):
     things = p.things("ingresses")
     things.create({"metadata": {"name": "x"}, **ingress("")})
     balanced = {"loadBalancer": {"ingress": [{"ip": "169.1.1.1"}]}}
-    equal(
-        things.patch("x", {"metadata": {"annotations": {"patchedstatus": "true"}}, "status": balanced}, sub="status")[
-            "status"
-        ],
-        balanced,
-    )
+    equal(things.patch("x", {"metadata": {"annotations": {"patchedstatus": "true"}}, "status": balanced}, sub="status")["status"], balanced)
     things.change("x", lambda x: x["status"]["loadBalancer"]["ingress"][0].update(ip="169.1.1.2"), "status")
     equal(things.get("x", "status")["status"]["loadBalancer"]["ingress"], [{"ip": "169.1.1.2"}])
 
 
 @behaviour("IngressClass API")
 def ingress_classes(p):
-    lives(
-        p,
-        "ingressclasses",
-        lambda name: {"spec": {"controller": "example.com/controller"}},
-        lambda x: x["spec"].update(
-            parameters={"apiGroup": "example.com", "kind": "Any", "name": "x", "scope": "Cluster"}
-        ),
-    )
+    lives(p, "ingressclasses", lambda name: {"spec": {"controller": "example.com/controller"}}, lambda x: x["spec"].update(parameters={
+        "apiGroup": "example.com", "kind": "Any", "name": "x", "scope": "Cluster"}))
     refused(422, p.things("ingressclasses").create, {"metadata": {"name": p.name}, "spec": {"controller": "no-domain"}})
 
 
@@ -226,11 +151,7 @@ def addresses(p):
     own = [f"2001:db8:{int(p.name[1:]):x}::{i}" for i in (1, 2)]
     made = things.create({"metadata": {"name": own[0], "labels": {"place": p.name}}, "spec": {"parentRef": parent}})
     equal(made["spec"]["parentRef"]["name"], "none")
-    equal(
-        refused(422, things.create, {"metadata": {"name": "10.0.0.01"}, "spec": {"parentRef": parent}}).reason,
-        "Invalid",
-        "one way to write it",
-    )
+    equal(refused(422, things.create, {"metadata": {"name": "10.0.0.01"}, "spec": {"parentRef": parent}}).reason, "Invalid", "one way to write it")
     things.patch(own[0], {"metadata": {"annotations": {"patched": "true"}}})
     things.change(own[0], lambda a: a["metadata"]["annotations"].update(updated="true"))
     equal(refused(422, things.patch, own[0], {"spec": {"parentRef": {"name": "other"}}}).reason, "Invalid")
@@ -266,17 +187,9 @@ def service_status(p):
     things = p.things("services")
     things.create(service(type="LoadBalancer"))
     balanced = {"loadBalancer": {"ingress": [{"ip": "203.0.113.1"}]}}
-    patched = things.patch(
-        "web", {"metadata": {"annotations": {"patchedstatus": "true"}}, "status": balanced}, sub="status"
-    )
+    patched = things.patch("web", {"metadata": {"annotations": {"patchedstatus": "true"}}, "status": balanced}, sub="status")
     equal([i["ip"] for i in patched["status"]["loadBalancer"]["ingress"]], ["203.0.113.1"])
-    said = {
-        "type": "StatusUpdate",
-        "status": "True",
-        "reason": "E2E",
-        "message": "Set from a test",
-        "lastTransitionTime": "2020-01-01T00:00:00Z",
-    }
+    said = {"type": "StatusUpdate", "status": "True", "reason": "E2E", "message": "Set from a test", "lastTransitionTime": "2020-01-01T00:00:00Z"}
     with things.watch(resourceVersion=patched["metadata"]["resourceVersion"]) as watch:
         things.change("web", lambda s: s["status"].update(conditions=[said]), "status")
         watch.until(lambda s: condition(s, "StatusUpdate") == ("True", "E2E"))
@@ -294,21 +207,14 @@ def services(p):
 @behaviour("Service endpoint latency, thresholds")
 def latency(p):
     """Each of many services gets its endpoints. The limit is upstream's, and part of what is promised."""
-    p.things("replicationcontrollers").create(
-        {
-            "metadata": {"name": "web"},
-            "spec": {"replicas": 1, "selector": {"app": "web"}, "template": workload("web")["spec"]["template"]},
-        }
-    )
+    p.things("replicationcontrollers").create({"metadata": {"name": "web"}, "spec": {"replicas": 1, "selector": {"app": "web"}, "template": workload("web")["spec"]["template"]}})
     address = running(p.things("pods"), 1)[0]["status"]["podIP"]
     services_, endpoints, count, took = p.things("services"), p.things("endpoints"), 100, {}
     with endpoints.watch(resourceVersion=endpoints.list()["metadata"]["resourceVersion"]) as watch:
         began = {}
         for i in range(count):
             began[f"latency-{i}"] = time.monotonic()
-            services_.create(
-                {"metadata": {"name": f"latency-{i}"}, "spec": {"selector": {"app": "web"}, "ports": [{"port": 80}]}}
-            )
+            services_.create({"metadata": {"name": f"latency-{i}"}, "spec": {"selector": {"app": "web"}, "ports": [{"port": 80}]}})
         while len(took) < count:
             found = watch.until(lambda e: e.get("subsets"))
             equal(found["subsets"][0]["addresses"][0]["ip"], address)

@@ -1,5 +1,4 @@
 """StatefulSets, and the ControllerRevisions that they and DaemonSets keep."""
-
 from behaviour import behaviour, eventually, refused, true
 from harness import equal
 from objects import has_status, image, lives, owned, pod, running, settled, workload
@@ -48,15 +47,10 @@ def scales(p):
 def collection(p):
     def other(thing):
         thing["spec"]["replicas"] = 0
-
     lives(p, "statefulsets", stateful, other)
     sets = p.things("statefulsets")
     sets.create(stateful("db"))
-    sets.patch(
-        "db",
-        {"spec": {"replicas": 2, "template": {"spec": {"containers": [{"name": "main", "image": "b"}]}}}},
-        "strategic",
-    )
+    sets.patch("db", {"spec": {"replicas": 2, "template": {"spec": {"containers": [{"name": "main", "image": "b"}]}}}}, "strategic")
     settled(sets, "db", readyReplicas=2, updatedReplicas=2)
     equal({x["spec"]["containers"][0]["image"] for x in p.things("pods").items()}, {"b"})
     equal(refused(422, sets.patch, "db", {"spec": {"serviceName": "other"}}).reason, "Invalid")
@@ -67,29 +61,14 @@ def partition(p):
     sets, pods = p.things("statefulsets"), p.things("pods")
     sets.create(stateful("db", 3, updateStrategy={"type": "RollingUpdate", "rollingUpdate": {"partition": 3}}))
     first = settled(sets, "db", readyReplicas=3)["status"]["currentRevision"]
-    images = lambda: [
-        x["spec"]["containers"][0]["image"] for x in sorted(pods.items(), key=lambda x: x["metadata"]["name"])
-    ]
-    revisions = lambda: [
-        x["metadata"]["labels"]["controller-revision-hash"]
-        for x in sorted(pods.items(), key=lambda x: x["metadata"]["name"])
-    ]
+    images = lambda: [x["spec"]["containers"][0]["image"] for x in sorted(pods.items(), key=lambda x: x["metadata"]["name"])]
+    revisions = lambda: [x["metadata"]["labels"]["controller-revision-hash"] for x in sorted(pods.items(), key=lambda x: x["metadata"]["name"])]
     at = lambda n: sets.patch("db", {"spec": {"updateStrategy": {"rollingUpdate": {"partition": n}}}})
     sets.patch("db", image("b"), "strategic")
-    second = eventually(
-        "there is a new revision",
-        lambda: (
-            sets.get("db")["status"]["updateRevision"] not in (first, "") and sets.get("db")["status"]["updateRevision"]
-        ),
-    )
-    equal(
-        (images(), revisions()), (["example.test/a"] * 3, [first] * 3), "none is changed before the partition says so"
-    )
+    second = eventually("there is a new revision", lambda: sets.get("db")["status"]["updateRevision"] not in (first, "") and sets.get("db")["status"]["updateRevision"])
+    equal((images(), revisions()), (["example.test/a"] * 3, [first] * 3), "none is changed before the partition says so")
     at(2)
-    eventually(
-        "one is",
-        lambda: revisions() == [first, first, second] and images() == ["example.test/a", "example.test/a", "b"],
-    )
+    eventually("one is", lambda: revisions() == [first, first, second] and images() == ["example.test/a", "example.test/a", "b"])
     running(pods, 3)
     for name in ("db-0", "db-2"):
         pods.delete(name, gracePeriodSeconds=0)
@@ -116,15 +95,7 @@ def revisions(p):
     equal((first["revision"], first["metadata"]["labels"]["app"]), (1, "agent"))
     name = first["metadata"]["name"]
     equal(kept.patch(name, {"metadata": {"labels": {name: "patched"}}})["metadata"]["labels"][name], "patched")
-    copy = {
-        "metadata": {
-            "name": "by-hand",
-            "labels": {"app": "agent"},
-            "ownerReferences": first["metadata"]["ownerReferences"],
-        },
-        "data": first["data"],
-        "revision": 2,
-    }
+    copy = {"metadata": {"name": "by-hand", "labels": {"app": "agent"}, "ownerReferences": first["metadata"]["ownerReferences"]}, "data": first["data"], "revision": 2}
     kept.create(copy)
     equal(refused(422, kept.patch, name, {"data": {"spec": "other"}}).reason, "Invalid", "what they hold stays")
     kept.change("by-hand", lambda r: r["metadata"]["labels"].update({"by-hand": "updated"}))

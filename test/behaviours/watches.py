@@ -1,5 +1,4 @@
 """Lists and watches: what a client that follows objects relies on."""
-
 import threading
 
 from behaviour import behaviour, eventually, refused, true
@@ -16,11 +15,7 @@ def config_map(name, labels=None, **data):
 @behaviour("watch-configmaps-with-multiple-watchers")
 def several_watchers(p):
     maps = p.things("configmaps")
-    with (
-        maps.watch(labelSelector="w=a") as a,
-        maps.watch(labelSelector="w=b") as b,
-        maps.watch(labelSelector="w in (a, b)") as both,
-    ):
+    with maps.watch(labelSelector="w=a") as a, maps.watch(labelSelector="w=b") as b, maps.watch(labelSelector="w in (a, b)") as both:
         for name in ("a", "b"):
             maps.create(config_map(name, {"w": name}))
             maps.patch(name, {"data": {"changed": "once"}})
@@ -38,14 +33,8 @@ def from_a_version(p):
     maps.delete("x")
     with maps.watch(resourceVersion=first["metadata"]["resourceVersion"]) as watch:
         changed, gone = watch.next(), watch.next()
-    equal(
-        (changed["type"], changed["object"]["data"], gone["type"], gone["object"]["data"]),
-        ("MODIFIED", {"mutation": "2"}, "DELETED", {"mutation": "2"}),
-    )
-    true(
-        int(gone["object"]["metadata"]["resourceVersion"]) > int(changed["object"]["metadata"]["resourceVersion"]),
-        "a deletion has a version of its own",
-    )
+    equal((changed["type"], changed["object"]["data"], gone["type"], gone["object"]["data"]), ("MODIFIED", {"mutation": "2"}, "DELETED", {"mutation": "2"}))
+    true(int(gone["object"]["metadata"]["resourceVersion"]) > int(changed["object"]["metadata"]["resourceVersion"]), "a deletion has a version of its own")
 
 
 @behaviour("watch-configmaps-closed-and-restarted")
@@ -90,7 +79,6 @@ def same_order(p):
             maps.create(config_map(f"x{i}", {"w": "many"}))
             maps.patch(f"x{i}", {"data": {"a": "b"}})
             maps.delete(f"x{i}")
-
     with maps.watch(labelSelector="w=many") as whole:
         writer = threading.Thread(target=write)
         writer.start()
@@ -102,7 +90,7 @@ def same_order(p):
         writer.join()
         for at, watch in later:
             with watch:
-                equal(versions(watch, count - at - 1), seen[at + 1 :], f"from {at}")
+                equal(versions(watch, count - at - 1), seen[at + 1:], f"from {at}")
     equal(seen, sorted(seen, key=int))
 
 
@@ -110,12 +98,7 @@ def same_order(p):
 def chunks(p):
     templates, count = p.things("podtemplates"), 40
     for i in range(count):
-        templates.create(
-            {
-                "metadata": {"name": f"template-{i:04}"},
-                "template": {"spec": {"containers": [{"name": "c", "image": "i"}]}},
-            }
-        )
+        templates.create({"metadata": {"name": f"template-{i:04}"}, "template": {"spec": {"containers": [{"name": "c", "image": "i"}]}}})
     page, found, version = templates.list(limit=17), [], None
     while True:
         meta = page["metadata"]
@@ -132,38 +115,23 @@ def chunks(p):
     equal(len(templates.list(limit=count + 1)["items"]), count - 1)
 
 
-@behaviour(
-    "API Chunking, server should support continue listing from the last key even if the original version has been compacted away",
-    alone="chunks",
-    slow=True,
-)
+@behaviour("API Chunking, server should support continue listing from the last key even if the original version has been compacted away", alone="chunks", slow=True)
 def compacted(p):
     templates, count = p.things("podtemplates"), 40
     for i in range(count):
-        templates.create(
-            {
-                "metadata": {"name": f"template-{i:04}"},
-                "template": {"spec": {"containers": [{"name": "c", "image": "i"}]}},
-            }
-        )
+        templates.create({"metadata": {"name": f"template-{i:04}"}, "template": {"spec": {"containers": [{"name": "c", "image": "i"}]}}})
     first = templates.list(limit=15)
     token = first["metadata"]["continue"]
     templates.delete("template-0039")
     latest = p.things("configmaps").create({"metadata": {"name": "later"}})["metadata"]["resourceVersion"]
     p.cluster.coxctl("compact", latest)
-    gone = eventually(
-        "its moment is forgotten", lambda: refused(410, templates.list, **{"limit": 15, "continue": token}), seconds=90
-    )
+    gone = eventually("its moment is forgotten", lambda: refused(410, templates.list, **{"limit": 15, "continue": token}), seconds=90)
     equal(gone.reason, "Expired")
     again = gone.status["metadata"]["continue"]
     true(again not in ("", token), "the refusal says how to go on")
     second = templates.list(**{"limit": 15, "continue": again})
     third = templates.list(**{"limit": 15, "continue": second["metadata"]["continue"]})
-    equal(
-        [i["metadata"]["name"] for i in second["items"] + third["items"]],
-        [f"template-{i:04}" for i in range(15, count - 1)],
-        "as things are now",
-    )
+    equal([i["metadata"]["name"] for i in second["items"] + third["items"]], [f"template-{i:04}" for i in range(15, count - 1)], "as things are now")
     equal((second["metadata"]["remainingItemCount"], third["metadata"].get("continue", "")), (count - 31, ""))
     versions = [int(page["metadata"]["resourceVersion"]) for page in (first, second, third)]
     true(versions[0] < versions[1] == versions[2], "and of one moment again")
@@ -171,11 +139,7 @@ def compacted(p):
 
 @behaviour("API metadata HTTP return")
 def no_metadata(p):
-    review = {
-        "apiVersion": "authorization.k8s.io/v1",
-        "kind": "SelfSubjectAccessReview",
-        "spec": {"resourceAttributes": {"verb": "get", "resource": "pods"}},
-    }
+    review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview", "spec": {"resourceAttributes": {"verb": "get", "resource": "pods"}}}
     path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
     no = refused(406, p.api.call, "POST", path, review, accept=TABLE)
     equal(no.reason, "NotAcceptable")

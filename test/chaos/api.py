@@ -1,5 +1,4 @@
 """A client of the Kubernetes API with one connection, as other languages' clients are: nothing is sent twice, and a connection that the server closed is made anew."""
-
 import base64
 import http.client
 import json
@@ -21,10 +20,7 @@ class Credentials:
 
         def data(field):
             return base64.b64decode(re.search(rf'{field}: "?([A-Za-z0-9+/=]+)', text).group(1)).decode()
-
-        self.authority, self.certificate, self.key = (
-            data(f) for f in ("certificate-authority-data", "client-certificate-data", "client-key-data")
-        )
+        self.authority, self.certificate, self.key = (data(f) for f in ("certificate-authority-data", "client-certificate-data", "client-key-data"))
         self.server = re.search(r'server: "?(https://[^\s"]+)', text).group(1)
         self.context = ssl.create_default_context(cadata=self.authority)
         with tempfile.NamedTemporaryFile("w", suffix=".pem") as f:
@@ -65,12 +61,7 @@ class Api:
 
     def _send(self, method, path, body, kind):
         connection = self._connected()
-        connection.request(
-            method,
-            path,
-            None if body is None else json.dumps(body),
-            {"Content-Type": kind, "Accept": "application/json"},
-        )
+        connection.request(method, path, None if body is None else json.dumps(body), {"Content-Type": kind, "Accept": "application/json"})
         return connection.getresponse()
 
     def ask(self, method, path, body=None, kind="application/json"):

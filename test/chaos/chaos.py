@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """The availability matrix: faults on hosts made of namespaces, under load through the floating address. docs/internals/failure-testing.md says how to read it."""
-
 import argparse
 import collections
 import json
@@ -23,16 +22,9 @@ CANNOT = 77  # exit code where there can be no namespaces
 
 def parse():
     flags = argparse.ArgumentParser(prog="tools/dev chaos", description=__doc__)
-    flags.add_argument(
-        "--seed", type=int, default=random.randrange(1 << 30), help="the order of faults and how long they last"
-    )
+    flags.add_argument("--seed", type=int, default=random.randrange(1 << 30), help="the order of faults and how long they last")
     flags.add_argument("--rounds", type=int, default=1, help="how often each fault happens")
-    flags.add_argument(
-        "--minutes",
-        type=float,
-        default=0,
-        help="soak: a light load and faults for so long, during which memory must stay flat",
-    )
+    flags.add_argument("--minutes", type=float, default=0, help="soak: a light load and faults for so long, during which memory must stay flat")
     flags.add_argument("--faults", default="", help="FAULT, ROLE or ROLE:FAULT, with commas between them; default: all")
     flags.add_argument("--clients", type=int, help="default: 8, or 2 with --minutes")
     flags.add_argument(
@@ -48,7 +40,6 @@ def parse():
 def chosen(words):
     """(role, fault) of everything that --faults names."""
     import faults
-
     everything = [(role, name) for name, fault in faults.ALL.items() for role in fault.roles]
     if not words:
         return everything
@@ -64,7 +55,6 @@ def chosen(words):
 def plan(options):
     """Faults in an order, each with its seconds, all from the seed."""
     import faults
-
     chance, begin, done, cannot = random.Random(options.seed), time.monotonic(), 0, faults.cannot()
     for name, why in cannot.items():
         print(f"# left out: {name}, since {why}", flush=True)
@@ -84,19 +74,8 @@ class Load:
     def __init__(self, cluster, options):
         for old in options.out.glob("*.jsonl"):
             old.unlink()
-        command = [
-            sys.executable,
-            pathlib.Path(__file__).with_name("load.py"),
-            "--kubeconfig",
-            cluster.kubeconfig,
-            "--out",
-            options.out,
-            "--seed",
-            options.seed,
-            "--clients",
-            options.clients,
-            *(["--soak"] if options.minutes else []),
-        ]
+        command = [sys.executable, pathlib.Path(__file__).with_name("load.py"), "--kubeconfig", cluster.kubeconfig, "--out", options.out, "--seed", options.seed,
+                   "--clients", options.clients, *(["--soak"] if options.minutes else [])]
         self.host = cluster.clients
         self.process = self.host.start(*command, stdout=subprocess.PIPE, text=True)
         if self.process.stdout.readline() != "running\n":
@@ -111,7 +90,6 @@ def suffer(cluster, options, soak):
     """One fault after the other, a row each; and what is wrong with where the floating address was. Ctrl-C ends it: what there is will be judged."""
     import faults
     from report import Row
-
     rows, wrong = [], []
 
     def row(role, fault, host, run):
@@ -129,10 +107,7 @@ def suffer(cluster, options, soak):
             if soak and soak.spares(host, name):
                 time.sleep(SETTLE)
                 continue
-            print(
-                f"# {time.monotonic() - rows[0].began:6.1f} s  {role}{f' ({host.name})' if host else ''}: {name}, {seconds:.1f} s",
-                flush=True,
-            )
+            print(f"# {time.monotonic() - rows[0].began:6.1f} s  {role}{f' ({host.name})' if host else ''}: {name}, {seconds:.1f} s", flush=True)
             row(role, name, host.name if host else "", lambda: faults.ALL[name].run(cluster, host, seconds))
             # On a control-plane node, kill and hang affect only the server, and HAProxy keeps working.
             moves = ("power", "restart") if options.vip else faults.MOVES_ADDRESS
@@ -145,36 +120,22 @@ def suffer(cluster, options, soak):
 
 def final_contents(cluster):
     """Each master's own; its store's hash has to be the others'."""
-
     def agree():
         revision = min(m.store()["revision"] for m in cluster.masters)
-        return (
-            len(
-                {
-                    m["hash"]
-                    for m in json.loads(cluster.masters[0].coxctl("hash", "--rev", revision, "-o", "json"))["members"]
-                }
-            )
-            == 1
-        )
-
+        return len({m["hash"] for m in json.loads(cluster.masters[0].coxctl("hash", "--rev", revision, "-o", "json"))["members"]}) == 1
     wrong = []
     try:
         eventually("the members' hashes are equal", agree)
     except Failure as e:
         wrong.append(str(e))
     path = "/api/v1/namespaces/chaos/configmaps"
-    return {
-        m.name: {o["metadata"]["name"]: o.get("data", {}).get("v") for o in m.api.ask("GET", path)[1]["items"]}
-        for m in cluster.masters
-    }, wrong
+    return {m.name: {o["metadata"]["name"]: o.get("data", {}).get("v") for o in m.api.ask("GET", path)[1]["items"]} for m in cluster.masters}, wrong
 
 
 def main():
     options = parse()
     if options.list:
         import faults
-
         for name, fault in faults.ALL.items():
             print(f"{name:<16} {fault.about}: {', '.join(fault.roles)}")
         return 0
@@ -192,7 +153,6 @@ def measure(options):
     from judgement import Judgement
     from report import table, timeline
     from soak import Soak
-
     began = time.monotonic()
     cluster = Cluster(vip=options.vip)
     print(
@@ -213,12 +173,7 @@ def measure(options):
     for error, count in collections.Counter(e for row in rows for e in row.errors).most_common(10):
         print(f"# {count} times: {error[:160]}")
     (options.out / "timeline.svg").write_text(timeline(rows, judgement))
-    for what, found in {
-        "contents of the masters": wrong,
-        "floating address": stayed,
-        **judgement.all(),
-        **memory,
-    }.items():
+    for what, found in {"contents of the masters": wrong, "floating address": stayed, **judgement.all(), **memory}.items():
         print(f"{'WRONG' if found else 'good '}  {what}" + "".join(f"\n       {line}" for line in found[:10]))
         wrong = wrong or found
     return 1 if wrong else 0

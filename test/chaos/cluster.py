@@ -1,6 +1,5 @@
 """The cluster that is made to suffer: three masters, two load balancers that share an address, hollow nodes, and clients, each on a host of its own. Everything is
 made by the commands that docs/install.md and docs/high-availability.md name, with their defaults."""
-
 import json
 import re
 import shutil
@@ -43,16 +42,7 @@ class Master(VipHost):
 
     def store(self):
         """Of this member alone: the others may be cut off."""
-        own = (
-            "--cacert",
-            self.dir / "ca.crt",
-            "--cert",
-            self.dir / "master.pem",
-            "--key-file",
-            self.dir / "master.pem",
-            "--endpoints",
-            f"{self.address}:2379",
-        )
+        own = ("--cacert", self.dir / "ca.crt", "--cert", self.dir / "master.pem", "--key-file", self.dir / "master.pem", "--endpoints", f"{self.address}:2379")
         return json.loads(self.coxctl("status", "-o", "json", "--timeout-ms", 1000, *own))["members"][0]
 
     def is_ready(self):
@@ -69,21 +59,9 @@ class Balancer(VipHost):
 
     def begin(self, master, flags=()):
         haproxy, keepalived = self.disk / "haproxy.cfg", self.disk / "keepalived.conf"
-        haproxy.write_text(
-            master.coxctl(
-                "haproxy-config",
-                *flags,
-                "--bind",
-                f"{FLOATING}:6443",
-                "--balancers",
-                ",".join(f"{name}={NETWORK}.{number}" for name, number in BALANCERS.items()),
-            )
-        )
+        haproxy.write_text(master.coxctl("haproxy-config", *flags, "--bind", f"{FLOATING}:6443", "--balancers", ",".join(f"{name}={NETWORK}.{number}" for name, number in BALANCERS.items())))
         keepalived.write_text(master.coxctl("keepalived-config", "--address", f"{FLOATING}/24", "--interface", "eth0"))
-        self.commands = {
-            "haproxy": ("haproxy", "-W", "-db", "-f", haproxy),
-            "keepalived": ("keepalived", "--dont-fork", "--log-console", "-f", keepalived),
-        }
+        self.commands = {"haproxy": ("haproxy", "-W", "-db", "-f", haproxy), "keepalived": ("keepalived", "--dont-fork", "--log-console", "-f", keepalived)}
         self.start_again()
 
     def start_again(self):
@@ -140,17 +118,7 @@ class Cluster:
         for flag, text in files.items():
             (DISKS / flag[2:]).write_text(text)
             flags += [flag, DISKS / flag[2:]]
-        self.nodes.start(
-            PROGRAMS / "coxswain",
-            "hollow-nodes",
-            "--server",
-            user.server,
-            "--count",
-            count,
-            *flags,
-            stdout=open(DISKS / "nodes.log", "w"),
-            stderr=subprocess.STDOUT,
-        )
+        self.nodes.start(PROGRAMS / "coxswain", "hollow-nodes", "--server", user.server, "--count", count, *flags, stdout=open(DISKS / "nodes.log", "w"), stderr=subprocess.STDOUT)
 
     # Who has which role now; asked from outside of the network that is cut.
 
@@ -166,9 +134,7 @@ class Cluster:
         return None
 
     def leader(self):
-        return eventually(
-            "the store has a leader", lambda: next((m for m in self.masters if m.store()["leader"]), None)
-        )
+        return eventually("the store has a leader", lambda: next((m for m in self.masters if m.store()["leader"]), None))
 
     def follower(self):
         leader = self.leader()
@@ -185,9 +151,7 @@ class Cluster:
         return self.holder("kube-scheduler")
 
     def balancer(self):
-        return eventually(
-            "one has the floating address", lambda: next((b for b in self.balancers if b.has_address()), None)
-        )
+        return eventually("one has the floating address", lambda: next((b for b in self.balancers if b.has_address()), None))
 
     def standby(self):
         active = self.balancer()
@@ -197,6 +161,4 @@ class Cluster:
         """Until there is nothing left of a fault."""
         for master in self.masters:
             eventually(f"{master.name} is ready", master.is_ready, 60)
-        eventually(
-            "one load balancer has the address", lambda: [b.has_address() for b in self.balancers].count(True) == 1
-        )
+        eventually("one load balancer has the address", lambda: [b.has_address() for b in self.balancers].count(True) == 1)

@@ -1,5 +1,4 @@
 """What can happen to a host. Each fault begins at once, lasts the seconds that it is given, and is mended when it returns; who it meets is a role, not a name."""
-
 import dataclasses
 import os
 import subprocess
@@ -30,7 +29,6 @@ def fault(about, seconds, roles):
     def keep(run):
         ALL[run.__name__.replace("_", "-")] = Fault(run, about, seconds, roles)
         return run
-
     return keep
 
 

@@ -1,6 +1,5 @@
 """Hosts made of namespaces: each has its own processes, network, name, /run and disk. They hang on one switch, which is this program's own network, and on which any
 way can be cut. isolate() puts the program itself into namespaces first: whatever ends it, SIGKILL too, takes all of it away."""
-
 import os
 import pathlib
 import shutil
@@ -14,15 +13,7 @@ from harness import Failure, Skip, run
 INSIDE = "COXSWAIN_CHAOS_INSIDE"
 NETWORK, OWN = "10.77.0", "10.77.0.1"
 DISKS = pathlib.Path("/mnt")
-NEEDED = {
-    "unshare": "util-linux",
-    "nsenter": "util-linux",
-    "ip": "iproute2",
-    "nft": "nftables",
-    "haproxy": "haproxy",
-    "keepalived": "keepalived",
-    "pkill": "procps",
-}
+NEEDED = {"unshare": "util-linux", "nsenter": "util-linux", "ip": "iproute2", "nft": "nftables", "haproxy": "haproxy", "keepalived": "keepalived", "pkill": "procps"}
 
 
 def isolate():
@@ -33,9 +24,7 @@ def isolate():
         raise Skip(f"packages are missing: {' '.join(missing)}")
     if INSIDE in os.environ:
         return make_switch()
-    command = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"] + (
-        [] if os.geteuid() == 0 else ["--map-root-user"]
-    )
+    command = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"] + ([] if os.geteuid() == 0 else ["--map-root-user"])
     tried = subprocess.run([*command, "ip", "link", "add", "chaos", "type", "bridge"], capture_output=True, text=True)
     if tried.returncode != 0:
         raise Skip(f"namespaces cannot be made here: {tried.stderr.strip()}")
@@ -55,20 +44,14 @@ def make_switch():
     run("ip", "address", "add", f"{OWN}/24", "dev", "switch")
     run("ip", "link", "set", "switch", "up")
     run("ip", "link", "set", "lo", "up")
-    run(
-        "nft",
-        "-f",
-        "-",
-        stdin="""table bridge chaos {
+    run("nft", "-f", "-", stdin="""table bridge chaos {
         set cut { typeof iifname . oifname; }
         chain forward { type filter hook forward priority 0; iifname . oifname @cut drop; }
-    }""",
-    )
+    }""")
 
 
 class Host:
     """`disk_mb`: the size of its disk, at /mnt/NAME, which outlives a loss of power; 0: it has none."""
-
     all = {}
 
     def __init__(self, name, number, disk_mb=0):
@@ -82,34 +65,14 @@ class Host:
     def power_on(self):
         # The first process takes in orphans, as an init does.
         script = f"mount -t tmpfs run /run && hostname {self.name} && echo up && while :; do sleep 1000 & wait; done"
-        self.holder = subprocess.Popen(
-            [
-                "unshare",
-                "--mount",
-                "--net",
-                "--uts",
-                "--pid",
-                "--fork",
-                "--kill-child",
-                "--mount-proc",
-                "sh",
-                "-c",
-                script,
-            ],
-            stdout=subprocess.PIPE,
-            start_new_session=True,
-        )
+        self.holder = subprocess.Popen(["unshare", "--mount", "--net", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", script],
+                                       stdout=subprocess.PIPE, start_new_session=True)
         if self.holder.stdout.readline() != b"up\n":
             raise Failure(f"the host {self.name} does not start")
         self.pid = int(pathlib.Path(f"/proc/{self.holder.pid}/task/{self.holder.pid}/children").read_text().split()[0])
         run("ip", "link", "add", "name", self.name, "type", "veth", "peer", "name", "eth0", "netns", self.pid)
         run("ip", "link", "set", "dev", self.name, "master", "switch", "up")
-        for command in (
-            f"address add {self.address}/24 dev eth0",
-            "link set eth0 up",
-            "link set lo up",
-            f"route add default via {OWN}",
-        ):
+        for command in (f"address add {self.address}/24 dev eth0", "link set eth0 up", "link set lo up", f"route add default via {OWN}"):
             self.run("ip", *command.split())
 
     def power_off(self):

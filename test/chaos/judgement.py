@@ -1,5 +1,4 @@
 """What the clients of load.py saw, judged: each method answers what is wrong, a line each, none if nothing is."""
-
 import bisect
 import collections
 import json
@@ -15,9 +14,7 @@ class Judgement:
     def __init__(self, directory, final):
         """`final`: by master's name, the ConfigMaps' values by name that it has at the end."""
         self.directory, self.final = directory, final
-        records = {
-            f.stem: [json.loads(line) for line in f.read_text().splitlines()] for f in sorted(directory.glob("*.jsonl"))
-        }
+        records = {f.stem: [json.loads(line) for line in f.read_text().splitlines()] for f in sorted(directory.glob("*.jsonl"))}
         self.clients = {name: r for name, r in records.items() if not name.startswith("watch-")}
         self.watches = {name: r for name, r in records.items() if name.startswith("watch-")}
         self.operations = [o for name, r in self.clients.items() if name.startswith("client-") for o in r]
@@ -37,13 +34,7 @@ class Judgement:
 
     def lost(self):
         """Acknowledged writes, with the reason why each counts as lost."""
-        seen = {
-            (e["revision"], e["name"]): e["value"]
-            for name, r in self.watches.items()
-            if "configmaps" in name
-            for e in r
-            if "value" in e
-        }
+        seen = {(e["revision"], e["name"]): e["value"] for name, r in self.watches.items() if "configmaps" in name for e in r if "value" in e}
         out = []
         # If a deletion does not find its key, the history is not linearizable.
         deleted = {o["key"] for o in self.operations if o["op"] == "delete"}
@@ -53,11 +44,7 @@ class Judgement:
             if seen.get((o["revision"], o["key"])) != o["value"]:
                 out.append((o, "no watcher was told of it"))
             elif o["key"].startswith("own-") and o["key"] not in deleted:
-                out += [
-                    (o, f"{name} does not have it")
-                    for name, values in self.final.items()
-                    if values.get(o["key"]) != o["value"]
-                ]
+                out += [(o, f"{name} does not have it") for name, values in self.final.items() if values.get(o["key"]) != o["value"]]
         return out
 
     def watched(self):
@@ -79,11 +66,7 @@ class Judgement:
             everything = sorted({r for _, _, revisions in runs for r in revisions})
             for name, begin, revisions in runs:
                 if revisions:
-                    missed = set(
-                        everything[
-                            bisect.bisect_right(everything, begin) : bisect.bisect_right(everything, revisions[-1])
-                        ]
-                    ) - set(revisions)
+                    missed = set(everything[bisect.bisect_right(everything, begin):bisect.bisect_right(everything, revisions[-1])]) - set(revisions)
                     faults += [f"{name} was not sent revision {r}" for r in sorted(missed)[:5]]
         return faults
 
@@ -105,16 +88,12 @@ class Judgement:
                 wanted[e["uid"]] = 0 if gone else e["replicas"]
                 most[e["uid"]] = max(most[e["uid"]], e["replicas"])
                 if sum(wanted.values()) > REPLICAS + SURGE:
-                    faults.append(
-                        f"revision {e['revision']}: the ReplicaSets want {sum(wanted.values())} pods, and {REPLICAS + SURGE} are allowed"
-                    )
+                    faults.append(f"revision {e['revision']}: the ReplicaSets want {sum(wanted.values())} pods, and {REPLICAS + SURGE} are allowed")
                 continue
             there = pods[e["owner"]]
             (there.discard if gone or e["deleting"] else there.add)(e["uid"])
             if len(there) > most[e["owner"]] and e["owner"] in most:
-                faults.append(
-                    f"revision {e['revision']}: a ReplicaSet that wanted {most[e['owner']]} pods has {len(there)}"
-                )
+                faults.append(f"revision {e['revision']}: a ReplicaSet that wanted {most[e['owner']]} pods has {len(there)}")
         return faults
 
     def shared_addresses(self):
@@ -124,9 +103,7 @@ class Judgement:
                 if e["type"] == "DELETED":
                     holders.pop(ip, None)
                 elif ip != "None" and holders.setdefault(ip, e["uid"]) != e["uid"]:
-                    faults.append(
-                        f"revision {e['revision']}: {ip} was given to {e['name']}, and another service has it"
-                    )
+                    faults.append(f"revision {e['revision']}: {ip} was given to {e['name']}, and another service has it")
         return faults
 
     def terms(self, lease):
@@ -147,18 +124,10 @@ class Judgement:
             lease = terms["kube-scheduler" if "scheduler" in e["component"] else "kube-controller-manager"]
             at = bisect.bisect(lease, (e["revision"],)) - 1
             if at >= 0 and lease[at][1] != e["by"]:
-                faults.append(
-                    f"revision {e['revision']}: {e['by']} wrote as {e['component']}, while {lease[at][1]} held the lease"
-                )
+                faults.append(f"revision {e['revision']}: {e['by']} wrote as {e['component']}, while {lease[at][1]} held the lease")
         return faults
 
     def all(self):
-        return {
-            "histories of single keys": self.history(),
-            "acknowledged writes": [f"{o['key']} at {o['revision']}: {why}" for o, why in self.lost()],
-            "watches": self.watched(),
-            "pods bound once": self.bound_twice(),
-            "replicas within the surge": self.too_many(),
-            "cluster IPs given once": self.shared_addresses(),
-            "one leader": self.two_leaders(),
-        }
+        return {"histories of single keys": self.history(), "acknowledged writes": [f"{o['key']} at {o['revision']}: {why}" for o, why in self.lost()],
+                "watches": self.watched(), "pods bound once": self.bound_twice(), "replicas within the surge": self.too_many(),
+                "cluster IPs given once": self.shared_addresses(), "one leader": self.two_leaders()}

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Clients that go on whatever happens, and write down all that they asked and saw, a file each: those of single keys (ConfigMaps), those who watch, one who rolls a
 Deployment out again and again, one who makes and removes Services. Until SIGTERM."""
-
 import argparse
 import collections
 import json
@@ -83,9 +82,7 @@ class Keys(Client):
             return self.create_own()
         key = f"k{int(time.monotonic()) // KEY_SECONDS}-{self.random.randrange(4)}"
         record = {"process": self.process, "key": key}
-        answered = self.random.choice((self.get, self.get, self.put, self.delete, self.swap, self.swap, self.swap))(
-            record, key
-        )
+        answered = self.random.choice((self.get, self.get, self.put, self.delete, self.swap, self.swap, self.swap))(record, key)
         if not answered:
             self.process += 1000  # what it asked may still happen
         self.note(**record)
@@ -175,9 +172,7 @@ class Rollouts(Client):
         self.pause(1.5)
         record = {}
         template = {"metadata": {"annotations": {"turn": str(now_us())}}}
-        status, _ = self.ask(
-            record, "PATCH", f"{DEPLOYMENT}/web", {"spec": {"template": template}}, "application/merge-patch+json"
-        )
+        status, _ = self.ask(record, "PATCH", f"{DEPLOYMENT}/web", {"spec": {"template": template}}, "application/merge-patch+json")
         self.note(**record)
         return status
 
@@ -192,9 +187,7 @@ class Services(Client):
     def turn(self):
         self.pause(0.3)
         name, record = f"s{now_us()}", {}
-        status, _ = self.ask(
-            record, "POST", f"{NAMESPACE}/services", {"metadata": {"name": name}, "spec": {"ports": [{"port": 80}]}}
-        )
+        status, _ = self.ask(record, "POST", f"{NAMESPACE}/services", {"metadata": {"name": name}, "spec": {"ports": [{"port": 80}]}})
         self.note(**record)
         self.there.append(name)
         if len(self.there) > 8:
@@ -220,35 +213,12 @@ def owner(o):
 WATCHED = {
     "configmaps": (MAPS, lambda o: {"value": o.get("data", {}).get("v", "")}),
     "services": (f"{NAMESPACE}/services", lambda o: {"ips": o["spec"].get("clusterIPs", [])}),
-    "pods": (
-        f"{NAMESPACE}/pods",
-        lambda o: {
-            "node": o["spec"].get("nodeName", ""),
-            "owner": owner(o),
-            "deleting": "deletionTimestamp" in o["metadata"],
-            "phase": o["status"].get("phase", ""),
-        },
-    ),
-    "replicasets": (
-        "/apis/apps/v1/namespaces/chaos/replicasets",
-        lambda o: {"replicas": o["spec"]["replicas"], "owner": owner(o)},
-    ),
-    "events": (
-        f"{NAMESPACE}/events",
-        lambda o: {
-            "by": o.get("reportingInstance", ""),
-            "component": o.get("reportingComponent", ""),
-            "reason": o.get("reason", ""),
-        },
-    ),
-    "leases": (
-        "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases",
-        lambda o: {
-            "holder": o["spec"].get("holderIdentity", ""),
-            "acquired": o["spec"].get("acquireTime", ""),
-            "transitions": o["spec"].get("leaseTransitions", 0),
-        },
-    ),
+    "pods": (f"{NAMESPACE}/pods", lambda o: {"node": o["spec"].get("nodeName", ""), "owner": owner(o), "deleting": "deletionTimestamp" in o["metadata"],
+                                             "phase": o["status"].get("phase", "")}),
+    "replicasets": ("/apis/apps/v1/namespaces/chaos/replicasets", lambda o: {"replicas": o["spec"]["replicas"], "owner": owner(o)}),
+    "events": (f"{NAMESPACE}/events", lambda o: {"by": o.get("reportingInstance", ""), "component": o.get("reportingComponent", ""), "reason": o.get("reason", "")}),
+    "leases": ("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases", lambda o: {
+        "holder": o["spec"].get("holderIdentity", ""), "acquired": o["spec"].get("acquireTime", ""), "transitions": o["spec"].get("leaseTransitions", 0)}),
 }
 
 
@@ -267,9 +237,7 @@ class Watcher(Client):
 
     def keep(self, how, o):
         m = o["metadata"]
-        self.note(
-            type=how, at_us=now_us(), revision=int(m["resourceVersion"]), uid=m["uid"], name=m["name"], **self.kept(o)
-        )
+        self.note(type=how, at_us=now_us(), revision=int(m["resourceVersion"]), uid=m["uid"], name=m["name"], **self.kept(o))
 
     def turn(self):
         try:
@@ -281,9 +249,7 @@ class Watcher(Client):
                 self.note(type="LIST", at_us=now_us(), revision=self.revision)
                 for o in found["items"]:
                     self.keep("LISTED", o)
-            for event in self.api.watch(
-                f"{self.path}?watch=true&allowWatchBookmarks=true&resourceVersion={self.revision}"
-            ):
+            for event in self.api.watch(f"{self.path}?watch=true&allowWatchBookmarks=true&resourceVersion={self.revision}"):
                 if event["type"] == "ERROR":
                     self.note(type="ERROR", at_us=now_us(), object=event["object"])
                     if event["object"].get("code") == 410:
@@ -298,22 +264,10 @@ class Watcher(Client):
 
 def prepare(api, namespace="chaos"):
     labels = {"app": "web"}
-    pod = {
-        "metadata": {"labels": labels},
-        "spec": {"terminationGracePeriodSeconds": 0, "containers": [{"name": "c", "image": "nginx"}]},
-    }
+    pod = {"metadata": {"labels": labels}, "spec": {"terminationGracePeriodSeconds": 0, "containers": [{"name": "c", "image": "nginx"}]}}
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": SURGE, "maxUnavailable": 1}}
-    spec = {
-        "replicas": REPLICAS,
-        "selector": {"matchLabels": labels},
-        "template": pod,
-        "strategy": strategy,
-        "revisionHistoryLimit": 2,
-    }
-    for path, body in (
-        ("/api/v1/namespaces", {"metadata": {"name": namespace}}),
-        (DEPLOYMENT.replace("chaos", namespace), {"metadata": {"name": "web"}, "spec": spec}),
-    ):
+    spec = {"replicas": REPLICAS, "selector": {"matchLabels": labels}, "template": pod, "strategy": strategy, "revisionHistoryLimit": 2}
+    for path, body in (("/api/v1/namespaces", {"metadata": {"name": namespace}}), (DEPLOYMENT.replace("chaos", namespace), {"metadata": {"name": "web"}, "spec": spec})):
         status, found = api.ask("POST", path, body)
         if status != 201:
             raise SystemExit(f"{path}: {status} {found}")
@@ -332,9 +286,7 @@ def main():
     clients = [Keys(options, credentials, i) for i in range(options.clients)]
     clients += [Rollouts(options, credentials, "rollouts"), Services(options, credentials, "services")]
     clients += [Janitor(options, credentials, "janitor")] if options.soak else []
-    clients += [
-        Watcher(options, credentials, what, i) for what in WATCHED for i in range(3 if what == "configmaps" else 1)
-    ]
+    clients += [Watcher(options, credentials, what, i) for what in WATCHED for i in range(3 if what == "configmaps" else 1)]
     signal.signal(signal.SIGTERM, lambda *_: stopped.set())
     for client in clients:
         # Those who watch wait for events, and end with the process.

@@ -1,5 +1,4 @@
 """Rows of the availability matrix, and a picture of who was answered when."""
-
 import datetime
 import itertools
 import statistics
@@ -11,15 +10,7 @@ class Row:
     """One fault: `began` and `ended` in seconds of the monotonic clock; ended: when the cluster was healthy again."""
 
     def __init__(self, role, fault, host, began, mended, ended, wall):
-        self.role, self.fault, self.host, self.began, self.mended, self.ended, self.wall = (
-            role,
-            fault,
-            host,
-            began,
-            mended,
-            ended,
-            wall,
-        )
+        self.role, self.fault, self.host, self.began, self.mended, self.ended, self.wall = role, fault, host, began, mended, ended, wall
 
     def covers(self, operation):
         return self.began * 1e6 <= operation["invoked_us"] < self.ended * 1e6
@@ -32,19 +23,11 @@ class Row:
     def measure(self, judgement, lost):
         mine = [o for o in judgement.operations if self.covers(o)]
         self.requests, self.errors = len(mine), [o["error"] for o in mine if "error" in o]
-        answered = [
-            [o["returned_us"] for o in records if "returned_us" in o]
-            for name, records in judgement.clients.items()
-            if name.startswith("client-")
-        ]
+        answered = [[o["returned_us"] for o in records if "returned_us" in o] for name, records in judgement.clients.items() if name.startswith("client-")]
         gaps = [max(self.silences(times), default=0) for times in answered]
         self.gap, self.median = max(gaps), statistics.median(gaps)
         # All ConfigMaps' changes go to these, many a second.
-        told = [
-            [e["at_us"] for e in records if "uid" in e]
-            for name, records in judgement.watches.items()
-            if "configmaps" in name
-        ]
+        told = [[e["at_us"] for e in records if "uid" in e] for name, records in judgement.watches.items() if "configmaps" in name]
         self.watch_gap = max(max(self.silences(times), default=0) for times in told)
         self.lost = sum(1 for o, _ in lost if self.covers(o))
         self.taken_over = {}
@@ -58,18 +41,8 @@ class Row:
 
     def cells(self):
         taken = ", ".join(f"{what} {after:.1f}" for what, after in self.taken_over.items())
-        return (
-            self.role,
-            self.fault,
-            f"{self.mended - self.began:.0f}",
-            self.requests,
-            len(self.errors),
-            f"{self.gap:.2f}",
-            f"{self.median:.2f}",
-            f"{self.watch_gap:.2f}",
-            taken or "-",
-            self.lost,
-        )
+        return (self.role, self.fault, f"{self.mended - self.began:.0f}", self.requests, len(self.errors), f"{self.gap:.2f}", f"{self.median:.2f}",
+                f"{self.watch_gap:.2f}", taken or "-", self.lost)
 
 
 def table(rows):
@@ -87,17 +60,11 @@ def timeline(rows, judgement):
     clients = {name: records for name, records in judgement.clients.items() if name.startswith("client-")}
     start, end = rows[0].began - 1, rows[-1].ended + 1
     height, strips = TOP + LANE * len(clients) + 30, int((end - start) // STRIP) + 1
-    out = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="{LEFT + STRIP * SCALE + 20}" height="{height * strips}" font-family="sans-serif" font-size="10">',
-        '<rect width="100%" height="100%" fill="white"/>',
-    ]
+    out = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{LEFT + STRIP * SCALE + 20}" height="{height * strips}" font-family="sans-serif" font-size="10">',
+           '<rect width="100%" height="100%" fill="white"/>']
     for i in range(strips):
         begin = start + i * STRIP
-        out += [
-            f'<g transform="translate(0,{i * height})">',
-            *strip(rows, clients, begin, min(end, begin + STRIP), start),
-            "</g>",
-        ]
+        out += [f'<g transform="translate(0,{i * height})">', *strip(rows, clients, begin, min(end, begin + STRIP), start), "</g>"]
     return "\n".join(out) + "\n</svg>\n"
 
 
@@ -107,7 +74,6 @@ def strip(rows, clients, begin, end, start):
 
     def line(a, b, y, style):
         return f'<path d="M{x(a)} {y}H{x(b)}" {style}/>' if a < end and b > begin else ""
-
     bottom = TOP + LANE * len(clients)
     for row in rows:
         yield line(row.began, row.mended, (TOP + bottom) / 2, f'stroke="#fde9c4" stroke-width="{bottom - TOP}"')

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Objects of built-in kinds, right and wrong, to our API server; and what its answers differ in from those of upstream's kube-apiserver, which are kept."""
-
 import argparse
 import json
 import lzma
@@ -33,21 +32,8 @@ def play(api, script):
         answers += map(api.ask, script[1:])
         path = script[-1]["path"].partition("?")[0]
         if (left := api.get(path))["status"] == 200:
-            api.ask(
-                {
-                    "method": "PATCH",
-                    "path": path,
-                    "type": "application/merge-patch+json",
-                    "body": {"metadata": {"finalizers": None}},
-                }
-            )
-            api.ask(
-                {
-                    "method": "PUT",
-                    "path": path + "/finalize",
-                    "body": {"metadata": {"name": left["body"]["metadata"]["name"]}},
-                }
-            )
+            api.ask({"method": "PATCH", "path": path, "type": "application/merge-patch+json", "body": {"metadata": {"finalizers": None}}})
+            api.ask({"method": "PUT", "path": path + "/finalize", "body": {"metadata": {"name": left["body"]["metadata"]["name"]}}})
             eventually(f"{path} is gone", lambda: not api.answers(path))
     return answers
 
@@ -77,9 +63,7 @@ def as_text(kind):
 def drop_open(differences):
     """Leaves those that are new, or more than they were."""
     known = {kind: int(count) for count, kind in (line.split("\t", 1) for line in OPEN.read_text().splitlines())}
-    differences.kinds = {
-        kind: found for kind, found in differences.kinds.items() if len(found) > known.get(as_text(kind), 0)
-    }
+    differences.kinds = {kind: found for kind, found in differences.kinds.items() if len(found) > known.get(as_text(kind), 0)}
 
 
 def main():
@@ -92,9 +76,7 @@ def main():
     asked, differences = compare()
     differences.report(asked)
     if options.accept:
-        OPEN.write_text(
-            "".join(f"{len(found)}\t{as_text(kind)}\n" for kind, found in sorted(differences.kinds.items()))
-        )
+        OPEN.write_text("".join(f"{len(found)}\t{as_text(kind)}\n" for kind, found in sorted(differences.kinds.items())))
     drop_open(differences)
     sys.exit(bool(differences.kinds))
 

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """The same random definitions, objects and requests to our API server and to upstream's server of custom resources, and what their answers differ in."""
-
 import argparse
 import json
 import random
@@ -37,9 +36,7 @@ class Session:
     def run(self):
         definition = self.definitions.right()
         for _ in range(4):
-            self.ask(
-                {"method": "POST", "path": DEFINITIONS + "?dryRun=All", "body": self.definitions.wrong(definition)}
-            )
+            self.ask({"method": "POST", "path": DEFINITIONS + "?dryRun=All", "body": self.definitions.wrong(definition)})
         create = {"method": "POST", "path": DEFINITIONS, "body": definition}
         if self.ask(create)[0]["status"] != 201:
             # Mostly for a rule, or a default that breaks one.
@@ -57,10 +54,7 @@ class Session:
             self.step(traffic)
         changed = self.definitions.wrong(definition)
         changed["metadata"]["resourceVersion"] = "$resourceVersion"
-        answer, _ = self.ask(
-            {"method": "PUT", "path": f"{DEFINITIONS}/{definition['metadata']['name']}", "body": changed},
-            definition=definition,
-        )
+        answer, _ = self.ask({"method": "PUT", "path": f"{DEFINITIONS}/{definition['metadata']['name']}", "body": changed}, definition=definition)
         if answer["status"] == 200 and serves(changed):
             time.sleep(1)  # upstream's server hears of it a little later, and nothing tells when
             traffic.use(changed)
@@ -77,14 +71,7 @@ class Session:
         for name in ("o1", "o2", "o3"):
             path = f"{traffic.collection(traffic.served[0])}/{name}"
             for api in self.servers.both():
-                api.ask(
-                    {
-                        "method": "PATCH",
-                        "path": path,
-                        "type": "application/merge-patch+json",
-                        "body": {"metadata": {"finalizers": None}},
-                    }
-                )
+                api.ask({"method": "PATCH", "path": path, "type": "application/merge-patch+json", "body": {"metadata": {"finalizers": None}}})
                 api.ask({"method": "DELETE", "path": path})
         traffic.last.clear()
 
@@ -92,24 +79,15 @@ class Session:
 def record(api):
     """Asks upstream's server what is kept, and keeps its answers."""
     kept = [json.loads(line) for line in KEPT.read_text().splitlines()]
-    lines = [
-        json.dumps({"request": k["request"], "answer": ask_and_wait(api, k["request"])}, ensure_ascii=False)
-        for k in kept
-    ]
+    lines = [json.dumps({"request": k["request"], "answer": ask_and_wait(api, k["request"])}, ensure_ascii=False) for k in kept]
     KEPT.write_text("".join(line + "\n" for line in lines))
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seeds", default="1:100", metavar="FIRST:COUNT", help="what to try")
-    parser.add_argument(
-        "--log", type=argparse.FileType("w"), help="a file for all requests and upstream's answers, a line each"
-    )
-    parser.add_argument(
-        "--record",
-        action="store_true",
-        help=f"take upstream's answers to the requests of {KEPT.relative_to(SOURCE)} anew, and end",
-    )
+    parser.add_argument("--log", type=argparse.FileType("w"), help="a file for all requests and upstream's answers, a line each")
+    parser.add_argument("--record", action="store_true", help=f"take upstream's answers to the requests of {KEPT.relative_to(SOURCE)} anew, and end")
     options = parser.parse_args()
     first, count = map(int, options.seeds.split(":"))
     servers, differences = Servers(), Differences()

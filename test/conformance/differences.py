@@ -1,5 +1,4 @@
 """What two answers differ in, and differences sorted into kinds."""
-
 import collections
 import json
 import re
@@ -11,9 +10,7 @@ from servers import object_of
 def sorted_faults(body):
     """A Status whose causes are in one order, each once: where several things are wrong at once, upstream tells them in another order each time. Of a message that says no
     more than its causes do, only what stands before them is left."""
-    causes = (
-        (body.get("details") or {}).get("causes") if isinstance(body, dict) and body.get("kind") == "Status" else None
-    )
+    causes = (body.get("details") or {}).get("causes") if isinstance(body, dict) and body.get("kind") == "Status" else None
     if not causes:
         return body
     message = body["message"]
@@ -34,10 +31,7 @@ def walk(a, b, path=""):
     """(path, upstream's, ours) of each place where the two differ."""
     if path.endswith(".managedFields") and isinstance(a, list) and isinstance(b, list):
         # Their order is that of the seconds in which they wrote.
-        a, b = (
-            sorted(x, key=lambda e: [e.get(k, "") for k in ("manager", "operation", "subresource", "apiVersion")])
-            for x in (a, b)
-        )
+        a, b = (sorted(x, key=lambda e: [e.get(k, "") for k in ("manager", "operation", "subresource", "apiVersion")]) for x in (a, b))
     if isinstance(a, dict) and isinstance(b, dict):
         for key in sorted(a.keys() | b.keys()):
             if key not in a or key not in b:
@@ -54,10 +48,7 @@ def walk(a, b, path=""):
 
 
 def between(upstream, ours):
-    a, b = (
-        {**answer, "body": sorted_faults(answer["body"]), "warnings": sorted(answer["warnings"])}
-        for answer in (upstream, ours)
-    )
+    a, b = ({**answer, "body": sorted_faults(answer["body"]), "warnings": sorted(answer["warnings"])} for answer in (upstream, ours))
     return list(walk(a, b))
 
 
@@ -106,14 +97,10 @@ class Differences:
             print(f"\n=== {' | '.join(kind)}: {len(examples)}")
             for example in sorted(examples, key=lambda e: len(json.dumps(e["request"])))[:most]:
                 request = example["request"]
-                print(
-                    f"seed {example['seed']}: {request['method']} {request['path']} {request.get('type', '')} {request.get('accept', '')}"
-                )
+                print(f"seed {example['seed']}: {request['method']} {request['path']} {request.get('type', '')} {request.get('accept', '')}")
                 print("  ", json.dumps(request.get("body"), ensure_ascii=False)[:1500])
                 for where, upstream, ours in example["found"][:6]:
-                    print(
-                        f"   {where}\n      upstream: {json.dumps(upstream, ensure_ascii=False)[:700]}\n      ours:     {json.dumps(ours, ensure_ascii=False)[:700]}"
-                    )
+                    print(f"   {where}\n      upstream: {json.dumps(upstream, ensure_ascii=False)[:700]}\n      ours:     {json.dumps(ours, ensure_ascii=False)[:700]}")
 
     def report(self, asked):
         """Prints all; whether an answer differs."""

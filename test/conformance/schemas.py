@@ -1,33 +1,15 @@
 """Random structural schemas, and values that are right or wrong by them."""
-
 import copy
 
 NAMES = ["a", "b", "c", "size", "x-y", "in", "kind"]
 WORDS = ["", "a", "b", "ab", "abc", "a b", "A", "ä", "1", "10", "true", "a\nb", "x" * 12]
 FORMATS = {
-    "date": ["2020-01-02", "2020-13-01"],
-    "date-time": ["2020-01-02T03:04:05Z", "2020-01-02 03:04:05Z", "2020-01-02T03:04:05.5+01:00"],
-    "duration": ["1h2m", "3 days", "5"],
-    "byte": ["YWJj", "YWJj=", "*"],
-    "email": ["a@example.com", "a@", "A <a@example.com>"],
-    "ipv4": ["10.0.0.1", "10.0.0.01", "::1"],
-    "ipv6": ["::1", "10.0.0.1"],
-    "cidr": ["10.0.0.0/8", "10.0.0.0"],
-    "uuid": ["123e4567-e89b-12d3-a456-426614174000", "123e4567"],
-    "uri": ["http://a/b?c", "a b", "/a"],
-    "hostname": ["a.example.com", "a_b", "-a"],
-    "mac": ["01:02:03:04:05:06", "01:02"],
-    "password": ["secret"],
-    "k8s-short-name": ["a-b", "A"],
-    "k8s-long-name": ["a.b", "a..b"],
-    "int32": ["1"],
-    "isbn": ["978-3-16-148410-0", "1"],
-    "creditcard": ["4111111111111111", "4"],
-    "ssn": ["123-45-6789"],
-    "hexcolor": ["#ff0000", "ff"],
-    "rgbcolor": ["rgb(1,2,3)"],
-    "bsonobjectid": ["507f1f77bcf86cd799439011"],
-    "nonsense": ["a"],
+    "date": ["2020-01-02", "2020-13-01"], "date-time": ["2020-01-02T03:04:05Z", "2020-01-02 03:04:05Z", "2020-01-02T03:04:05.5+01:00"],
+    "duration": ["1h2m", "3 days", "5"], "byte": ["YWJj", "YWJj=", "*"], "email": ["a@example.com", "a@", "A <a@example.com>"], "ipv4": ["10.0.0.1", "10.0.0.01", "::1"],
+    "ipv6": ["::1", "10.0.0.1"], "cidr": ["10.0.0.0/8", "10.0.0.0"], "uuid": ["123e4567-e89b-12d3-a456-426614174000", "123e4567"], "uri": ["http://a/b?c", "a b", "/a"],
+    "hostname": ["a.example.com", "a_b", "-a"], "mac": ["01:02:03:04:05:06", "01:02"], "password": ["secret"], "k8s-short-name": ["a-b", "A"], "k8s-long-name": ["a.b", "a..b"],
+    "int32": ["1"], "isbn": ["978-3-16-148410-0", "1"], "creditcard": ["4111111111111111", "4"], "ssn": ["123-45-6789"], "hexcolor": ["#ff0000", "ff"], "rgbcolor": ["rgb(1,2,3)"],
+    "bsonobjectid": ["507f1f77bcf86cd799439011"], "nonsense": ["a"],
 }
 PATTERNS = ["^a", "b$", "^[a-z]+$", "a|b", "^$", r"\d", "(?i)A", r"^\p{L}+$"]
 NUMBERS = [0, 1, -1, 2, 3, 7, 10, 100, 2**31, 2**53 + 1, 1.5, -0.5, 3.0, 1e21]
@@ -77,16 +59,8 @@ class Schemas:
         return out
 
     def number(self, _depth, kind="number", formats=("float", "double")):
-        out = {
-            "type": kind,
-            **self.some(
-                0.12,
-                format=lambda: self.dice.choice(formats),
-                minimum=lambda: self.dice.choice([0, 1, -1]),
-                maximum=lambda: self.dice.choice([2, 3, 100]),
-                multipleOf=lambda: self.dice.choice([1, 2, 3] if kind == "integer" else [0.5, 2, 0.1]),
-            ),
-        }
+        out = {"type": kind, **self.some(0.12, format=lambda: self.dice.choice(formats), minimum=lambda: self.dice.choice([0, 1, -1]), maximum=lambda: self.dice.choice([2, 3, 100]),
+                                         multipleOf=lambda: self.dice.choice([1, 2, 3] if kind == "integer" else [0.5, 2, 0.1]))}
         for limit, exclusive in (("minimum", "exclusiveMinimum"), ("maximum", "exclusiveMaximum")):
             if limit in out and self.chance(0.3):
                 out[exclusive] = True
@@ -101,18 +75,11 @@ class Schemas:
         return {"type": "boolean"}
 
     def int_or_string(self, _depth):
-        return {
-            "x-kubernetes-int-or-string": True,
-            **self.some(0.2, anyOf=[{"type": "integer"}, {"type": "string"}], pattern="^[0-9]+%?$"),
-        }
+        return {"x-kubernetes-int-or-string": True, **self.some(0.2, anyOf=[{"type": "integer"}, {"type": "string"}], pattern="^[0-9]+%?$")}
 
     def object(self, depth):
         names = self.dice.sample(NAMES, self.dice.randint(1, 3))
-        out = {
-            "type": "object",
-            "properties": {name: self.schema(depth) for name in names},
-            **self.limits("minProperties", "maxProperties"),
-        }
+        out = {"type": "object", "properties": {name: self.schema(depth) for name in names}, **self.limits("minProperties", "maxProperties")}
         if self.chance(0.3):
             out["required"] = self.dice.sample(names, 1)
         if self.chance(0.1):
@@ -122,12 +89,8 @@ class Schemas:
         return out
 
     def map(self, depth):
-        return {
-            "type": "object",
-            "additionalProperties": self.schema(depth),
-            **self.limits("minProperties", "maxProperties"),
-            **self.some(0.1, x_kubernetes_map_type="atomic"),
-        }
+        return {"type": "object", "additionalProperties": self.schema(depth), **self.limits("minProperties", "maxProperties"),
+                **self.some(0.1, x_kubernetes_map_type="atomic")}
 
     def anything(self, _depth):
         return {"x-kubernetes-preserve-unknown-fields": True, **self.some(0.6, type="object")}
@@ -144,9 +107,7 @@ class Schemas:
             items = self.object(depth)
             keys = self.dice.sample(list(items["properties"]), self.dice.randint(1, min(2, len(items["properties"]))))
             for key in keys:
-                items["properties"][key] = {
-                    k: v for k, v in self.schema(0, scalar=True).items() if k not in ("nullable", "default")
-                }
+                items["properties"][key] = {k: v for k, v in self.schema(0, scalar=True).items() if k not in ("nullable", "default")}
             items["required"] = keys
             out |= {"items": items, "x-kubernetes-list-map-keys": keys}
         elif kind == "set":
@@ -157,13 +118,9 @@ class Schemas:
 
     def alternatives(self, schema):
         """Value checks of the same type, combined."""
-
         def checks():
-            made = {"string": self.string, "integer": self.integer, "number": self.number}.get(
-                schema["type"], lambda _: self.some(0.5, minProperties=1, minItems=2)
-            )(0)
+            made = {"string": self.string, "integer": self.integer, "number": self.number}.get(schema["type"], lambda _: self.some(0.5, minProperties=1, minItems=2))(0)
             return {k: v for k, v in made.items() if k != "type"}
-
         how = self.dice.choice(["allOf", "anyOf", "oneOf", "not"])
         return {how: checks() if how == "not" else [checks() for _ in range(self.dice.randint(1, 2))]}
 
@@ -181,17 +138,9 @@ class Schemas:
             return self.dice.choice([1, 0, "1", "50%", "a"])
         if schema.get("x-kubernetes-embedded-resource"):
             return self.embedded()
-        make = {
-            "string": self.text,
-            "integer": self.whole,
-            "number": lambda s, w: self.dice.choice(NUMBERS),
-            "boolean": lambda s, w: self.chance(0.5),
-            "array": self.list,
-            "object": self.fields,
-        }.get(schema.get("type"))
-        return (
-            make(schema, wrong) if make else self.dice.choice([{"a": {"b": 1}}, [1, {"a": None}], "a", 3, {"b": "c"}])
-        )
+        make = {"string": self.text, "integer": self.whole, "number": lambda s, w: self.dice.choice(NUMBERS), "boolean": lambda s, w: self.chance(0.5),
+                "array": self.list, "object": self.fields}.get(schema.get("type"))
+        return make(schema, wrong) if make else self.dice.choice([{"a": {"b": 1}}, [1, {"a": None}], "a", 3, {"b": "c"}])
 
     def text(self, schema, _wrong):
         if schema.get("format"):
@@ -202,33 +151,12 @@ class Schemas:
 
     def whole(self, schema, _wrong):
         step = schema.get("multipleOf", 1)
-        fitting = [
-            n
-            for n in NUMBERS
-            if n == int(n)
-            and abs(n) < 2**60
-            and n % step == 0
-            and schema.get("minimum", -9e99) <= n <= schema.get("maximum", 9e99)
-        ]
+        fitting = [n for n in NUMBERS if n == int(n) and abs(n) < 2**60 and n % step == 0 and schema.get("minimum", -9e99) <= n <= schema.get("maximum", 9e99)]
         return self.dice.choice(fitting if fitting and self.chance(0.9) else NUMBERS)
 
     def embedded(self):
-        metadata = self.some(
-            0.3,
-            name=lambda: self.dice.choice(["x", "X_"]),
-            labels={"a": "b"},
-            generateName="",
-            nonsense=1,
-            creationTimestamp=None,
-            annotations={"a": None},
-        )
-        return {
-            "apiVersion": "v1",
-            "kind": "Pod",
-            **self.some(0.7, metadata=metadata),
-            **self.some(0.3, spec={"a": 1}),
-            **self.some(0.02, apiVersion=1, kind="", metadata=[]),
-        }
+        metadata = self.some(0.3, name=lambda: self.dice.choice(["x", "X_"]), labels={"a": "b"}, generateName="", nonsense=1, creationTimestamp=None, annotations={"a": None})
+        return {"apiVersion": "v1", "kind": "Pod", **self.some(0.7, metadata=metadata), **self.some(0.3, spec={"a": 1}), **self.some(0.02, apiVersion=1, kind="", metadata=[])}
 
     def list(self, schema, wrong):
         low, high = schema.get("minItems", 0), schema.get("maxItems", 3)
@@ -252,10 +180,7 @@ class Schemas:
             if self.chance(1 - wrong if name in schema.get("required", []) else 0.6):
                 out[name] = self.value(property, wrong)
         if isinstance(schema.get("additionalProperties"), dict):
-            out |= {
-                name: self.value(schema["additionalProperties"], wrong)
-                for name in self.dice.sample(["k", "l", "m.n/o", ""], self.dice.randrange(3))
-            }
+            out |= {name: self.value(schema["additionalProperties"], wrong) for name in self.dice.sample(["k", "l", "m.n/o", ""], self.dice.randrange(3))}
         if self.chance(0.4 if schema.get("x-kubernetes-preserve-unknown-fields") else wrong):
             out["unknown"] = self.dice.choice([1, None, {"a": None}, [{"b": 1}]])
         return out

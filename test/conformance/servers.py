@@ -1,5 +1,4 @@
 """The servers that are compared, ours and upstream's, and how they are asked."""
-
 import copy
 import http.client
 import json
@@ -17,18 +16,7 @@ from harness import COXSWAIN, Cluster, equal, eventually, free_port, run  # noqa
 from stores import Store, root, spawn  # noqa: E402
 
 # What each server makes up itself. That it is there is compared, what it is is not.
-OWN = {
-    "uid",
-    "resourceVersion",
-    "creationTimestamp",
-    "deletionTimestamp",
-    "time",
-    "lastTransitionTime",
-    "lastPhaseTransitionTime",
-    "lastUpdateTime",
-    "timeAdded",
-    "continue",
-}
+OWN = {"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "time", "lastTransitionTime", "lastPhaseTransitionTime", "lastUpdateTime", "timeAdded", "continue"}
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 TYPE = re.compile(r"selfType\d+[\w.@]*")  # a name of upstream's for objects in rules, made anew each time
 AGE = re.compile(r"^\d+s$")
@@ -48,11 +36,9 @@ def comparable(thing, key=""):
 
 def object_of(path):
     """What stands for an object in every version and subresource: ("plural", "namespace", "name")."""
-    words = urllib.parse.urlsplit(path).path.split("/")[3 if path.startswith("/api/") else 4 :]
-    namespace = (
-        words[1] if len(words) > 2 and words[0] == "namespaces" and words[2] not in ("status", "finalize") else ""
-    )
-    plural, name = (words[2 if namespace else 0 :] + ["", ""])[:2]
+    words = urllib.parse.urlsplit(path).path.split("/")[3 if path.startswith("/api/") else 4:]
+    namespace = words[1] if len(words) > 2 and words[0] == "namespaces" and words[2] not in ("status", "finalize") else ""
+    plural, name = (words[2 if namespace else 0:] + ["", ""])[:2]
     return plural, namespace, name
 
 
@@ -74,9 +60,7 @@ class Api:
         for last in (False, True):
             try:
                 if self.connection is None:
-                    self.connection = http.client.HTTPSConnection(
-                        "127.0.0.1", self.port, context=self.context, timeout=60
-                    )
+                    self.connection = http.client.HTTPSConnection("127.0.0.1", self.port, context=self.context, timeout=60)
                 self.connection.request(method, path, body, headers)
                 answer = self.connection.getresponse()
                 return answer.status, answer.headers, answer.read()
@@ -113,12 +97,7 @@ class Api:
         except ValueError:
             said = said.decode(errors="replace")
         self.remember(path, said)
-        return {
-            "status": status,
-            "type": got.get("Content-Type"),
-            "warnings": got.get_all("Warning") or [],
-            "body": comparable(said),
-        }
+        return {"status": status, "type": got.get("Content-Type"), "warnings": got.get_all("Warning") or [], "body": comparable(said)}
 
     def remember(self, path, said):
         m = said.get("metadata") if isinstance(said, dict) else None
@@ -135,10 +114,7 @@ class Api:
 
     def expect(self, status, method, path, body=None, **headers):
         """The answer as it is. Patches are merge patches; in the names of headers, _ is -."""
-        headers = {
-            "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json",
-            **{k.replace("_", "-"): v for k, v in headers.items()},
-        }
+        headers = {"Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json", **{k.replace("_", "-"): v for k, v in headers.items()}}
         got, _, said = self.send(method, path, headers, body and json.dumps(body).encode())
         equal(got, status, f"{method} {path}: {said}")
         return json.loads(said or "null")
@@ -157,21 +133,13 @@ def serves(definition):
     """The paths of its objects, one of each version that is served."""
     spec = definition["spec"]
     namespace = "" if spec["scope"] == "Cluster" else "/namespaces/default"
-    return [
-        f"/apis/{spec['group']}/{v['name']}{namespace}/{spec['names']['plural']}"
-        for v in spec["versions"]
-        if v.get("served")
-    ]
+    return [f"/apis/{spec['group']}/{v['name']}{namespace}/{spec['names']['plural']}" for v in spec["versions"] if v.get("served")]
 
 
 def ask_and_wait(api, request):
     """As api.ask(), and waits until a definition that was made or changed is served so."""
     answer = api.ask(request)
-    made = (
-        request["method"] in ("POST", "PUT")
-        and "/customresourcedefinitions" in request["path"]
-        and "dryRun" not in request["path"]
-    )
+    made = request["method"] in ("POST", "PUT") and "/customresourcedefinitions" in request["path"] and "dryRun" not in request["path"]
     if made and answer["status"] in (200, 201):
         eventually(f"{api.name} serves it", lambda: all(api.answers(path) for path in serves(request["body"])))
     return answer
@@ -179,22 +147,7 @@ def ask_and_wait(api, request):
 
 def key_pair(path, subject):
     """An authority, a server's and a client's at once."""
-    run(
-        "openssl",
-        "req",
-        "-x509",
-        "-newkey",
-        "rsa:2048",
-        "-nodes",
-        "-subj",
-        subject,
-        "-addext",
-        "subjectAltName=IP:127.0.0.1",
-        "-out",
-        path + ".crt",
-        "-keyout",
-        path + ".key",
-    )
+    run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", subject, "-addext", "subjectAltName=IP:127.0.0.1", "-out", path + ".crt", "-keyout", path + ".key")
     return path + ".crt", path + ".key"
 
 
@@ -209,28 +162,11 @@ class LoneApi(Api):
         super().__init__(name, free_port(), {"ca": cert, "cert": cert, "key": key})
         self.store = Store(name + "-store").start()
         self.store.ready()
-        flags = {
-            "etcd-servers": "http://" + self.store.client,
-            "bind-address": "127.0.0.1",
-            "secure-port": self.port,
-            "advertise-address": "127.0.0.1",
-            "endpoint-reconciler-type": "none",
-            "tls-cert-file": cert,
-            "tls-private-key-file": key,
-            "client-ca-file": cert,
-            "authorization-mode": "RBAC",
-            "service-account-issuer": "https://example.test",
-            "service-account-key-file": cert,
-            "service-account-signing-key-file": key,
-            "service-cluster-ip-range": "10.96.0.0/12",
-            "allow-privileged": "true",
-            "disable-admission-plugins": "ServiceAccount,DefaultTolerationSeconds",
-        }
-        self.command = [
-            directory + "/kube-apiserver",
-            *(f"--{flag}={value}" for flag, value in flags.items()),
-            *more_flags,
-        ]
+        flags = {"etcd-servers": "http://" + self.store.client, "bind-address": "127.0.0.1", "secure-port": self.port, "advertise-address": "127.0.0.1",
+                 "endpoint-reconciler-type": "none", "tls-cert-file": cert, "tls-private-key-file": key, "client-ca-file": cert, "authorization-mode": "RBAC",
+                 "service-account-issuer": "https://example.test", "service-account-key-file": cert, "service-account-signing-key-file": key,
+                 "service-cluster-ip-range": "10.96.0.0/12", "allow-privileged": "true", "disable-admission-plugins": "ServiceAccount,DefaultTolerationSeconds"}
+        self.command = [directory + "/kube-apiserver", *(f"--{flag}={value}" for flag, value in flags.items()), *more_flags]
         self.start()
 
     def log(self):
@@ -243,12 +179,7 @@ class LoneApi(Api):
 
     def start(self):
         self.process = spawn(self.command, self.name + ".log")
-        eventually(
-            f"{self.name} is ready",
-            lambda: self.answers("/readyz") and self.answers("/api/v1/namespaces/default/services/kubernetes"),
-            seconds=120,
-            pause=0.2,
-        )
+        eventually(f"{self.name} is ready", lambda: self.answers("/readyz") and self.answers("/api/v1/namespaces/default/services/kubernetes"), seconds=120, pause=0.2)
 
 
 def judged_api(*flags):
@@ -264,35 +195,14 @@ class CustomApi(Api):
         super().__init__("upstream", free_port(), told)
         cert, key = key_pair(directory + "/own", "/CN=upstream")
         self.context.load_verify_locations(cert)
-        os.symlink(
-            upstream.program("apiextensions-apiserver"), directory + "/kube-apiserver"
-        )  # who writes is called as the program is
-        self.command = [
-            directory + "/kube-apiserver",
-            "--bind-address",
-            "127.0.0.1",
-            "--secure-port",
-            self.port,
-            "--tls-cert-file",
-            cert,
-            "--tls-private-key-file",
-            key,
-            "--etcd-servers",
-            "http://" + store.client,
-            "--client-ca-file",
-            told["ca"],
-            "--authentication-skip-lookup",
-            *(f"--{flag}kubeconfig={cluster.kubeconfig}" for flag in ("", "authentication-", "authorization-")),
-        ]
+        os.symlink(upstream.program("apiextensions-apiserver"), directory + "/kube-apiserver")  # who writes is called as the program is
+        self.command = [directory + "/kube-apiserver", "--bind-address", "127.0.0.1", "--secure-port", self.port, "--tls-cert-file", cert, "--tls-private-key-file", key,
+                        "--etcd-servers", "http://" + store.client, "--client-ca-file", told["ca"], "--authentication-skip-lookup",
+                        *(f"--{flag}kubeconfig={cluster.kubeconfig}" for flag in ("", "authentication-", "authorization-"))]
 
     def start(self):
         self.process = spawn(self.command, "upstream.log")
-        eventually(
-            "upstream's server answers",
-            lambda: self.answers("/apis/apiextensions.k8s.io/v1/customresourcedefinitions"),
-            seconds=90,
-            pause=0.01,
-        )
+        eventually("upstream's server answers", lambda: self.answers("/apis/apiextensions.k8s.io/v1/customresourcedefinitions"), seconds=90, pause=0.01)
         return self
 
 

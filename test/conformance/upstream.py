@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Upstream's programs, which judge ours: built from their Go modules into .cache/upstream/ when they are first asked for. `upstream.py NAME…` builds some."""
-
 import json
 import os
 import pathlib
@@ -27,9 +26,7 @@ def go(*args):
     if shutil.which("go") is None:
         sys.exit("upstream's programs are built by Go 1.26 or newer, which is not here")
     env = {**os.environ, "GOFLAGS": "-mod=mod -gcflags=all=-dwarf=false", "CGO_ENABLED": "0"}
-    return subprocess.run(
-        ["go", *map(str, args)], cwd=DIRECTORY, env=env, check=True, stdout=subprocess.PIPE, text=True
-    ).stdout
+    return subprocess.run(["go", *map(str, args)], cwd=DIRECTORY, env=env, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
 def source():
@@ -40,12 +37,7 @@ def source():
 def make_module():
     """k8s.io/kubernetes looks for its libraries in folders that its module lacks: they are modules of their own."""
     libraries = re.findall(r"^\s*(k8s\.io/\S+) v0\.0\.0$", (source() / "go.mod").read_text(), re.M)
-    lines = [
-        "module upstream",
-        "go 1.26.0",
-        f"require k8s.io/kubernetes {VERSION}",
-        *(f"replace {name} => {name} {LIBRARIES}" for name in libraries),
-    ]
+    lines = ["module upstream", "go 1.26.0", f"require k8s.io/kubernetes {VERSION}", *(f"replace {name} => {name} {LIBRARIES}" for name in libraries)]
     (DIRECTORY / "go.mod").write_text("\n".join(lines) + "\n")
 
 

@@ -1,5 +1,4 @@
 """Requests for built-in kinds: the objects of test/data/kinds, and the right ones among them with each field set to some values, one field at a time."""
-
 import copy
 import json
 import re
@@ -10,28 +9,11 @@ NAMESPACE = "n"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 TIME = "2001-02-03T04:05:06Z"
 # The first one is the likeliest to be right.
-VALUES = {
-    "string": ["x", "", "A b/../!"],
-    "integer": [1, 0, -1, 2000000000],
-    "boolean": [True, False],
-    "number": [1.5],
-    "byte": ["eA==", ""],
-    "Quantity": ["1", "0", "-1", "1500u"],
-    "IntOrString": [1, 0, -1, "x", "150%"],
-    "Time": [TIME],
-    "MicroTime": [TIME[:-1] + ".000000Z"],
-    "RawExtension": [{"a": 1}],
-}
+VALUES = {"string": ["x", "", "A b/../!"], "integer": [1, 0, -1, 2000000000], "boolean": [True, False], "number": [1.5], "byte": ["eA==", ""],
+          "Quantity": ["1", "0", "-1", "1500u"], "IntOrString": [1, 0, -1, "x", "150%"], "Time": [TIME], "MicroTime": [TIME[:-1] + ".000000Z"], "RawExtension": [{"a": 1}]}
 # What many kinds hold is gone through in these alone.
-HOMES = {
-    "PodSpec": {"Pod"},
-    "JobSpec": {"Job"},
-    "ObjectMeta": {"ConfigMap"},
-    "PersistentVolumeSpec": {"PersistentVolume"},
-    "ResourceClaimSpec": {"ResourceClaim"},
-    "JSONSchemaProps": set(),
-    "ManagedFieldsEntry": set(),
-}
+HOMES = {"PodSpec": {"Pod"}, "JobSpec": {"Job"}, "ObjectMeta": {"ConfigMap"}, "PersistentVolumeSpec": {"PersistentVolume"}, "ResourceClaimSpec": {"ResourceClaim"},
+         "JSONSchemaProps": set(), "ManagedFieldsEntry": set()}
 
 
 def changed(thing, changes):
@@ -57,11 +39,7 @@ def sections():
     for file in sorted((SOURCE / "test/data/kinds").glob("*.txt")):
         for section in re.split(r"^== ", file.read_text(), flags=re.M)[1:]:
             head, right, *lines = section.splitlines()
-            cases = [
-                m.groups("")
-                for line in lines
-                if (m := re.match(r"(?:[CGW]\d+ )*(?:([a-z][a-z-]+) )?([/-].*?) => ", line))
-            ]
+            cases = [m.groups("") for line in lines if (m := re.match(r"(?:[CGW]\d+ )*(?:([a-z][a-z-]+) )?([/-].*?) => ", line))]
             if head == "v1 Namespace":
                 right = right.replace(f'"{NAMESPACE}"', '"other"')
             yield {**dict(zip(("apiVersion", "kind"), head.split())), **json.loads(right)}, cases
@@ -79,11 +57,7 @@ class Kind:
         self.is_stored = "update" in own["verbs"]
         self.has_status = any(r["name"] == own["name"] + "/status" for r in resources)
         self.types = json.loads(api.send("GET", "/openapi/v3" + root, {}, None)[2])["components"]["schemas"]
-        self.schema = next(
-            s
-            for s in self.types.values()
-            if any(k["kind"] == name for k in s.get("x-kubernetes-group-version-kind", ()))
-        )
+        self.schema = next(s for s in self.types.values() if any(k["kind"] == name for k in s.get("x-kubernetes-group-version-kind", ())))
 
     def resolve(self, schema):
         """(the type's name, its schema)"""
@@ -92,9 +66,7 @@ class Kind:
 
     def scalars(self, schema):
         name, schema = self.resolve(schema)
-        return schema.get("enum", []) + next(
-            (VALUES[word] for word in (name, schema.get("format"), schema.get("type")) if word in VALUES), []
-        )
+        return schema.get("enum", []) + next((VALUES[word] for word in (name, schema.get("format"), schema.get("type")) if word in VALUES), [])
 
     def likely(self, schema):
         if values := self.scalars(schema):
@@ -116,11 +88,7 @@ class Kind:
         elif "additionalProperties" in schema:
             inner = schema["additionalProperties"]
             key = "cpu" if self.resolve(inner)[0] == "Quantity" else "x"
-            yield from (
-                {},
-                {"A b!": self.likely(inner)},
-                *({**(there or {}), key: one} for one in self.variants(inner)),
-            )
+            yield from ({}, {"A b!": self.likely(inner)}, *({**(there or {}), key: one} for one in self.variants(inner)))
         else:
             there = there or self.likely(schema)
             yield from ({}, there)
@@ -137,19 +105,12 @@ class Kind:
         path = f"{self.path}/{old['metadata']['name']}"
 
         def put(part, thing, query=""):
-            return {
-                "method": "PUT",
-                "path": path + f"/{part}" * bool(part) + query,
-                "body": {**thing, "metadata": {"resourceVersion": "$resourceVersion", **thing.get("metadata", {})}},
-            }
-
-        return [
-            {"method": "POST", "path": self.path, "body": old},
-            *[put("status", old)] * (self.has_status and "status" in old),
-            {"method": "GET", "path": path + "?includeObject=None", "accept": TABLE},
-            *(put(part, thing, "?dryRun=All") for part, thing in writes),
-            {"method": "DELETE", "path": path + "?gracePeriodSeconds=0&propagationPolicy=Background"},
-        ]
+            return {"method": "PUT", "path": path + f"/{part}" * bool(part) + query, "body": {**thing, "metadata": {"resourceVersion": "$resourceVersion", **thing.get("metadata", {})}}}
+        return [{"method": "POST", "path": self.path, "body": old},
+                *[put("status", old)] * (self.has_status and "status" in old),
+                {"method": "GET", "path": path + "?includeObject=None", "accept": TABLE},
+                *(put(part, thing, "?dryRun=All") for part, thing in writes),
+                {"method": "DELETE", "path": path + "?gracePeriodSeconds=0&propagationPolicy=Background"}]
 
     def each_field(self, right):
         writes = []

@@ -1,5 +1,4 @@
 """A master in parts, each a process of its own, on a store elsewhere."""
-
 import json
 import urllib.request
 
@@ -23,11 +22,7 @@ class Apart:
         self.start(COXSWAIN, "scheduler", "--insecure", "--server", self.api, "--name", "apart")
         self.start(COXSWAIN, "hollow-nodes", "--insecure", "--server", self.api, "--count", str(hollow_nodes), *nodes)
         self.kubeconfig = f"{stores.root}/{store}.kubeconfig"
-        cluster = {
-            "clusters": [{"name": "c", "cluster": {"server": self.api}}],
-            "contexts": [{"name": "c", "context": {"cluster": "c", "user": ""}}],
-            "current-context": "c",
-        }
+        cluster = {"clusters": [{"name": "c", "cluster": {"server": self.api}}], "contexts": [{"name": "c", "context": {"cluster": "c", "user": ""}}], "current-context": "c"}
         with open(self.kubeconfig, "w") as f:
             json.dump({"apiVersion": "v1", "kind": "Config", **cluster}, f)
 
@@ -51,3 +46,4 @@ class Apart:
 
     def etcdctl(self, *args, **kw):
         return self.store.etcdctl(*args, **kw)
+

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """One store alone, under what breaks stores: a disk that is full, and kill -9 over and over."""
-
 import atexit
 import base64
 import contextlib
@@ -164,11 +163,7 @@ def idle_connections_leave_it_files_to_write_to():
                 idle.append(socket.create_connection(("127.0.0.1", port), timeout=1))
 
         def post(path, **fields):
-            client.request(
-                "POST",
-                path,
-                json.dumps({name: base64.b64encode(text.encode()).decode() for name, text in fields.items()}),
-            )
+            client.request("POST", path, json.dumps({name: base64.b64encode(text.encode()).decode() for name, text in fields.items()}))
             answer = client.getresponse()
             body = answer.read()
             equal(answer.status, 200, store.printed()[-2000:])
@@ -203,17 +198,7 @@ def a_directory_that_was_renamed_is_still_its_processs():
     equal(another.process.wait(30), 1)
     contains(another.printed(), "is in use by another process; wait until that process exits")
     shutil.rmtree(data, ignore_errors=True)
-    restore = (
-        "snapshot",
-        "restore",
-        root + "/s",
-        "--data-dir",
-        data,
-        "--name",
-        "s",
-        "--initial-cluster",
-        f"s=http://127.0.0.1:{store.peer}",
-    )
+    restore = ("snapshot", "restore", root + "/s", "--data-dir", data, "--name", "s", "--initial-cluster", f"s=http://127.0.0.1:{store.peer}")
     code, said = run(COXCTL, *restore, check=False)
     contains(said, "wait until that process exits")
     store.kill()
@@ -256,12 +241,5 @@ def killed_while_it_writes_it_loses_nothing():
     print(f"# {len(acknowledged)} writes acknowledged over 8 kills")
 
 
-main(
-    [
-        a_full_disk_stops_writes_only_and_until_there_is_space,
-        what_fills_a_disk_can_be_taken_from_it,
-        idle_connections_leave_it_files_to_write_to,
-        a_directory_that_was_renamed_is_still_its_processs,
-        killed_while_it_writes_it_loses_nothing,
-    ]
-)
+main([a_full_disk_stops_writes_only_and_until_there_is_space, what_fills_a_disk_can_be_taken_from_it, idle_connections_leave_it_files_to_write_to,
+      a_directory_that_was_renamed_is_still_its_processs, killed_while_it_writes_it_loses_nothing])

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """What the programs say to bad input: the flag, key or file is named, and nothing is lost."""
-
 import os
 import subprocess
 import tempfile
@@ -22,13 +21,9 @@ def bad_flags_are_named():
     refused([COXSWAIN, "server"], "--ca-file")
     refused([COXSWAIN, "server", "--insecure", "--listen-api", "0.0.0.0:6443"], "--listen-api", "loopback")
     refused([COXSWAIN, "server", "--insecure", "--heartbeat-ms", "1000"], "--election-ms")
-    refused(
-        [COXSWAIN, "server", "--insecure", "--initial-cluster", "a=http://127.0.0.1:1"], "--initial-cluster", "default"
-    )
+    refused([COXSWAIN, "server", "--insecure", "--initial-cluster", "a=http://127.0.0.1:1"], "--initial-cluster", "default")
     refused([COXSWAIN, "apiserver", "--insecure"], "--store")
-    refused(
-        [COXSWAIN, "server", "--insecure", "--etcd-compaction-interval", "soon"], "--etcd-compaction-interval", "soon"
-    )
+    refused([COXSWAIN, "server", "--insecure", "--etcd-compaction-interval", "soon"], "--etcd-compaction-interval", "soon")
     refused([COXSWAIN, "store", "--auto-tls", "--ca-file", "x"], "--auto-tls", "--ca-file")
     refused([COXCTL, "get", "x"], "--cluster", "--endpoints")
     refused([COXCTL, "cluster", "up", "--dir", "/tmp/never-made", "--members", "2"], "--members")
@@ -74,32 +69,13 @@ def another_process_with_a_members_old_pid_is_left_alone():
 def every_address_is_a_place_to_listen_and_none_to_be_found_at():
     ports = [free_port() for _ in range(3)]
     with tempfile.TemporaryDirectory() as directory:
-        store = subprocess.Popen(
-            [
-                COXSWAIN,
-                "store",
-                "--auto-tls",
-                "--data-dir",
-                directory,
-                "--listen-client",
-                f"0.0.0.0:{ports[0]},127.0.0.1:{ports[1]}",
-                "--listen-peer",
-                f"127.0.0.1:{ports[2]}",
-            ],
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-        )
+        store = subprocess.Popen([COXSWAIN, "store", "--auto-tls", "--data-dir", directory, "--listen-client", f"0.0.0.0:{ports[0]},127.0.0.1:{ports[1]}",
+                                  "--listen-peer", f"127.0.0.1:{ports[2]}"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
         def members(port):
-            return run(
-                COXCTL, "member", "list", "--endpoints", f"127.0.0.1:{port}", "--cacert", directory + "/auto-tls/ca.crt"
-            )
-
+            return run(COXCTL, "member", "list", "--endpoints", f"127.0.0.1:{port}", "--cacert", directory + "/auto-tls/ca.crt")
         try:
-            eventually(
-                "it answers", lambda: store.poll() is not None or f":{ports[0]}" in members(ports[0]), seconds=15
-            )
+            eventually("it answers", lambda: store.poll() is not None or f":{ports[0]}" in members(ports[0]), seconds=15)
             if store.poll() is not None:
                 return contains(store.stdout.read(), "--advertise-client is needed")  # a host that has no address
             equal("0.0.0.0" in members(ports[1]), False)
@@ -130,14 +106,6 @@ def help_tells_every_command():
         contains(run(COXSWAIN, command, "--help"), "--log-level")
 
 
-main(
-    [
-        bad_flags_are_named,
-        unknown_keys_of_the_configuration_are_named,
-        a_directory_with_something_in_it_is_left_alone,
-        another_process_with_a_members_old_pid_is_left_alone,
-        every_address_is_a_place_to_listen_and_none_to_be_found_at,
-        a_health_port_does_not_take_the_port_of_a_member_that_is_down,
-        help_tells_every_command,
-    ]
-)
+main([bad_flags_are_named, unknown_keys_of_the_configuration_are_named, a_directory_with_something_in_it_is_left_alone,
+      another_process_with_a_members_old_pid_is_left_alone, every_address_is_a_place_to_listen_and_none_to_be_found_at,
+      a_health_port_does_not_take_the_port_of_a_member_that_is_down, help_tells_every_command])

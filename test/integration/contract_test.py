@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """What an etcd v3 server promises, line by line (test/contract), on three members of Coxswain's and, as the oracle, on a stock etcd."""
-
 import json
 import os
 import re
@@ -13,13 +12,7 @@ CONTRACT = str(BUILD / "test/contract/contract_test")
 
 
 def run(endpoint, **env):
-    done = subprocess.run(
-        [CONTRACT, "--gtest_color=no"],
-        capture_output=True,
-        text=True,
-        timeout=240,
-        env={**os.environ, "COXSWAIN_ENDPOINT": endpoint, **env},
-    )
+    done = subprocess.run([CONTRACT, "--gtest_color=no"], capture_output=True, text=True, timeout=240, env={**os.environ, "COXSWAIN_ENDPOINT": endpoint, **env})
     passed = re.findall(r"^\[       OK \] (\S+)", done.stdout, re.M)
     print(f"# {len(passed)} promises kept")
     if done.returncode != 0:

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """What the controllers do for unmodified kubectl, on one master; and who watched it goes on after it was killed."""
-
 import json
 
 from harness import Cluster, contains, equal, eventually, main
@@ -34,10 +33,7 @@ subsets: [{addresses: [{ip: 192.0.2.7}], ports: [{port: 5432}]}]
 
 def an_aggregated_role_holds_its_parts():
     c.kubectl("apply", "-f", "-", stdin=ROLES)
-    eventually(
-        "the part's rules",
-        lambda: c.kubectl_json("get", "clusterrole", "all-of-it")["rules"][0]["resources"] == ["pods"],
-    )
+    eventually("the part's rules", lambda: c.kubectl_json("get", "clusterrole", "all-of-it")["rules"][0]["resources"] == ["pods"])
 
 
 def endpoints_made_by_hand_reach_proxies():
@@ -48,10 +44,7 @@ def endpoints_made_by_hand_reach_proxies():
 
 def a_drain_waits_for_the_budget_and_ends():
     # A pod that finds no node waits longer each time.
-    eventually(
-        "three nodes take pods",
-        lambda: [n["spec"].get("taints") for n in c.kubectl_json("get", "nodes")["items"]] == [None] * 3,
-    )
+    eventually("three nodes take pods", lambda: [n["spec"].get("taints") for n in c.kubectl_json("get", "nodes")["items"]] == [None] * 3)
     c.kubectl("create", "deploy", "web", "--image=example.test/a", "--replicas=2")
     c.kubectl("create", "pdb", "web", "--selector=app=web", "--max-unavailable=1")
     c.kubectl("rollout", "status", "deploy/web", "--timeout=30s")
@@ -72,55 +65,26 @@ def a_watch_goes_on_after_its_master_was_killed():
     c.cluster("kill-member", MASTER)
     c.cluster("start-member", MASTER)
     watch = f"{maps}?watch=1&timeoutSeconds=1&resourceVersion={version}"
-    events = [
-        json.loads(line) for line in eventually("it answers", lambda: c.kubectl("get", "--raw", watch)).splitlines()
-    ]
+    events = [json.loads(line) for line in eventually("it answers", lambda: c.kubectl("get", "--raw", watch)).splitlines()]
     equal([(e["type"], e["object"]["metadata"]["name"]) for e in events], [("ADDED", "new"), ("DELETED", "old")])
     equal(events[1]["object"]["data"], {"is": "there"})
 
 
 def objects_that_lie_there_as_json_are_served():
-    c.etcdctl(
-        "put",
-        "/registry/configmaps/default/json",
-        '{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"json","namespace":"default"},"data":{"a":"b"}}',
-    )
+    c.etcdctl("put", "/registry/configmaps/default/json",
+              '{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"json","namespace":"default"},"data":{"a":"b"}}')
     equal(c.kubectl_json("get", "configmap", "json")["data"], {"a": "b"})
     c.kubectl("label", "configmap", "json", "now=protobuf")
-    definition = {
-        "kind": "CustomResourceDefinition",
-        "apiVersion": "apiextensions.k8s.io/v1beta1",
-        "metadata": {"name": "olds.example.com", "uid": "1"},
-        "spec": {
-            "group": "example.com",
-            "version": "v1",
-            "scope": "Namespaced",
-            "names": {"plural": "olds", "kind": "Old"},
-            "validation": {"openAPIV3Schema": {"type": "object", "properties": {"a": {"type": "integer"}}}},
-        },
-        "status": {
-            "acceptedNames": {"plural": "olds", "kind": "Old"},
-            "storedVersions": ["v1"],
-            "conditions": [{"type": t, "status": "True"} for t in ("NamesAccepted", "Established")],
-        },
-    }
-    c.etcdctl(
-        "put", "/registry/apiextensions.k8s.io/customresourcedefinitions/olds.example.com", json.dumps(definition)
-    )
+    definition = {"kind": "CustomResourceDefinition", "apiVersion": "apiextensions.k8s.io/v1beta1", "metadata": {"name": "olds.example.com", "uid": "1"},
+                  "spec": {"group": "example.com", "version": "v1", "scope": "Namespaced", "names": {"plural": "olds", "kind": "Old"},
+                           "validation": {"openAPIV3Schema": {"type": "object", "properties": {"a": {"type": "integer"}}}}},
+                  "status": {"acceptedNames": {"plural": "olds", "kind": "Old"}, "storedVersions": ["v1"],
+                             "conditions": [{"type": t, "status": "True"} for t in ("NamesAccepted", "Established")]}}
+    c.etcdctl("put", "/registry/apiextensions.k8s.io/customresourcedefinitions/olds.example.com", json.dumps(definition))
     old = '{"kind": "Old", "apiVersion": "example.com/v1", "metadata": {"name": "x"}, "a": 1}'
-    eventually(
-        "it is served",
-        lambda: c.kubectl("create", "--raw", "/apis/example.com/v1/namespaces/default/olds", "-f", "-", stdin=old),
-    )
+    eventually("it is served", lambda: c.kubectl("create", "--raw", "/apis/example.com/v1/namespaces/default/olds", "-f", "-", stdin=old))
     contains(c.kubectl("get", "crd", "olds.example.com"), "olds")
 
 
-main(
-    [
-        an_aggregated_role_holds_its_parts,
-        endpoints_made_by_hand_reach_proxies,
-        a_drain_waits_for_the_budget_and_ends,
-        a_watch_goes_on_after_its_master_was_killed,
-        objects_that_lie_there_as_json_are_served,
-    ]
-)
+main([an_aggregated_role_holds_its_parts, endpoints_made_by_hand_reach_proxies, a_drain_waits_for_the_budget_and_ends,
+      a_watch_goes_on_after_its_master_was_killed, objects_that_lie_there_as_json_are_served])

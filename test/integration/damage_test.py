@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Damage to the files of one member of three: it is found, and made good by the others."""
-
 import glob
 import json
 import os
@@ -63,14 +62,9 @@ def is_made_good(name, said):
     write(3)
     eventually("all agree", agree)
     own = member(name)["client"]
-    got = json.loads(
-        c.etcdctl("get", "--prefix", "/damage/", "--keys-only", "--consistency=s", "-w", "json", endpoint=own)
-    )
+    got = json.loads(c.etcdctl("get", "--prefix", "/damage/", "--keys-only", "--consistency=s", "-w", "json", endpoint=own))
     equal(got["count"], keys)
-    equal(
-        c.etcdctl("get", "/damage/000001", "--consistency=s", "--print-value-only", endpoint=own).strip(),
-        "000001" * 300,
-    )
+    equal(c.etcdctl("get", "/damage/000001", "--consistency=s", "--print-value-only", endpoint=own).strip(), "000001" * 300)
     return open(log).read()[before:]
 
 
@@ -146,10 +140,7 @@ def the_log_alone():
     c.cluster("stop-member", name)
     shutil.rmtree(f"{c.dir}/{name}/data/log")
     c.cluster("start-member", name)
-    eventually(
-        "it says why it does not start",
-        lambda: "is incomplete: the Raft log is missing" in open(f"{c.dir}/{name}/log").read(),
-    )
+    eventually("it says why it does not start", lambda: "is incomplete: the Raft log is missing" in open(f"{c.dir}/{name}/log").read())
     c.cluster("stop-member", name, check=False)
     # As it says: without either it gets both from the others.
     shutil.rmtree(f"{c.dir}/{name}/data")
@@ -171,9 +162,7 @@ def both_copies_of_the_vote():
     for path in files(name, "log/vote.*"):
         os.remove(path)
     c.cluster("start-member", name)
-    eventually(
-        "it says why it does not start", lambda: "the vote record is missing" in open(f"{c.dir}/{name}/log").read()
-    )
+    eventually("it says why it does not start", lambda: "the vote record is missing" in open(f"{c.dir}/{name}/log").read())
     c.cluster("stop-member", name, check=False)
     shutil.rmtree(f"{c.dir}/{name}/data")
     is_made_good(name, "its data is missing")
@@ -183,25 +172,12 @@ def a_member_without_others_says_that_it_cannot_be_repaired():
     root = tempfile.mkdtemp(prefix="coxswain-test-")
     try:
         client, peer = free_port(), free_port()
-        command = [
-            COXSWAIN,
-            "store",
-            "--insecure",
-            "--name",
-            "s",
-            "--data-dir",
-            root + "/s",
-            "--listen-client",
-            f"127.0.0.1:{client}",
-            "--listen-peer",
-            f"127.0.0.1:{peer}",
-        ]
+        command = [COXSWAIN, "store", "--insecure", "--name", "s", "--data-dir", root + "/s", "--listen-client", f"127.0.0.1:{client}",
+                   "--listen-peer", f"127.0.0.1:{peer}"]
         store = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         try:
             env = {"ETCDCTL_API": "3"}
-            eventually(
-                "it answers", lambda: run("etcdctl", "--endpoints", f"127.0.0.1:{client}", "put", "a", "b", env=env)
-            )
+            eventually("it answers", lambda: run("etcdctl", "--endpoints", f"127.0.0.1:{client}", "put", "a", "b", env=env))
             for i in range(20):
                 run("etcdctl", "--endpoints", f"127.0.0.1:{client}", "put", f"k{i}", "x" * 1000, env=env)
         finally:
@@ -218,18 +194,6 @@ def a_member_without_others_says_that_it_cannot_be_repaired():
         shutil.rmtree(root)
 
 
-main(
-    [
-        a_record_in_the_middle_of_a_followers_log,
-        a_record_in_the_middle_of_the_leaders_log,
-        the_heads_of_all_log_segments,
-        one_copy_of_the_vote,
-        the_databases_manifest,
-        a_table_of_the_database,
-        all_that_a_member_had,
-        the_log_alone,
-        the_newest_log_segment,
-        both_copies_of_the_vote,
-        a_member_without_others_says_that_it_cannot_be_repaired,
-    ]
-)
+main([a_record_in_the_middle_of_a_followers_log, a_record_in_the_middle_of_the_leaders_log, the_heads_of_all_log_segments, one_copy_of_the_vote,
+      the_databases_manifest, a_table_of_the_database, all_that_a_member_had, the_log_alone, the_newest_log_segment, both_copies_of_the_vote,
+      a_member_without_others_says_that_it_cannot_be_repaired])

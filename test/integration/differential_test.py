@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """The same random requests to Coxswain and to a stock etcd get the same answers, errors and events. COXSWAIN_SEEDS=FIRST:COUNT asks for other or more ones."""
-
 import base64
 import json
 import os
@@ -26,15 +25,8 @@ def oracle(name):
 
 def compare(ours, which, seeds):
     etcd = oracle(ours.name)
-    env = {
-        **os.environ,
-        "COXSWAIN_ENDPOINT": ours.client,
-        "COXSWAIN_OTHER": etcd.client,
-        "COXSWAIN_SEEDS": os.environ.get("COXSWAIN_SEEDS", seeds),
-    }
-    done = subprocess.run(
-        [DIFFERENTIAL, "--gtest_color=no", "--gtest_filter=" + which], capture_output=True, text=True, env=env
-    )
+    env = {**os.environ, "COXSWAIN_ENDPOINT": ours.client, "COXSWAIN_OTHER": etcd.client, "COXSWAIN_SEEDS": os.environ.get("COXSWAIN_SEEDS", seeds)}
+    done = subprocess.run([DIFFERENTIAL, "--gtest_color=no", "--gtest_filter=" + which], capture_output=True, text=True, env=env)
     if done.returncode != 0 or "[       OK ]" not in done.stdout:
         raise Failure(done.stdout[-6000:] + done.stderr[-2000:])
     etcd.stop()
@@ -82,82 +74,35 @@ class GatewayRequests:
         return text(self.prefix + self.dice.choice([b"", b"a", b"ab", b"b\xff", b"c"]))
 
     def interval(self):
-        return self.dice.choice(
-            [
-                {"key": self.key()},
-                {"key": text(self.prefix), "range_end": text(self.prefix[:-1] + b"0")},
-                {"key": self.key(), "rangeEnd": text(self.prefix[:-1] + b"0")},
-            ]
-        )
+        return self.dice.choice([{"key": self.key()}, {"key": text(self.prefix), "range_end": text(self.prefix[:-1] + b"0")},
+                                 {"key": self.key(), "rangeEnd": text(self.prefix[:-1] + b"0")}])
 
     def some(self, p, **fields):
         return {name: value for name, value in fields.items() if self.chance(p)}
 
     def range(self):
-        return {
-            **self.interval(),
-            **self.some(
-                0.2,
-                limit=self.number(self.dice.randrange(3)),
-                revision=self.number(max(1, self.revision - self.dice.randrange(9))),
-                sort_order=self.dice.choice(["ASCEND", "DESCEND", 1, 2]),
-                keys_only=True,
-                countOnly=True,
-                serializable=True,
-            ),
-        }
+        return {**self.interval(), **self.some(0.2, limit=self.number(self.dice.randrange(3)), revision=self.number(max(1, self.revision - self.dice.randrange(9))),
+                sort_order=self.dice.choice(["ASCEND", "DESCEND", 1, 2]), keys_only=True, countOnly=True, serializable=True)}
 
     def put(self):
-        return {
-            "key": self.key(),
-            **self.some(0.5, value=text(self.dice.randbytes(3)), prev_kv=True),
-            **self.some(0.1, lease=self.number(self.lease), nonsense={"a": [1]}),
-        }
+        return {"key": self.key(), **self.some(0.5, value=text(self.dice.randbytes(3)), prev_kv=True), **self.some(0.1, lease=self.number(self.lease), nonsense={"a": [1]})}
 
     def delete(self):
         return {**self.interval(), **self.some(0.5, prevKv=True)}
 
     def compare(self):
-        target, field = self.dice.choice(
-            [("VERSION", "version"), ("CREATE", "create_revision"), (2, "modRevision"), ("LEASE", "lease")]
-        )
-        return {
-            "key": self.key(),
-            "target": target,
-            field: self.number(self.dice.randrange(4)),
-            "result": self.dice.choice(["EQUAL", "LESS", "NOT_EQUAL", 1]),
-        }
+        target, field = self.dice.choice([("VERSION", "version"), ("CREATE", "create_revision"), (2, "modRevision"), ("LEASE", "lease")])
+        return {"key": self.key(), "target": target, field: self.number(self.dice.randrange(4)), "result": self.dice.choice(["EQUAL", "LESS", "NOT_EQUAL", 1])}
 
     def txn(self):
         def branch():
-            return [
-                self.dice.choice(
-                    [
-                        {"request_range": self.range()},
-                        {"requestPut": self.put()},
-                        {"request_delete_range": self.delete()},
-                    ]
-                )
-                for _ in range(self.dice.randrange(3))
-            ]
-
-        return self.some(
-            0.8, compare=[self.compare() for _ in range(self.dice.randrange(3))], success=branch(), failure=branch()
-        )
+            return [self.dice.choice([{"request_range": self.range()}, {"requestPut": self.put()}, {"request_delete_range": self.delete()}])
+                    for _ in range(self.dice.randrange(3))]
+        return self.some(0.8, compare=[self.compare() for _ in range(self.dice.randrange(3))], success=branch(), failure=branch())
 
     def next(self):
-        return self.dice.choice(
-            [
-                ("kv/range", self.range()),
-                ("kv/put", self.put()),
-                ("kv/deleterange", self.delete()),
-                ("kv/txn", self.txn()),
-                ("lease/revoke", {"ID": self.number(self.lease)}),
-                ("lease/leases", {}),
-                ("kv/put", {"key": 1.5}),
-                ("kv/range", []),
-            ]
-        )
+        return self.dice.choice([("kv/range", self.range()), ("kv/put", self.put()), ("kv/deleterange", self.delete()), ("kv/txn", self.txn()),
+                                 ("lease/revoke", {"ID": self.number(self.lease)}), ("lease/leases", {}), ("kv/put", {"key": 1.5}), ("kv/range", [])])
 
 
 def text(raw):
@@ -170,21 +115,12 @@ def post(server, path, body):
     try:
         with urllib.request.urlopen(request, timeout=20) as answer:
             own = {"cluster_id", "member_id", "raft_term"}
-            return (
-                answer.status,
-                answer.headers["Content-Type"],
-                json.loads(answer.read(), object_hook=lambda o: {k: v for k, v in o.items() if k not in own}),
-            )
+            return answer.status, answer.headers["Content-Type"], json.loads(answer.read(), object_hook=lambda o: {k: v for k, v in o.items() if k not in own})
     except urllib.error.HTTPError as e:
         said = json.loads(e.read())
         if isinstance(server, Store):  # as etcd 3.4; the gateway of Debian 13's etcd has only the message
             equal(said["error"], said["message"])
-        return (
-            e.code,
-            e.headers["Content-Type"],
-            said["code"],
-            said["message"] if said["message"].startswith("etcdserver: ") else "malformed",
-        )
+        return e.code, e.headers["Content-Type"], said["code"], said["message"] if said["message"].startswith("etcdserver: ") else "malformed"
 
 
 def through_the_gateway():

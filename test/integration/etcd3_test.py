@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """The npm package etcd3 (etcd3_client.js) on a cluster of three: values, namespaces, transactions, leases, watches, locks, elections, users."""
-
 import os
 import shutil
 import subprocess
@@ -10,17 +9,8 @@ from stores import Store, start_cluster
 
 PACKAGE = SOURCE / ".cache/etcd3/node_modules/etcd3"
 members = [Store(f"n{i}") for i in range(3)]
-NAMES = [
-    "values_and_ranges",
-    "namespaces",
-    "transactions",
-    "software_transactions_do_not_lose_updates",
-    "leases",
-    "watches",
-    "locks",
-    "elections",
-    "users_and_roles",
-]
+NAMES = ["values_and_ranges", "namespaces", "transactions", "software_transactions_do_not_lose_updates", "leases", "watches", "locks", "elections",
+         "users_and_roles"]
 lines = {}
 
 
@@ -28,12 +18,8 @@ def the_client_runs():
     if shutil.which("node") is None or not os.path.isdir(PACKAGE):
         raise Skip("no node, or the package was not fetched (tools/dev test does)")
     start_cluster(members)
-    done = subprocess.run(
-        ["node", str(SOURCE / "test/integration/etcd3_client.js"), str(PACKAGE), *[m.client for m in members]],
-        capture_output=True,
-        text=True,
-        timeout=120,
-    )
+    done = subprocess.run(["node", str(SOURCE / "test/integration/etcd3_client.js"), str(PACKAGE), *[m.client for m in members]],
+                          capture_output=True, text=True, timeout=120)
     for line in done.stdout.splitlines():
         for name in NAMES:
             if line.split(":")[0] in (f"ok {name}", f"not ok {name}"):
@@ -49,7 +35,6 @@ def check(name):
             raise Skip("the client did not run")
         if lines.get(name) != f"ok {name}":
             raise Failure(lines["all"])
-
     test.__name__ = name
     return test
 

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Stock etcdctl 3.4 against a three-node cluster, and coxctl beside it."""
-
 import atexit
 import hashlib
 import json
@@ -45,27 +44,9 @@ def transactions_choose_a_branch():
 def a_watch_sees_the_past_and_the_present_in_order():
     start = json.loads(c.etcdctl("put", "w1", "a", "-w", "json"))["header"]["revision"]
     s = c.status()
-    watch = subprocess.Popen(
-        [
-            "etcdctl",
-            "--endpoints",
-            s["members"][0]["client"],
-            "--cacert",
-            s["ca"],
-            "--cert",
-            s["cert"],
-            "--key",
-            s["key"],
-            "watch",
-            "--prefix",
-            "w",
-            "--rev",
-            str(start),
-        ],
-        stdout=subprocess.PIPE,
-        text=True,
-        env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"},
-    )
+    watch = subprocess.Popen(["etcdctl", "--endpoints", s["members"][0]["client"], "--cacert", s["ca"], "--cert", s["cert"], "--key", s["key"],
+                              "watch", "--prefix", "w", "--rev", str(start)], stdout=subprocess.PIPE, text=True,
+                             env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"})
     try:
         c.etcdctl("put", "w2", "b")
         c.etcdctl("del", "w1")
@@ -110,9 +91,7 @@ def leadership_moves_on_request():
     s = c.status()
     target = next(m for m in s["members"] if not m["leader"])
     c.coxctl("move-leader", target["name"])
-    eventually(
-        "the other leads", lambda: next(m for m in c.status()["members"] if m["leader"])["name"] == target["name"]
-    )
+    eventually("the other leads", lambda: next(m for m in c.status()["members"] if m["leader"])["name"] == target["name"])
 
 
 def coxctl_says_the_same():
@@ -130,9 +109,7 @@ def coxctl_says_the_same():
 
 def coxctl_hash_waits_for_a_member_that_lacks_the_revision():
     revision = max(m["revision"] for m in c.status()["members"]) + 20
-    waiting = subprocess.Popen(
-        [COXCTL, "hash", "--rev", str(revision), "--timeout-ms=60000", "--cluster", c.dir], stdout=subprocess.DEVNULL
-    )
+    waiting = subprocess.Popen([COXCTL, "hash", "--rev", str(revision), "--timeout-ms=60000", "--cluster", c.dir], stdout=subprocess.DEVNULL)
     for _ in range(20):
         c.coxctl("put", "/hashed", "value")
     equal(waiting.wait(90), 0)
@@ -167,7 +144,6 @@ def the_renewed_lease_lasts_until_it_is_revoked():
 def garbage_on_the_ports_does_no_harm():
     import os
     import socket
-
     for m in c.status()["members"]:
         for which in ("client", "peer", "api"):
             host, port = m[which].split("//")[1].split(":")
@@ -180,44 +156,13 @@ def garbage_on_the_ports_does_no_harm():
 
 def users_of_kubernetes_have_no_way_into_the_store():
     equal("nodes" in c.kubectl("api-resources", "--no-headers"), True)
-    of_user = (
-        "--cacert",
-        c.dir + "/pki/ca.crt",
-        "--cert",
-        c.dir + "/pki/kubernetes-admin.crt",
-        "--key",
-        c.dir + "/pki/kubernetes-admin.key",
-    )
-    code, out = run(
-        "etcdctl",
-        "--endpoints",
-        c.status()["members"][0]["client"],
-        *of_user,
-        "--command-timeout",
-        "3s",
-        "get",
-        "--prefix",
-        "/registry/secrets",
-        env={"ETCDCTL_API": "3"},
-        check=False,
-    )
+    of_user = ("--cacert", c.dir + "/pki/ca.crt", "--cert", c.dir + "/pki/kubernetes-admin.crt", "--key", c.dir + "/pki/kubernetes-admin.key")
+    code, out = run("etcdctl", "--endpoints", c.status()["members"][0]["client"], *of_user, "--command-timeout", "3s", "get", "--prefix", "/registry/secrets",
+                    env={"ETCDCTL_API": "3"}, check=False)
     equal(code != 0, True, out)
 
 
-main(
-    [
-        coxctl_starts_to_renew_a_lease,
-        put_get_and_delete_on_every_member,
-        reads_at_a_revision_and_after_compaction,
-        transactions_choose_a_branch,
-        a_watch_sees_the_past_and_the_present_in_order,
-        a_lease_takes_its_keys_with_it,
-        members_status_and_snapshot,
-        coxctl_says_the_same,
-        users_of_kubernetes_have_no_way_into_the_store,
-        garbage_on_the_ports_does_no_harm,
-        coxctl_hash_waits_for_a_member_that_lacks_the_revision,
-        the_renewed_lease_lasts_until_it_is_revoked,
-        leadership_moves_on_request,
-    ]
-)
+main([coxctl_starts_to_renew_a_lease, put_get_and_delete_on_every_member, reads_at_a_revision_and_after_compaction, transactions_choose_a_branch,
+      a_watch_sees_the_past_and_the_present_in_order, a_lease_takes_its_keys_with_it, members_status_and_snapshot,
+      coxctl_says_the_same, users_of_kubernetes_have_no_way_into_the_store, garbage_on_the_ports_does_no_harm,
+      coxctl_hash_waits_for_a_member_that_lacks_the_revision, the_renewed_lease_lasts_until_it_is_revoked, leadership_moves_on_request])

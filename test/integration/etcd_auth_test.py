@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Users, roles, locks and elections with stock etcdctl 3.4, and the JSON gateway, against a three-node cluster."""
-
 import base64
 import json
 import os
@@ -28,24 +27,9 @@ def refused(text, *args, **kw):
 def client(*args):
     """A process of etcdctl that stays."""
     s = c.status()
-    return subprocess.Popen(
-        [
-            "etcdctl",
-            "--endpoints",
-            s["members"][0]["client"],
-            "--cacert",
-            s["ca"],
-            "--cert",
-            s["cert"],
-            "--key",
-            s["key"],
-            *args,
-        ],
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"},
-    )
+    return subprocess.Popen(["etcdctl", "--endpoints", s["members"][0]["client"], "--cacert", s["ca"], "--cert", s["cert"], "--key", s["key"],
+                             *args], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                            env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"})
 
 
 def post(path, body, token=None, member=0):
@@ -53,9 +37,7 @@ def post(path, body, token=None, member=0):
     s = c.status()
     tls = ssl.create_default_context(cafile=s["ca"])
     tls.load_cert_chain(s["cert"], s["key"])
-    request = urllib.request.Request(
-        s["members"][member]["client"] + path, data=json.dumps(body).encode(), method="POST"
-    )
+    request = urllib.request.Request(s["members"][member]["client"] + path, data=json.dumps(body).encode(), method="POST")
     if token:
         request.add_header("Authorization", token)
     try:
@@ -68,24 +50,9 @@ def post(path, body, token=None, member=0):
 def stream(path, body, token=None):
     """A process of curl whose standard output is the gateway's lines."""
     s = c.status()
-    return subprocess.Popen(
-        [
-            "curl",
-            "-sN",
-            "--cacert",
-            s["ca"],
-            "--cert",
-            s["cert"],
-            "--key",
-            s["key"],
-            "-d",
-            json.dumps(body),
-            *(["-H", "Authorization: " + token] if token else []),
-            s["members"][0]["client"] + path,
-        ],
-        stdout=subprocess.PIPE,
-        text=True,
-    )
+    return subprocess.Popen(["curl", "-sN", "--cacert", s["ca"], "--cert", s["cert"], "--key", s["key"], "-d", json.dumps(body),
+                             *(["-H", "Authorization: " + token] if token else []), s["members"][0]["client"] + path],
+                            stdout=subprocess.PIPE, text=True)
 
 
 def b64(text):
@@ -158,10 +125,7 @@ def the_lock_service_takes_turns_and_cleans_up():
     eventually("the second waits", lambda: len(c.etcdctl("get", "--prefix", "svc/", "--keys-only").split()) == 2)
     waiting.kill()
     waiting.wait()
-    eventually(
-        "a client that goes away leaves no key",
-        lambda: c.etcdctl("get", "--prefix", "svc/", "--keys-only").split() == [held],
-    )
+    eventually("a client that goes away leaves no key", lambda: c.etcdctl("get", "--prefix", "svc/", "--keys-only").split() == [held])
     equal(post("/v3/lock/unlock", {"key": one["key"]})[0], 200)
     two = post("/v3/lock/lock", {"name": b64("svc")})
     equal(two[0], 200)
@@ -176,10 +140,7 @@ def the_election_service_elects_proclaims_and_resigns():
     equal(post("/v3/election/proclaim", {"leader": out["leader"], "value": b64("you")})[0], 200)
     equal(post("/v3/election/leader", {"name": b64("chair")}, member=1)[1]["kv"]["value"], b64("you"))
     equal(post("/v3/election/resign", {"leader": out["leader"]})[0], 200)
-    equal(
-        post("/v3/election/proclaim", {"leader": out["leader"], "value": b64("x")})[1]["message"],
-        "election: not leader",
-    )
+    equal(post("/v3/election/proclaim", {"leader": out["leader"], "value": b64("x")})[1]["message"], "election: not leader")
 
 
 def root_comes_before_auth():
@@ -215,14 +176,7 @@ def everybody_gets_what_their_roles_allow():
     equal(c.etcdctl("get", "--prefix", "a/", "--keys-only", *ANN).split(), ["a/1", "a/mine"])
     refused("etcdserver: permission denied", "txn", *ANN, stdin='value("a/1") = "x"\n\nput a/mine 1\n\nput b/1 2\n\n')
     refused("etcdserver: permission denied", "user", "list", *ANN)
-    refused(
-        "etcdserver: permission denied",
-        "snapshot",
-        "save",
-        c.root + "/s",
-        *ANN,
-        endpoint=c.status()["members"][0]["client"],
-    )
+    refused("etcdserver: permission denied", "snapshot", "save", c.root + "/s", *ANN, endpoint=c.status()["members"][0]["client"])
     contains(c.etcdctl("user", "get", "ann", *ANN), "reader")
     contains(c.etcdctl("role", "get", "reader", *ANN), "a/mine")
     equal(c.etcdctl("get", "b/1", *ROOT), "b/1\nx\n")
@@ -278,20 +232,11 @@ def what_is_about_no_key_takes_a_user_or_root():
     number = str(int(lease, 16))
     member = str(int(c.status()["members"][0]["id"], 16))
     raise_alarm = {"action": "ACTIVATE", "memberID": member, "alarm": "NOSPACE"}
-    for_users = [
-        ("/v3/lease/grant", {"TTL": "10"}),
-        ("/v3/lease/timetolive", {"ID": number}),
-        ("/v3/cluster/member/list", {}),
-        ("/v3/maintenance/status", {}),
-        ("/v3/maintenance/alarm", {}),
-    ]
+    for_users = [("/v3/lease/grant", {"TTL": "10"}), ("/v3/lease/timetolive", {"ID": number}), ("/v3/cluster/member/list", {}),
+                 ("/v3/maintenance/status", {}), ("/v3/maintenance/alarm", {})]
     by_keys = [("/v3/lease/revoke", {"ID": number}), ("/v3/lease/leases", {}), ("/v3/lease/keepalive", {"ID": number})]
-    for_root = [
-        ("/v3/kv/compaction", {"revision": "1"}),
-        ("/v3/maintenance/alarm", raise_alarm),
-        ("/v3/maintenance/transfer-leadership", {"targetID": "1"}),
-        ("/v3/maintenance/downgrade", {"version": "3.4"}),
-    ]
+    for_root = [("/v3/kv/compaction", {"revision": "1"}), ("/v3/maintenance/alarm", raise_alarm),
+                ("/v3/maintenance/transfer-leadership", {"targetID": "1"}), ("/v3/maintenance/downgrade", {"version": "3.4"})]
     token = post("/v3/auth/authenticate", {"name": "ann", "password": "annpw"})[1]["token"]
     for at in range(3):
         for path, body in (*for_users, *by_keys, *for_root, ("/v3/lock/lock", {"name": b64("a/mine")})):
@@ -299,18 +244,9 @@ def what_is_about_no_key_takes_a_user_or_root():
         for path, body in for_users:
             equal(post(path, body, token=token, member=at)[0], 200, path)
         for path, body in (*by_keys, *for_root):
-            equal(
-                post(path, body, token=token, member=at),
-                (
-                    403,
-                    {"code": 7, "error": "etcdserver: permission denied", "message": "etcdserver: permission denied"},
-                ),
-                path,
-            )
-        contains(
-            c.etcdctl("lease", "keep-alive", "--once", lease, *ROOT, endpoint=c.status()["members"][at]["client"]),
-            "keepalived with TTL(60)",
-        )
+            equal(post(path, body, token=token, member=at), (403, {"code": 7, "error": "etcdserver: permission denied",
+                                                                   "message": "etcdserver: permission denied"}), path)
+        contains(c.etcdctl("lease", "keep-alive", "--once", lease, *ROOT, endpoint=c.status()["members"][at]["client"]), "keepalived with TTL(60)")
     equal(c.etcdctl("alarm", "list", *ANN), "")
     c.etcdctl("lease", "revoke", lease, *ROOT)
     # The certificate's name is somebody, though not root.
@@ -321,19 +257,9 @@ def what_is_about_no_key_takes_a_user_or_root():
 
 def members_are_changed_by_root_through_any_member():
     for m in c.status()["members"]:
-        refused(
-            "etcdserver: permission denied",
-            "member",
-            "add",
-            "more",
-            "--learner",
-            "--peer-urls=https://127.0.0.1:1",
-            *ANN,
-            endpoint=m["client"],
-        )
-        out = c.etcdctl(
-            "member", "add", "more", "--learner", "--peer-urls=https://127.0.0.1:1", *ROOT, endpoint=m["client"]
-        )
+        refused("etcdserver: permission denied", "member", "add", "more", "--learner", "--peer-urls=https://127.0.0.1:1", *ANN,
+                endpoint=m["client"])
+        out = c.etcdctl("member", "add", "more", "--learner", "--peer-urls=https://127.0.0.1:1", *ROOT, endpoint=m["client"])
         new = out.split()[1]
         refused("etcdserver: permission denied", "member", "remove", new, *ANN, endpoint=m["client"])
         c.etcdctl("member", "remove", new, *ROOT, endpoint=m["client"])
@@ -387,10 +313,8 @@ def users_outlive_a_leader_that_is_killed():
         eventually("permissions hold", lambda m=m: c.etcdctl("get", "a/1", *ANN, endpoint=m) == "a/1\nx\n")
         refused("etcdserver: permission denied", "get", "b/1", *ANN, endpoint=m)
     c.cluster("start-member", leader["name"])
-    eventually(
-        "the restarted member knows them",
-        lambda: c.etcdctl("get", "a/1", *ANN, endpoint=leader["client"]) == "a/1\nx\n",
-    )
+    eventually("the restarted member knows them",
+               lambda: c.etcdctl("get", "a/1", *ANN, endpoint=leader["client"]) == "a/1\nx\n")
     refused("etcdserver: permission denied", "get", "b/1", *ANN, endpoint=leader["client"])
 
 
@@ -405,13 +329,7 @@ def root_is_protected_and_auth_goes_off():
 
 def in_clear_text_members_know_each_other():
     members = start_cluster([Store(f"u{i}") for i in range(3)])
-    for args in (
-        ("user", "add", "root:rootpw"),
-        ("user", "grant-role", "root", "root"),
-        ("user", "add", "ann:annpw"),
-        ("put", "a", "1"),
-        ("auth", "enable"),
-    ):
+    for args in (("user", "add", "root:rootpw"), ("user", "grant-role", "root", "root"), ("user", "add", "ann:annpw"), ("put", "a", "1"), ("auth", "enable")):
         members[0].etcdctl(*args)
     lease = members[0].etcdctl("lease", "grant", "60", *ROOT).split()[1]
     members[0].etcdctl("put", "a", "1", "--lease", lease, *ROOT)
@@ -434,31 +352,16 @@ def in_clear_text_members_know_each_other():
     equal(code, 1)
     contains(out, "etcdserver: user name is empty")
     contains(coxctl("status", "--endpoints", everyone, "--user", "ann:annpw"), "leader=true")
-    contains(
-        coxctl("lease", "keep-alive", lease, "--endpoints", everyone, "--user", "ann:annpw", check=False)[1],
-        "etcdserver: permission denied",
-    )
+    contains(coxctl("lease", "keep-alive", lease, "--endpoints", everyone, "--user", "ann:annpw", check=False)[1], "etcdserver: permission denied")
     equal(grpc(members[0].client, "/grpc.health.v1.Health/Check", token="wrong.1"), ([b"\x08\x01"], 0, ""))
     # One that joins has neither a certificate nor, yet, the cluster's log.
     new = Store("u3")
-    coxctl(
-        "member",
-        "add",
-        "--learner",
-        "--peer-urls",
-        "http://" + new.peer,
-        "--endpoints",
-        everyone,
-        "--user",
-        "root:rootpw",
-    )
+    coxctl("member", "add", "--learner", "--peer-urls", "http://" + new.peer, "--endpoints", everyone, "--user", "root:rootpw")
     new.start("--join", everyone)
     equal(new.process.wait(20), 1)
     contains(new.said(), "--join: etcdserver: user name is empty")
     new.start("--join", everyone, "--join-user", "ann:annpw")
-    eventually(
-        "it is there", lambda: new.client in coxctl("member", "list", "--endpoints", everyone, "--user", "ann:annpw")
-    )
+    eventually("it is there", lambda: new.client in coxctl("member", "list", "--endpoints", everyone, "--user", "ann:annpw"))
     for m in (new, *members):
         m.stop()
 
@@ -469,61 +372,28 @@ def signed_tokens_work_without_tls_and_end_with_a_change():
     run("openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", directory + "/key")
     run("openssl", "ec", "-in", directory + "/key", "-pubout", "-out", directory + "/pub")
     port, peer = free_port(), free_port()
-    store = subprocess.Popen(
-        [
-            COXSWAIN,
-            "store",
-            "--insecure",
-            "--data-dir",
-            directory + "/data",
-            "--listen-client",
-            f"127.0.0.1:{port}",
-            "--listen-peer",
-            f"127.0.0.1:{peer}",
-            "--auth-token",
-            f"jwt,pub-key={directory}/pub,priv-key={directory}/key,sign-method=ES256,ttl=10m",
-        ],
-        stdout=subprocess.DEVNULL,
-        stderr=subprocess.DEVNULL,
-    )
+    store = subprocess.Popen([COXSWAIN, "store", "--insecure", "--data-dir", directory + "/data", "--listen-client", f"127.0.0.1:{port}",
+                              "--listen-peer", f"127.0.0.1:{peer}", "--auth-token",
+                              f"jwt,pub-key={directory}/pub,priv-key={directory}/key,sign-method=ES256,ttl=10m"],
+                             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def etcdctl(*args, **kw):
         return run("etcdctl", "--endpoints", f"http://127.0.0.1:{port}", *args, env={"ETCDCTL_API": "3"}, **kw)
 
     def range_of(key, token):
-        return run(
-            "curl",
-            "-s",
-            "-H",
-            "Authorization: " + token,
-            "-d",
-            json.dumps({"key": b64(key)}),
-            f"http://127.0.0.1:{port}/v3/kv/range",
-        )
+        return run("curl", "-s", "-H", "Authorization: " + token, "-d", json.dumps({"key": b64(key)}), f"http://127.0.0.1:{port}/v3/kv/range")
 
     try:
         eventually("the store answers", lambda: etcdctl("put", "a", "1") == "OK\n")
-        for args in (
-            ("user", "add", "root:rootpw"),
-            ("user", "grant-role", "root", "root"),
-            ("role", "add", "r"),
-            ("role", "grant-permission", "r", "read", "a"),
-            ("user", "add", "ann:annpw"),
-            ("user", "grant-role", "ann", "r"),
-            ("auth", "enable"),
-        ):
+        for args in (("user", "add", "root:rootpw"), ("user", "grant-role", "root", "root"), ("role", "add", "r"),
+                     ("role", "grant-permission", "r", "read", "a"), ("user", "add", "ann:annpw"), ("user", "grant-role", "ann", "r"),
+                     ("auth", "enable")):
             etcdctl(*args)
         equal(etcdctl("get", "a", *ANN), "a\n1\n")
         code, out = etcdctl("put", "a", "2", *ANN, check=False)
         equal(code != 0, True)
         contains(out, "etcdserver: permission denied")
-        out = run(
-            "curl",
-            "-s",
-            "-d",
-            json.dumps({"name": "ann", "password": "annpw"}),
-            f"http://127.0.0.1:{port}/v3/auth/authenticate",
-        )
+        out = run("curl", "-s", "-d", json.dumps({"name": "ann", "password": "annpw"}), f"http://127.0.0.1:{port}/v3/auth/authenticate")
         token = json.loads(out)["token"]
         equal(json.loads(range_of("a", token))["count"], "1")
         equal(json.loads(range_of("a", token[:-4] + "AAAA"))["error"], "etcdserver: invalid auth token")
@@ -534,28 +404,11 @@ def signed_tokens_work_without_tls_and_end_with_a_change():
         store.wait(20)
 
 
-main(
-    [
-        two_lockers_take_turns,
-        an_election_has_one_leader_and_tells_it,
-        the_gateway_speaks_json,
-        the_gateway_streams_a_watch,
-        the_lock_service_takes_turns_and_cleans_up,
-        the_election_service_elects_proclaims_and_resigns,
-        root_comes_before_auth,
-        everybody_gets_what_their_roles_allow,
-        leases_follow_their_keys,
-        a_watch_needs_to_read_all_of_its_range,
-        the_gateway_asks_for_a_token,
-        what_is_about_no_key_takes_a_user_or_root,
-        members_are_changed_by_root_through_any_member,
-        the_api_server_in_the_process_goes_on,
-        a_revoked_role_takes_effect_at_once,
-        an_empty_password_opens_nothing,
-        who_says_nothing_of_themselves_is_told_so_first,
-        users_outlive_a_leader_that_is_killed,
-        root_is_protected_and_auth_goes_off,
-        in_clear_text_members_know_each_other,
-        signed_tokens_work_without_tls_and_end_with_a_change,
-    ]
-)
+main([two_lockers_take_turns, an_election_has_one_leader_and_tells_it, the_gateway_speaks_json, the_gateway_streams_a_watch,
+      the_lock_service_takes_turns_and_cleans_up, the_election_service_elects_proclaims_and_resigns, root_comes_before_auth,
+      everybody_gets_what_their_roles_allow, leases_follow_their_keys, a_watch_needs_to_read_all_of_its_range,
+      the_gateway_asks_for_a_token, what_is_about_no_key_takes_a_user_or_root, members_are_changed_by_root_through_any_member,
+      the_api_server_in_the_process_goes_on, a_revoked_role_takes_effect_at_once, an_empty_password_opens_nothing,
+      who_says_nothing_of_themselves_is_told_so_first,
+      users_outlive_a_leader_that_is_killed, root_is_protected_and_auth_goes_off,
+      in_clear_text_members_know_each_other, signed_tokens_work_without_tls_and_end_with_a_change])

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Quota and alarms, compaction by itself, defragmentation, streamed ranges, health and downgrade on one small store; etcdctl 3.4 and curl ask."""
-
 import atexit
 import json
 import secrets
@@ -20,22 +19,8 @@ process = None
 
 def start(*flags):
     global process
-    process = subprocess.Popen(
-        [
-            COXSWAIN,
-            "store",
-            "--insecure",
-            "--data-dir",
-            root + "/d",
-            "--listen-peer",
-            f"127.0.0.1:{free_port()}",
-            "--listen-client",
-            client,
-            *flags,
-        ],
-        stdout=open(root + "/log", "a"),
-        stderr=subprocess.STDOUT,
-    )
+    process = subprocess.Popen([COXSWAIN, "store", "--insecure", "--data-dir", root + "/d", "--listen-peer", f"127.0.0.1:{free_port()}",
+                                "--listen-client", client, *flags], stdout=open(root + "/log", "a"), stderr=subprocess.STDOUT)
     try:
         # Since 3.5, etcdctl reports a member with an alarm as unhealthy.
         eventually("it serves", lambda: etcdctl("get", "health", check=False)[0] == 0)
@@ -93,7 +78,7 @@ def fields(data):
         tag, at = varint(data, at)
         value, at = varint(data, at)
         if tag & 7 == 2:
-            value, at = data[at : at + value], at + value
+            value, at = data[at:at + value], at + value
         yield tag >> 3, value
 
 
@@ -111,11 +96,7 @@ def a_full_quota_stops_writes_only():
     count = 0
     while count < 500:
         big = secrets.token_hex(45000)  # what does not compress to nothing
-        done = subprocess.run(
-            [COXCTL, "txn", "--endpoints", "http://" + client, "--then", f"put q/{count} {big}"],
-            capture_output=True,
-            text=True,
-        )
+        done = subprocess.run([COXCTL, "txn", "--endpoints", "http://" + client, "--then", f"put q/{count} {big}"], capture_output=True, text=True)
         if done.returncode != 0:
             contains(done.stderr, "etcdserver: mvcc: database space exceeded")
             break
@@ -152,7 +133,6 @@ def corruption_by_hand_stops_writes_until_it_is_disarmed():
         while n > 127:
             out, n = out + bytes([n & 127 | 128]), n >> 7
         return out + bytes([n])
-
     messages, status = grpc("/etcdserverpb.Maintenance/Alarm", b"\x08\x01\x10" + number(member) + b"\x18\x02")
     equal(status, 0)
     refused("etcdserver: corrupt cluster", "put", "a", "1")
@@ -213,18 +193,7 @@ def there_is_nothing_to_downgrade_to():
 
 def history_goes_by_itself():
     stop()
-    code, out = run(
-        COXSWAIN,
-        "store",
-        "--insecure",
-        "--data-dir",
-        root + "/d",
-        "--listen-client",
-        client,
-        "--auto-compaction-retention",
-        "1x",
-        check=False,
-    )
+    code, out = run(COXSWAIN, "store", "--insecure", "--data-dir", root + "/d", "--listen-client", client, "--auto-compaction-retention", "1x", check=False)
     equal(code, 1)
     contains(out, "--auto-compaction-retention")
     start("--auto-compaction-mode", "periodic", "--auto-compaction-retention", "2s")
@@ -235,20 +204,10 @@ def history_goes_by_itself():
     def gone():
         etcdctl("put", "h", "3")
         return "required revision has been compacted" in etcdctl("get", "h", "--rev", str(old), check=False)[1]
-
     eventually("the old revision goes", gone, seconds=15)
     equal(time.monotonic() - began > 1, True, "not at once")
 
 
-main(
-    [
-        limits_are_flags,
-        a_full_quota_stops_writes_only,
-        room_is_made_and_the_alarm_disarmed,
-        corruption_by_hand_stops_writes_until_it_is_disarmed,
-        health_by_grpc,
-        a_streamed_range_is_the_unary_one_in_pieces,
-        there_is_nothing_to_downgrade_to,
-        history_goes_by_itself,
-    ]
-)
+main([limits_are_flags, a_full_quota_stops_writes_only, room_is_made_and_the_alarm_disarmed,
+      corruption_by_hand_stops_writes_until_it_is_disarmed, health_by_grpc, a_streamed_range_is_the_unary_one_in_pieces,
+      there_is_nothing_to_downgrade_to, history_goes_by_itself])

@@ -2,7 +2,6 @@
 """All of etcdctl 3.4's commands against a Coxswain cluster and, beside it, a stock etcd's: what is deterministic must be the same.
 
 `migrate` is about etcd's version 2 and needs its files: it is left out. `check perf` judges speed: bench/store.py runs it."""
-
 import contextlib
 import itertools
 import json
@@ -52,15 +51,8 @@ def normal(text, members, ids):
 
 
 def etcdctl(members, args, stdin=None, timeout=20, at=None):
-    done = subprocess.run(
-        ["etcdctl", "--endpoints", at or endpoints(members[:1]), *args],
-        input=stdin,
-        capture_output=True,
-        text=True,
-        timeout=timeout,
-        errors="replace",
-        env={**os.environ, "ETCDCTL_API": "3"},
-    )
+    done = subprocess.run(["etcdctl", "--endpoints", at or endpoints(members[:1]), *args], input=stdin, capture_output=True, text=True, timeout=timeout,
+                          errors="replace", env={**os.environ, "ETCDCTL_API": "3"})
     return done.returncode, done.stdout, done.stderr
 
 
@@ -80,7 +72,7 @@ def the_script_says_the_same_of_both():
         command, _, stdin = line.partition(" <<")
         loose = command.startswith("~ ")
         keep = re.match(r"(\w+)= ", command)
-        command = command[2:] if loose else command[keep.end() :] if keep else command
+        command = command[2:] if loose else command[keep.end():] if keep else command
         stdin = stdin.replace("\\n", "\n") if "<<" in line else ""
         results = {}
         for side, members in SIDES.items():
@@ -88,7 +80,7 @@ def the_script_says_the_same_of_both():
             code, out, err = etcdctl(members, args, stdin)
             if keep:
                 found = re.search(r"lease ([0-9a-f]+) ", out)
-                value = found.group(1) if found else f"{json.loads(out)['ID']:x}"
+                value = found.group(1) if found else f'{json.loads(out)["ID"]:x}'
                 ids[side][keep.group(1)] = value
             results[side] = (code, normal(out, members, ids[side]), normal(err, members, ids[side]))
         count += 1
@@ -97,30 +89,20 @@ def the_script_says_the_same_of_both():
         else:
             same = results["coxswain"] == results["etcd"]
         if not same:
-            differences.append(
-                f"line {number}: {line}\n  coxswain: {results['coxswain']}\n  etcd:     {results['etcd']}"
-            )
+            differences.append(f"line {number}: {line}\n  coxswain: {results['coxswain']}\n  etcd:     {results['etcd']}")
     if differences:
         raise Failure(f"{len(differences)} of {count} differ:\n" + "\n".join(differences))
     equal(count > 190, True, count)
 
 
 def revisions():
-    return {
-        side: json.loads(etcdctl(members, ["get", "x", "-w", "json"])[1])["header"]["revision"]
-        for side, members in SIDES.items()
-    }
+    return {side: json.loads(etcdctl(members, ["get", "x", "-w", "json"])[1])["header"]["revision"] for side, members in SIDES.items()}
 
 
 @contextlib.contextmanager
 def process(members, *args):
-    p = subprocess.Popen(
-        ["etcdctl", "--endpoints", endpoints(members[:1]), *args],
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        text=True,
-        env={**os.environ, "ETCDCTL_API": "3"},
-    )
+    p = subprocess.Popen(["etcdctl", "--endpoints", endpoints(members[:1]), *args], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+                         env={**os.environ, "ETCDCTL_API": "3"})
     try:
         yield p
     finally:
@@ -135,9 +117,7 @@ def process(members, *args):
 def lines_of(p, count, seconds=10):
     """The next lines of its output; fewer when no more come in time."""
     out = []
-    reader = threading.Thread(
-        target=lambda: out.extend(itertools.islice(iter(p.stdout.readline, ""), count)), daemon=True
-    )
+    reader = threading.Thread(target=lambda: out.extend(itertools.islice(iter(p.stdout.readline, ""), count)), daemon=True)
     reader.start()
     reader.join(seconds)
     return list(out)
@@ -162,13 +142,9 @@ def watches_tell_the_same():
     put("w/1", "three")
     delete("w/2")
     put("w0", "beyond")
-    for args, lines in (
-        (["watch", "w/", "--prefix", "--rev", rev], 12),
-        (["watch", "w/1", "--rev", rev], 6),
-        (["watch", "w/", "--prefix", "--rev", rev, "--prev-kv"], 16),
-        (["watch", "w/", "w1", "--rev", rev], 15),
-        (["watch", "w/", "--prefix", "--rev", rev, "--", "echo", "seen"], 4),
-    ):
+    for args, lines in ((["watch", "w/", "--prefix", "--rev", rev], 12), (["watch", "w/1", "--rev", rev], 6),
+                        (["watch", "w/", "--prefix", "--rev", rev, "--prev-kv"], 16), (["watch", "w/", "w1", "--rev", rev], 15),
+                        (["watch", "w/", "--prefix", "--rev", rev, "--", "echo", "seen"], 4)):
         got = {}
         for side, members in SIDES.items():
             with process(members, *args) as p:
@@ -192,7 +168,6 @@ def a_watch_of_what_comes():
             def told():
                 etcdctl(members, ["put", "live", "x"])
                 return select.select([p.stdout], [], [], 0.1)[0]
-
             eventually("the watch tells", told, pause=0)
             equal(lines_of(p, 1), ["PUT\n"])
 
@@ -224,18 +199,11 @@ def members_are_listed_added_and_removed():
         code, out, err = etcdctl(members, ["member", "add", "more", "--learner", "--peer-urls", "http://127.0.0.1:9"])
         steps.append((code, sorted(re.split(r'[,\n"]+', told(out, members))), err))
         more = out.split()[1]
-        for args in (
-            ["member", "add", "twice", "--learner", "--peer-urls", "http://127.0.0.1:9"],
-            ["member", "add", "another", "--learner", "--peer-urls", "http://127.0.0.1:8"],
-            ["member", "update", more, "--peer-urls", "http://127.0.0.1:7"],
-            ["member", "promote", more],
-            ["member", "promote", "1234"],
-            ["member", "remove", more],
-            ["member", "remove", more],
-            ["member", "update", more, "--peer-urls", "http://127.0.0.1:7"],
-            ["member", "add", "nourl"],
-            ["member", "remove"],
-        ):
+        for args in (["member", "add", "twice", "--learner", "--peer-urls", "http://127.0.0.1:9"],
+                     ["member", "add", "another", "--learner", "--peer-urls", "http://127.0.0.1:8"],
+                     ["member", "update", more, "--peer-urls", "http://127.0.0.1:7"], ["member", "promote", more],
+                     ["member", "promote", "1234"], ["member", "remove", more], ["member", "remove", more], ["member", "update", more, "--peer-urls", "http://127.0.0.1:7"],
+                     ["member", "add", "nourl"], ["member", "remove"]):
             code, out, err = etcdctl(members, args)
             # Within one second etcd gives the second its first's id, and words that otherwise.
             said = told(err, members) if "twice" not in args else None
@@ -251,16 +219,10 @@ def leadership_moves():
         leader = status[0]["Status"]["leader"]
         at = next(s["Endpoint"] for s in status if s["Status"]["header"]["member_id"] == leader)
         other = next(s for s in status if s["Status"]["header"]["member_id"] != leader)
-        target = f"{other['Status']['header']['member_id']:x}"
+        target = f'{other["Status"]["header"]["member_id"]:x}'
         code, out, err = etcdctl(members, ["move-leader", target], at=at)
         equal((code, out), (0, f"Leadership transferred from {leader:x} to {target}\n"), err)
-        eventually(
-            "it leads",
-            lambda: (
-                json.loads(etcdctl(members, ["endpoint", "status", "-w", "json"])[1])[0]["Status"]["leader"]
-                == int(target, 16)
-            ),
-        )
+        eventually("it leads", lambda: json.loads(etcdctl(members, ["endpoint", "status", "-w", "json"])[1])[0]["Status"]["leader"] == int(target, 16))
         code, out, err = etcdctl(members, ["move-leader", target], at=at)
         equal(code != 0, True)
         contains(err, "no leader endpoint given")
@@ -290,11 +252,7 @@ def snapshots_are_saved():
         equal((code, out), (0, f"Snapshot saved at {path}\n"), err)
         equal(os.path.getsize(path) % 512, 32)
         code, out, err = etcdctl(members, ["snapshot", "status", path, "-w", "json"])
-        equal(
-            (code, json.loads(out)["revision"]),
-            (0, json.loads(etcdctl(members, ["get", "x", "-w", "json"])[1])["header"]["revision"]),
-            err,
-        )
+        equal((code, json.loads(out)["revision"]), (0, json.loads(etcdctl(members, ["get", "x", "-w", "json"])[1])["header"]["revision"]), err)
 
 
 def each_mirrors_the_other():
@@ -305,16 +263,11 @@ def each_mirrors_the_other():
     for i in range(20):
         put(f"mirrored/{i}", str(i))
     for source, target, name in ((etcd, cox, "from-etcd/"), (cox, etcd, "from-coxswain/")):
-        with process(
-            source, "make-mirror", "--prefix", "mirrored/", "--dest-prefix", name, "http://" + target[0].client
-        ):
+        with process(source, "make-mirror", "--prefix", "mirrored/", "--dest-prefix", name, "http://" + target[0].client):
             eventually("the mirror has the past", lambda: len(content(target, name)) == 20)
             etcdctl(source, ["put", "mirrored/new", name])
             etcdctl(source, ["del", "mirrored/0"])
-            eventually(
-                "the mirror follows",
-                lambda: len(content(target, name)) == 20 and etcdctl(target, ["get", name + "new"])[1] != "",
-            )
+            eventually("the mirror follows", lambda: len(content(target, name)) == 20 and etcdctl(target, ["get", name + "new"])[1] != "")
         equal(etcdctl(target, ["get", name + "new", "--print-value-only"])[1], name + "\n")
         equal(etcdctl(target, ["get", name + "0"])[1], "")
 
@@ -328,18 +281,6 @@ def data_of_some_scale_is_written():
         contains(out, "PASS: Approximate system memory used")
 
 
-main(
-    [
-        both_are_started,
-        the_script_says_the_same_of_both,
-        watches_tell_the_same,
-        a_watch_of_what_comes,
-        locks_and_elections,
-        members_are_listed_added_and_removed,
-        leadership_moves,
-        endpoints_tell_of_themselves,
-        snapshots_are_saved,
-        each_mirrors_the_other,
-        data_of_some_scale_is_written,
-    ]
-)
+main([both_are_started, the_script_says_the_same_of_both, watches_tell_the_same, a_watch_of_what_comes, locks_and_elections,
+      members_are_listed_added_and_removed, leadership_moves, endpoints_tell_of_themselves, snapshots_are_saved, each_mirrors_the_other,
+      data_of_some_scale_is_written])

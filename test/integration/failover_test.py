@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """kill -9 of the leading member during writes: nothing acknowledged is lost, and everything carries on."""
-
 import json
 import os
 import re
@@ -38,9 +37,7 @@ class Writer(threading.Thread):
 def nothing_acknowledged_is_lost_when_the_leader_dies():
     survivors = ",".join(m["client"] for m in c.status()["members"] if not m["leader"])
     etcd = Writer(lambda i: "OK" in c.etcdctl("put", f"/chaos/{i}", str(i), endpoint=survivors, timeout=10))
-    kube = Writer(
-        lambda i: "created" in c.kubectl("create", "configmap", f"chaos-{i}", "--from-literal=i=x", timeout=15)
-    )
+    kube = Writer(lambda i: "created" in c.kubectl("create", "configmap", f"chaos-{i}", "--from-literal=i=x", timeout=15))
     etcd.start(), kube.start()
     time.sleep(2)
     s = c.status()
@@ -48,14 +45,10 @@ def nothing_acknowledged_is_lost_when_the_leader_dies():
     killed["controllers"] = s["controllers_leader"]
     c.cluster("kill-member", "leader")
     time.sleep(6)
-    eventually(
-        "there are enough writes to say anything", lambda: len(etcd.acknowledged) >= 10 and len(kube.acknowledged) >= 5
-    )
+    eventually("there are enough writes to say anything", lambda: len(etcd.acknowledged) >= 10 and len(kube.acknowledged) >= 5)
     etcd.stopped = kube.stopped = True
     etcd.join(20), kube.join(20)
-    print(
-        f"# {len(etcd.acknowledged)} puts and {len(kube.acknowledged)} objects acknowledged; longest gap between acknowledged puts {etcd.gap:.2f} s"
-    )
+    print(f"# {len(etcd.acknowledged)} puts and {len(kube.acknowledged)} objects acknowledged; longest gap between acknowledged puts {etcd.gap:.2f} s")
     keys = set(c.etcdctl("get", "--prefix", "/chaos/", "--keys-only", endpoint=survivors).split())
     equal([i for i in etcd.acknowledged if f"/chaos/{i}" not in keys], [], "lost puts")
     names = set(c.kubectl("get", "cm", "-o", "name").split())
@@ -63,10 +56,7 @@ def nothing_acknowledged_is_lost_when_the_leader_dies():
 
 
 def controllers_and_scheduler_carry_on_elsewhere():
-    eventually(
-        "another master has both",
-        lambda: all(c.status()[k] not in ("", killed["name"]) for k in ("controllers_leader", "scheduler_leader")),
-    )
+    eventually("another master has both", lambda: all(c.status()[k] not in ("", killed["name"]) for k in ("controllers_leader", "scheduler_leader")))
     c.kubectl("create", "deployment", "after", "--image=nginx:1", "--replicas=2")
     c.kubectl("rollout", "status", "deployment/after", "--timeout=40s", timeout=60)
 
@@ -85,7 +75,6 @@ def a_master_that_wakes_up_changes_nothing():
 
         def pods():
             return sorted(c.kubectl("get", "pods", "-l", "app=many", "-o", "jsonpath={.items[*].metadata.uid}").split())
-
         before = pods()
     finally:
         os.kill(holder["pid"], signal.SIGCONT)
@@ -116,20 +105,10 @@ def a_member_stopped_in_good_order_costs_nothing():
 
 def haproxys_checks_go_before_other_handshakes():
     def recognized():
-        return re.search(
-            r"^coxswain_prioritized_health_checks_total [1-9]", c.kubectl("get", "--raw", "/metrics"), re.M
-        )
+        return re.search(r"^coxswain_prioritized_health_checks_total [1-9]", c.kubectl("get", "--raw", "/metrics"), re.M)
 
     eventually("the API server recognizes them", recognized)
 
 
-main(
-    [
-        haproxys_checks_go_before_other_handshakes,
-        nothing_acknowledged_is_lost_when_the_leader_dies,
-        controllers_and_scheduler_carry_on_elsewhere,
-        the_killed_member_rejoins_with_the_same_content,
-        a_master_that_wakes_up_changes_nothing,
-        a_member_stopped_in_good_order_costs_nothing,
-    ]
-)
+main([haproxys_checks_go_before_other_handshakes, nothing_acknowledged_is_lost_when_the_leader_dies, controllers_and_scheduler_carry_on_elsewhere,
+      the_killed_member_rejoins_with_the_same_content, a_master_that_wakes_up_changes_nothing, a_member_stopped_in_good_order_costs_nothing])

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """A client of stock gRPC (grpc_client.cc) on the store: calls, watches, leases, snapshots; a slow reader of a long range; a watch without a leader."""
-
 import json
 import os
 import re
@@ -16,9 +15,7 @@ KEYS, BYTES = 100_000, 512
 
 
 def client(*args, **kw):
-    return subprocess.Popen(
-        [CLIENT, members[0].client, *args], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, **kw
-    )
+    return subprocess.Popen([CLIENT, members[0].client, *args], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, **kw)
 
 
 def finished(process, timeout=50):
@@ -111,13 +108,5 @@ def a_watch_that_wants_a_leader_ends_without_one():
     contains(finished(watch), "14 etcdserver: no leader")
 
 
-main(
-    [
-        the_store_starts,
-        calls_watches_and_leases,
-        a_stock_etcd_passes_the_same_checks,
-        snapshots,
-        a_long_range_is_streamed_in_bounded_memory,
-        a_watch_that_wants_a_leader_ends_without_one,
-    ]
-)
+main([the_store_starts, calls_watches_and_leases, a_stock_etcd_passes_the_same_checks, snapshots, a_long_range_is_streamed_in_bounded_memory,
+      a_watch_that_wants_a_leader_ends_without_one])

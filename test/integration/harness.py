@@ -1,5 +1,4 @@
 """What the integration tests share: a cluster in a temporary directory, commands, waiting, and TAP output."""
-
 import atexit
 import functools
 import json
@@ -31,15 +30,8 @@ class Failure(Exception):
 
 def run(*command, check=True, stdin=None, env=None, timeout=60, errors=False, cwd=None):
     """Runs a command; its standard output, and with errors=True what it said there. With check=False: (exit code, output and errors)."""
-    done = subprocess.run(
-        [str(c) for c in command],
-        input=stdin,
-        capture_output=True,
-        text=True,
-        timeout=timeout,
-        env={**os.environ, **(env or {})},
-        cwd=cwd,
-    )
+    done = subprocess.run([str(c) for c in command], input=stdin, capture_output=True, text=True, timeout=timeout,
+                          env={**os.environ, **(env or {})}, cwd=cwd)
     if not check:
         return done.returncode, done.stdout + done.stderr
     if done.returncode != 0:
@@ -106,30 +98,14 @@ def grpc(client, path, message=b"", **metadata):
         pathlib.Path(ask).write_bytes(b"\0" + struct.pack(">I", len(message)) + message)
         body = ["--data-binary", "@" + ask]
     headers = {"content-type": "application/grpc", "te": "trailers", **metadata}
-    out = subprocess.run(
-        [
-            "curl",
-            "-s",
-            "--http2-prior-knowledge",
-            "-D",
-            head,
-            *(w for k, v in headers.items() for w in ("-H", f"{k}: {v}")),
-            *body,
-            f"http://{client}{path}",
-        ],
-        capture_output=True,
-        timeout=60,
-    ).stdout
+    out = subprocess.run(["curl", "-s", "--http2-prior-knowledge", "-D", head, *(w for k, v in headers.items() for w in ("-H", f"{k}: {v}")),
+                          *body, f"http://{client}{path}"], capture_output=True, timeout=60).stdout
     messages = []
     while out:
         size = struct.unpack(">I", out[1:5])[0]
-        messages.append(out[5 : 5 + size])
-        out = out[5 + size :]
-    told = dict(
-        line.strip().split(": ", 1)
-        for line in pathlib.Path(head).read_text().splitlines()
-        if line.startswith("grpc-") and ": " in line
-    )
+        messages.append(out[5:5 + size])
+        out = out[5 + size:]
+    told = dict(line.strip().split(": ", 1) for line in pathlib.Path(head).read_text().splitlines() if line.startswith("grpc-") and ": " in line)
     return messages, int(told["grpc-status"]), urllib.parse.unquote(told.get("grpc-message", ""))
 
 
@@ -153,9 +129,7 @@ def free_port():
 
 # A supervised role's crash, and a controller's request that its role does not permit: retries hide both.
 ROLE_CRASH = re.compile(r"supervisor: the \w+ process")
-ROLE_FORBIDDEN = re.compile(
-    r'forbidden: User "system:(serviceaccount:kube-system:|kube-scheduler|kube-controller-manager)'
-)
+ROLE_FORBIDDEN = re.compile(r'forbidden: User "system:(serviceaccount:kube-system:|kube-scheduler|kube-controller-manager)')
 clusters = []
 
 
@@ -189,20 +163,8 @@ class Cluster:
     def etcdctl(self, *args, endpoint=None, **kw):
         s = self.status()
         endpoints = endpoint or ",".join(m["client"] for m in s["members"])
-        return run(
-            "etcdctl",
-            "--endpoints",
-            endpoints,
-            "--cacert",
-            s["ca"],
-            "--cert",
-            s["cert"],
-            "--key",
-            s["key"],
-            *args,
-            env={"ETCDCTL_API": "3"},
-            **kw,
-        )
+        return run("etcdctl", "--endpoints", endpoints, "--cacert", s["ca"], "--cert", s["cert"], "--key", s["key"], *args,
+                   env={"ETCDCTL_API": "3"}, **kw)
 
     def healthy(self):
         return all(m["healthy"] for m in self.status()["members"])

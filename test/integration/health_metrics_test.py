@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """/health, /livez, /readyz, /version and /metrics of a cluster of three; the metrics beside those of a stock etcd."""
-
 import json
 import re
 import shutil
@@ -72,10 +71,7 @@ def everything_is_healthy():
         equal(m.http("/livez"), (200, "ok\n"))
         equal(m.http("/readyz"), (200, "ok\n"))
         equal(m.http("/livez?verbose"), (200, "[+]serializable_read ok\nok\n"))
-        equal(
-            m.http("/readyz?verbose"),
-            (200, "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n"),
-        )
+        equal(m.http("/readyz?verbose"), (200, "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n"))
         for check in ("data_corruption", "serializable_read", "linearizable_read", "non_learner"):
             equal(m.http("/readyz/" + check), (200, "ok\n"))
         equal(m.http("/livez/serializable_read?verbose"), (200, "[+]serializable_read ok\nok\n"))
@@ -88,12 +84,7 @@ def everything_is_healthy():
 def corruption_is_not_ready_but_alive():
     status = json.loads(members[0].etcdctl("endpoint", "status", "-w", "json"))[0]["Status"]
     body = json.dumps({"action": "ACTIVATE", "memberID": str(status["header"]["member_id"]), "alarm": "CORRUPT"})
-    done = subprocess.run(
-        ["curl", "-s", "-d", body, f"http://{members[0].client}/v3/maintenance/alarm"],
-        capture_output=True,
-        text=True,
-        timeout=20,
-    )
+    done = subprocess.run(["curl", "-s", "-d", body, f"http://{members[0].client}/v3/maintenance/alarm"], capture_output=True, text=True, timeout=20)
     contains(done.stdout, "CORRUPT")
     eventually("all members know it", lambda: all(m.http("/readyz/data_corruption")[0] == 503 for m in members))
     status, text = members[1].http("/readyz")
@@ -126,16 +117,7 @@ def metrics_tell_what_was_done():
     equal(grew("etcd_debugging_mvcc_keys_total"), 4)
     equal(after.value("etcd_debugging_mvcc_current_revision"), members[0].revision())
     equal((grew("etcd_debugging_lease_granted_total"), grew("etcd_debugging_lease_revoked_total")), (1, 1))
-    equal(
-        grew(
-            "grpc_server_handled_total",
-            grpc_service="etcdserverpb.KV",
-            grpc_method="Put",
-            grpc_code="OK",
-            grpc_type="unary",
-        ),
-        10,
-    )
+    equal(grew("grpc_server_handled_total", grpc_service="etcdserverpb.KV", grpc_method="Put", grpc_code="OK", grpc_type="unary"), 10)
     equal(grew("grpc_server_handled_total", grpc_method="Range", grpc_code="OutOfRange"), 1)
     equal(grew("grpc_server_started_total", grpc_method="DeleteRange"), 1)
     equal(grew("etcd_network_client_grpc_received_bytes_total") > 10 * 10, True)
@@ -151,36 +133,19 @@ def metrics_tell_what_was_done():
     equal(sum(p.value("etcd_server_is_leader") for p in pages), 1)
     for p in pages:
         equal(p.value("etcd_debugging_mvcc_keys_total"), after.value("etcd_debugging_mvcc_keys_total"))
-        for name in (
-            "process_resident_memory_bytes",
-            "process_virtual_memory_bytes",
-            "process_cpu_seconds_total",
-            "process_open_fds",
-            "process_max_fds",
-            "process_start_time_seconds",
-        ):
+        for name in ("process_resident_memory_bytes", "process_virtual_memory_bytes", "process_cpu_seconds_total", "process_open_fds",
+                     "process_max_fds", "process_start_time_seconds"):
             equal(p.value(name) > 0, True, name)
     leader = next(p for p in pages if p.value("etcd_server_is_leader") == 1)
     equal(len([1 for (n, _), v in leader.samples.items() if n == "etcd_network_peer_sent_bytes_total" and v > 0]), 2)
-    equal(
-        len([1 for (n, _), v in leader.samples.items() if n == "etcd_network_peer_received_bytes_total" and v > 0]), 2
-    )
-    eventually(
-        "it knows how far the others are",
-        lambda: all(
-            v > 0
-            for (n, _), v in Page(members[0]).samples.items()
-            if n == "etcd_network_peer_round_trip_time_seconds_count"
-        ),
-    )
+    equal(len([1 for (n, _), v in leader.samples.items() if n == "etcd_network_peer_received_bytes_total" and v > 0]), 2)
+    eventually("it knows how far the others are", lambda: all(
+        v > 0 for (n, _), v in Page(members[0]).samples.items() if n == "etcd_network_peer_round_trip_time_seconds_count"))
 
 
 def watches_are_counted_while_they_are_open():
-    watch = subprocess.Popen(
-        ["etcdctl", "--endpoints", "http://" + members[0].client, "watch", "metric/0"],
-        stdout=subprocess.DEVNULL,
-        env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"},
-    )
+    watch = subprocess.Popen(["etcdctl", "--endpoints", "http://" + members[0].client, "watch", "metric/0"], stdout=subprocess.DEVNULL,
+                             env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"})
     try:
         eventually("it is counted", lambda: Page(members[0]).value("etcd_debugging_mvcc_watcher_total") == 1)
         equal(Page(members[0]).value("etcd_debugging_mvcc_watch_stream_total"), 1)
@@ -191,10 +156,8 @@ def watches_are_counted_while_they_are_open():
         watch.wait()
     eventually("it is gone", lambda: Page(members[0]).value("etcd_debugging_mvcc_watch_stream_total") == 0)
     equal(Page(members[0]).value("etcd_debugging_mvcc_watcher_total"), 0)
-    eventually(
-        "its call has ended",
-        lambda: Page(members[0]).sum("grpc_server_handled_total", grpc_method="Watch", grpc_code="Canceled") >= 1,
-    )
+    eventually("its call has ended",
+               lambda: Page(members[0]).sum("grpc_server_handled_total", grpc_method="Watch", grpc_code="Canceled") >= 1)
 
 
 def a_restart_keeps_the_number_of_keys():
@@ -220,42 +183,17 @@ def etcd_calls_them_the_same():
     etcd = Etcd("beside").start()
     etcd.ready()
     theirs, ours = Page(etcd), Page(members[0])
-    wanted = [
-        "etcd_server_has_leader",
-        "etcd_server_is_leader",
-        "etcd_server_leader_changes_seen_total",
-        "etcd_server_proposals_committed_total",
-        "etcd_server_proposals_applied_total",
-        "etcd_server_proposals_pending",
-        "etcd_server_proposals_failed_total",
-        "etcd_disk_wal_fsync_duration_seconds",
-        "etcd_disk_backend_commit_duration_seconds",
-        "etcd_mvcc_db_total_size_in_bytes",
-        "etcd_mvcc_db_total_size_in_use_in_bytes",
-        "etcd_debugging_mvcc_keys_total",
-        "etcd_debugging_mvcc_watcher_total",
-        "etcd_debugging_mvcc_watch_stream_total",
-        "etcd_debugging_mvcc_slow_watcher_total",
-        "etcd_network_client_grpc_sent_bytes_total",
-        "etcd_network_client_grpc_received_bytes_total",
-        "grpc_server_started_total",
-        "grpc_server_handled_total",
-        "grpc_server_msg_received_total",
-        "grpc_server_msg_sent_total",
-        "etcd_server_quota_backend_bytes",
-        "etcd_mvcc_put_total",
-        "etcd_mvcc_range_total",
-        "etcd_mvcc_delete_total",
-        "etcd_mvcc_txn_total",
-        "process_resident_memory_bytes",
-        "process_cpu_seconds_total",
-        "etcd_server_client_requests_total",
-        "etcd_server_slow_apply_total",
-        "etcd_server_slow_read_indexes_total",
-        "etcd_server_heartbeat_send_failures_total",
-        "etcd_debugging_mvcc_db_compaction_keys_total",
-        "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
-    ]
+    wanted = ["etcd_server_has_leader", "etcd_server_is_leader", "etcd_server_leader_changes_seen_total", "etcd_server_proposals_committed_total",
+              "etcd_server_proposals_applied_total", "etcd_server_proposals_pending", "etcd_server_proposals_failed_total",
+              "etcd_disk_wal_fsync_duration_seconds", "etcd_disk_backend_commit_duration_seconds", "etcd_mvcc_db_total_size_in_bytes",
+              "etcd_mvcc_db_total_size_in_use_in_bytes", "etcd_debugging_mvcc_keys_total", "etcd_debugging_mvcc_watcher_total",
+              "etcd_debugging_mvcc_watch_stream_total", "etcd_debugging_mvcc_slow_watcher_total", "etcd_network_client_grpc_sent_bytes_total",
+              "etcd_network_client_grpc_received_bytes_total", "grpc_server_started_total", "grpc_server_handled_total",
+              "grpc_server_msg_received_total", "grpc_server_msg_sent_total", "etcd_server_quota_backend_bytes", "etcd_mvcc_put_total",
+              "etcd_mvcc_range_total", "etcd_mvcc_delete_total", "etcd_mvcc_txn_total", "process_resident_memory_bytes", "process_cpu_seconds_total",
+              "etcd_server_client_requests_total", "etcd_server_slow_apply_total", "etcd_server_slow_read_indexes_total",
+              "etcd_server_heartbeat_send_failures_total", "etcd_debugging_mvcc_db_compaction_keys_total",
+              "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds"]
     for name in wanted:
         equal(name in theirs.types, True, f"etcd has no {name}")
         equal(ours.types.get(name), theirs.types[name], name)
@@ -264,13 +202,8 @@ def etcd_calls_them_the_same():
 
     def methods(page):
         return {labels for name, labels in page.samples if name == "grpc_server_started_total"}
-
-    equal(
-        {dict(m)["grpc_method"] for m in methods(theirs) if dict(m)["grpc_service"].startswith("etcdserverpb")}
-        - {dict(m)["grpc_method"] for m in methods(ours)},
-        set(),
-        "methods",
-    )
+    equal({dict(m)["grpc_method"] for m in methods(theirs) if dict(m)["grpc_service"].startswith("etcdserverpb")} -
+          {dict(m)["grpc_method"] for m in methods(ours)}, set(), "methods")
     equal({m for m in methods(theirs) if dict(m)["grpc_service"] == "etcdserverpb.KV"} - methods(ours), set(), "labels")
     etcd.stop()
 
@@ -310,7 +243,6 @@ def who_is_to_stop_serves_on_and_says_so():
 
     def ask(path):
         return run("curl", "-s", "-o", "/dev/null", "-w", "%{http_code}", f"http://{monitoring}{path}")
-
     equal([ask(path) for path in ("/readyz", "/health", "/metrics", "/v3/kv/range")], ["200", "200", "200", "404"])
     one.process.terminate()
     eventually("it is not ready", lambda: ask("/readyz") == "503")
@@ -319,16 +251,5 @@ def who_is_to_stop_serves_on_and_says_so():
     one.stop()
 
 
-main(
-    [
-        everything_is_healthy,
-        corruption_is_not_ready_but_alive,
-        metrics_tell_what_was_done,
-        watches_are_counted_while_they_are_open,
-        a_restart_keeps_the_number_of_keys,
-        a_restart_keeps_the_time_of_the_last_snapshot,
-        etcd_calls_them_the_same,
-        who_is_to_stop_serves_on_and_says_so,
-        without_a_majority_it_is_alive_and_not_ready,
-    ]
-)
+main([everything_is_healthy, corruption_is_not_ready_but_alive, metrics_tell_what_was_done, watches_are_counted_while_they_are_open,
+      a_restart_keeps_the_number_of_keys, a_restart_keeps_the_time_of_the_last_snapshot, etcd_calls_them_the_same, who_is_to_stop_serves_on_and_says_so, without_a_majority_it_is_alive_and_not_ready])

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Clients that remember everything, while members are killed, paused, moved, and cut off from each other: what they saw is judged at the end."""
-
 import json
 import os
 import random
@@ -20,16 +19,7 @@ print(f"# COXSWAIN_SEED={seed}")
 
 
 def chaos(endpoints, seconds, faults=None, *flags):
-    command = [
-        CHAOS_CLIENT,
-        "--seconds",
-        str(seconds),
-        "--seed",
-        str(seed),
-        "--dump",
-        os.path.join(tempfile.gettempdir(), f"chaos-{seed}.txt"),
-        *flags,
-    ]
+    command = [CHAOS_CLIENT, "--seconds", str(seconds), "--seed", str(seed), "--dump", os.path.join(tempfile.gettempdir(), f"chaos-{seed}.txt"), *flags]
     for e in endpoints:
         command += ["--endpoint", e.split("//")[-1]]
     clients = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
@@ -82,10 +72,7 @@ class ProcessFaults(Faults):
         self.cluster = cluster
 
     def kinds(self):
-        return [(f, leader) for f in (self.kill, self.pause) for leader in (True, False)] + [
-            (self.all_at_once, None),
-            (self.move_leader, None),
-        ]
+        return [(f, leader) for f in (self.kill, self.pause) for leader in (True, False)] + [(self.all_at_once, None), (self.move_leader, None)]
 
     def member(self, leader):
         rows = eventually("a leader", lambda: [m for m in self.cluster.status()["members"] if m["leader"] == leader])
@@ -122,20 +109,16 @@ class NetworkFaults(Faults):
         self.network, self.members = network, members
 
     def kinds(self):
-        return [(f, leader) for f in (self.isolate, self.deafen, self.silence) for leader in (True, False)] + [
-            (self.part_two, True)
-        ]
+        return [(f, leader) for f in (self.isolate, self.deafen, self.silence) for leader in (True, False)] + [(self.part_two, True)]
 
     def status(self, member):
         return json.loads(member.etcdctl("--command-timeout", "1s", "endpoint", "status", "-w", "json"))[0]["Status"]
 
     def ids(self, leader):
         """One of the members that lead, or follow, and the others."""
-
         def chosen():
             states = [self.status(m) for m in self.members]
             return [s["header"]["member_id"] for s in states if (s["leader"] == s["header"]["member_id"]) == leader]
-
         one = chance.choice(eventually("a leader", chosen))
         return [one], [i for i in self.network.ids.values() if i != one]
 
@@ -198,10 +181,4 @@ def what_clients_saw_under_partitions_is_linearizable():
     eventually("the members' contents are the same", lambda: len(stores.hashes(members)) == 1)
 
 
-main(
-    [
-        the_judge_agrees_with_a_stock_etcd,
-        what_clients_saw_under_faults_is_linearizable,
-        what_clients_saw_under_partitions_is_linearizable,
-    ]
-)
+main([the_judge_agrees_with_a_stock_etcd, what_clients_saw_under_faults_is_linearizable, what_clients_saw_under_partitions_is_linearizable])

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Masters on hosts of their own, which are addresses of the loopback interface here: init, join, HAProxy, certificates that end within seconds, hosts that
 are lost and replaced. With --minutes N it stays under load for so long."""
-
 import atexit
 import contextlib
 import json
@@ -56,9 +55,7 @@ class Host:
 
     def state(self):
         """Where it keeps its data."""
-        return pathlib.Path(
-            re.search(r'^data-dir: "(.*)/data"$', (self.dir / "config.yaml").read_text(), re.M).group(1)
-        )
+        return pathlib.Path(re.search(r'^data-dir: "(.*)/data"$', (self.dir / "config.yaml").read_text(), re.M).group(1))
 
     def pid(self):
         return int((self.state() / "pid").read_text())
@@ -83,24 +80,8 @@ def words_to_join(text):
 
 def one_command_makes_the_first_master():
     global line
-    init = (
-        "init",
-        "--name",
-        "a",
-        "--address",
-        a.address,
-        "--api-address",
-        f"127.0.0.10:{balancer}",
-        *FLAGS,
-        "--set",
-        "certificate-lifetime: 20s",
-        "--set",
-        "authority-lifetime: 60s",
-        "--set",
-        "snapshot-schedule: 3s",
-        "--set",
-        "snapshot-keep: 2",
-    )
+    init = ("init", "--name", "a", "--address", a.address, "--api-address", f"127.0.0.10:{balancer}", *FLAGS, "--set", "certificate-lifetime: 20s",
+            "--set", "authority-lifetime: 60s", "--set", "snapshot-schedule: 3s", "--set", "snapshot-keep: 2")
     contains(a.coxctl(*init, "--dry-run"), "write ")
     equal(a.dir.exists(), False, "a dry run makes nothing")
     code, out = a.coxctl(*init, "--set", "heartbeat-ms", check=False)
@@ -121,17 +102,12 @@ def who_may_not_join_is_told_why():
         code, out = b.join(words, *more, check=False)
         equal(code, 1, out)
         contains(out, wanted)
-        equal(
-            [f.name for f in b.dir.glob("*")] if b.dir.exists() else [],
-            [f.name for f in b.dir.glob("joining.pem")],
-            "what is left",
-        )
+        equal([f.name for f in b.dir.glob("*")] if b.dir.exists() else [], [f.name for f in b.dir.glob("joining.pem")], "what is left")
 
     def with_(flag, value):
         out = list(line)
         out[out.index(flag) + 1] = value
         return out
-
     token = line[line.index("--token") + 1]
     refused(with_("--ca-hash", "sha256:00"), "a CA that does not match --ca-hash")
     refused(with_("--token", "nonsense"), "invalid token: expected the format")
@@ -152,7 +128,6 @@ def two_join_at_the_same_time():
             contains(host.join(line), "export KUBECONFIG=")
         except Exception as e:  # noqa: BLE001: told below
             failed.append(e)
-
     began = time.monotonic()
     threads = [threading.Thread(target=join, args=(host,)) for host in (b, c)]
     [t.start() for t in threads], [t.join() for t in threads]
@@ -170,11 +145,7 @@ def balance(host):
     config.write_text(host.coxctl("haproxy-config", *flags, *HAPROXY_USER))
     while processes:
         processes[0].kill(), processes.pop(0).wait()
-    processes.append(
-        subprocess.Popen(
-            ["/usr/sbin/haproxy", "-db", "-f", str(config)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
-        )
-    )
+    processes.append(subprocess.Popen(["/usr/sbin/haproxy", "-db", "-f", str(config)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
     eventually("the API answers through it", lambda: "default" in host.kubectl("get", "namespaces"))
 
 
@@ -186,11 +157,9 @@ def haproxy_stands_in_front():
 
 def certificates_renew_themselves_under_load():
     """Old ones have ended several times over when this is done, the authority's, too."""
-
     def shown():
         rows = json.loads(a.coxctl("certs", "status", "-o", "json"))["certificates"]
         return {r["name"] for r in rows if r["what"] == "authority of masters"}
-
     first, errors, done = shown(), [], 0
     until = time.monotonic() + minutes * 60
     while time.monotonic() < until or (first & shown() and time.monotonic() < until + 60):
@@ -211,16 +180,8 @@ def certificates_renew_themselves_under_load():
 def certificates_that_ended_while_all_was_off_are_no_trouble():
     for host in (a, b, c):
         host.kill()
-    eventually(
-        "all have ended",
-        lambda: all(
-            run("openssl", "x509", "-in", host.dir / "master.pem", "-noout", "-checkend", "0", check=False)[0]
-            for host in (a, b, c)
-        ),
-    )
-    starts = [
-        subprocess.Popen([COXCTL, "start", "--dir", str(host.dir)], stderr=subprocess.DEVNULL) for host in (a, b, c)
-    ]
+    eventually("all have ended", lambda: all(run("openssl", "x509", "-in", host.dir / "master.pem", "-noout", "-checkend", "0", check=False)[0] for host in (a, b, c)))
+    starts = [subprocess.Popen([COXCTL, "start", "--dir", str(host.dir)], stderr=subprocess.DEVNULL) for host in (a, b, c)]
     equal([s.wait(90) for s in starts], [0, 0, 0])
     contains(c.kubectl("get", "namespaces"), "default")
 
@@ -228,7 +189,6 @@ def certificates_that_ended_while_all_was_off_are_no_trouble():
 def each_master_keeps_its_newest_snapshots():
     def files():
         return sorted((b.dir / "state/snapshots").glob("b-*.db"))
-
     first = eventually("there are two", lambda: len(files()) == 2 and files())
     eventually("newer ones took their place", lambda: len(files()) == 2 and not set(first) & set(files()))
     contains(b.coxctl("snapshot", "status", files()[0], "-o", "json"), '"totalKey"')
@@ -277,14 +237,7 @@ def follow(steps, new_host=None, **values):
         elif command.startswith("coxctl restore"):
             contains(at.join(command.split()[1:], timeout=90, errors=True), step["prints"])
         elif command:
-            out = run(
-                "sh",
-                "-c",
-                command,
-                env={"COXSWAIN_HOST_DIR": str(at.dir), "PATH": f"{pathlib.Path(COXCTL).parent}:{os.environ['PATH']}"},
-                timeout=90,
-                errors=True,
-            )
+            out = run("sh", "-c", command, env={"COXSWAIN_HOST_DIR": str(at.dir), "PATH": f"{pathlib.Path(COXCTL).parent}:{os.environ['PATH']}"}, timeout=90, errors=True)
             contains(out, step["prints"])
             line = words_to_join(out) or line
         elif step["prints"]:
@@ -293,10 +246,7 @@ def follow(steps, new_host=None, **values):
 
 
 def a_dead_host_is_replaced_by_one_command():
-    contains(
-        d.join(words_to_join(a.coxctl("token", "create", "--ttl", "8s", "--replace", "c")), check=False)[1],
-        "that member is running",
-    )
+    contains(d.join(words_to_join(a.coxctl("token", "create", "--ttl", "8s", "--replace", "c")), check=False)[1], "that member is running")
     c.kill()
     contains(a.kubectl("create", "configmap", "while-c-is-dead"), "created")
     words = words_to_join(a.coxctl("token", "create", "--ttl", "8s"))
@@ -320,10 +270,7 @@ def a_host_gets_another_address():
 
 def write_without_a_majority(host):
     """The others hang: it is in the leader's log alone, as are writes that it has acknowledged and told nobody to be committed."""
-    eventually(
-        "the survivor leads",
-        lambda: any(asked.coxctl("move-leader", host.name, check=False)[0] == 0 for asked in (a, b, host)),
-    )
+    eventually("the survivor leads", lambda: any(asked.coxctl("move-leader", host.name, check=False)[0] == 0 for asked in (a, b, host)))
     for other in (a, b):
         os.kill(other.pid(), signal.SIGSTOP)
     code, out = host.coxctl("put", "in-the-log", "only", check=False)
@@ -332,10 +279,8 @@ def write_without_a_majority(host):
 
 def the_last_master_goes_on_alone():
     """Those that come back are of another cluster, and no load balancer takes them in."""
-
     def cluster(host):
         return re.search(r"cluster=(\w+)", host.coxctl("haproxy-config")).group(1)
-
     code, out = a.coxctl("recover", check=False)
     contains(out, "has quorum")
     contains(a.kubectl("create", "configmap", "before-the-loss"), "created")
@@ -385,9 +330,7 @@ def a_disk_is_full():
             pass
     written = []
 
-    while (
-        b.coxctl("put", f"small/{len(written)}", os.urandom(50_000).hex(), check=False)[0] == 0
-    ):  # that nobody can compress
+    while b.coxctl("put", f"small/{len(written)}", os.urandom(50_000).hex(), check=False)[0] == 0:  # that nobody can compress
         written.append(f"small/{len(written)}")
         equal(len(written) < 1600, True, "224 MB take no more than that")
     look, *others = page(d, "full-disk")
@@ -415,7 +358,6 @@ def a_master_finds_damage():
 def certificates_have_ended():
     def refusal():
         return kubectl("get", "namespaces", config=str(root / "old.kubeconfig"), check=False)[1]
-
     eventually("an old copy is good no more", lambda: "expired" in refusal() or "Unauthorized" in refusal())
     follow(page(b, "ended-certificates"))
     contains(b.kubectl("get", "namespaces"), "default")
@@ -465,26 +407,9 @@ def a_standby_takes_the_place_of_a_cluster_that_is_gone():
     contains(out, "this host is not a standby")
 
 
-main(
-    [
-        one_command_makes_the_first_master,
-        who_may_not_join_is_told_why,
-        two_join_at_the_same_time,
-        haproxy_stands_in_front,
-        certificates_that_ended_while_all_was_off_are_no_trouble,
-        certificates_renew_themselves_under_load,
-        each_master_keeps_its_newest_snapshots,
-        alerts_name_what_is_measured,
-        an_authority_is_replaced_by_hand,
-        a_dead_host_is_replaced_by_one_command,
-        a_host_gets_another_address,
-        the_last_master_goes_on_alone,
-        a_snapshot_makes_a_cluster_on_an_empty_host,
-        a_disk_is_full,
-        a_master_finds_damage,
-        certificates_have_ended,
-        the_runbook_has_all_pages,
-        a_host_leaves,
-        a_standby_takes_the_place_of_a_cluster_that_is_gone,
-    ]
-)
+main([one_command_makes_the_first_master, who_may_not_join_is_told_why, two_join_at_the_same_time, haproxy_stands_in_front,
+      certificates_that_ended_while_all_was_off_are_no_trouble, certificates_renew_themselves_under_load, each_master_keeps_its_newest_snapshots, alerts_name_what_is_measured, an_authority_is_replaced_by_hand, a_dead_host_is_replaced_by_one_command,
+      a_host_gets_another_address,
+      the_last_master_goes_on_alone, a_snapshot_makes_a_cluster_on_an_empty_host,
+      a_disk_is_full, a_master_finds_damage, certificates_have_ended, the_runbook_has_all_pages, a_host_leaves,
+      a_standby_takes_the_place_of_a_cluster_that_is_gone])

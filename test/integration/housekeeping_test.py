@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Controllers that are seldom needed: migrations of stored versions, eviction from tainted devices, classes of volumes' attributes."""
-
 import json
 
 from harness import Cluster, contains, equal, eventually, main
@@ -14,9 +13,7 @@ def thing(version, kind, name, **fields):
 
 
 def apply(*things):
-    return c.kubectl(
-        "apply", "--server-side", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": things})
-    )
+    return c.kubectl("apply", "--server-side", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": things}))
 
 
 def field(path, *what):
@@ -25,16 +22,8 @@ def field(path, *what):
 
 def define(*versions):
     """The last one is stored."""
-    listed = [
-        {"name": v, "served": True, "storage": v == versions[-1], "schema": {"openAPIV3Schema": {"type": "object"}}}
-        for v in versions
-    ]
-    spec = {
-        "group": "example.test",
-        "scope": "Cluster",
-        "names": {"plural": "widgets", "kind": "Widget"},
-        "versions": listed,
-    }
+    listed = [{"name": v, "served": True, "storage": v == versions[-1], "schema": {"openAPIV3Schema": {"type": "object"}}} for v in versions]
+    spec = {"group": "example.test", "scope": "Cluster", "names": {"plural": "widgets", "kind": "Widget"}, "versions": listed}
     apply(thing("apiextensions.k8s.io/v1", "CustomResourceDefinition", "widgets.example.test", spec=spec))
 
 
@@ -43,98 +32,36 @@ def objects_are_written_again_in_the_stored_version():
     eventually("they are served", lambda: apply(*(thing("example.test/v1", "Widget", f"w{i}") for i in range(150))))
     define("v1", "v2")
     for plural, end in (("widgets", "Succeeded"), ("gadgets", "Failed")):
-        apply(
-            thing(
-                "storagemigration.k8s.io/v1",
-                "StorageVersionMigration",
-                plural,
-                spec={"resource": {"group": "example.test", "resource": plural}},
-            )
-        )
+        apply(thing("storagemigration.k8s.io/v1", "StorageVersionMigration", plural, spec={"resource": {"group": "example.test", "resource": plural}}))
         c.kubectl("wait", "storageversionmigration", plural, "--for=condition=" + end)
-    stored = [
-        json.loads(line)["apiVersion"]
-        for line in c.etcdctl("get", "--prefix", "/registry/example.test/", "--print-value-only").splitlines()
-    ]
+    stored = [json.loads(line)["apiVersion"] for line in c.etcdctl("get", "--prefix", "/registry/example.test/", "--print-value-only").splitlines()]
     equal(stored, ["example.test/v2"] * 150)
     c.kubectl("wait", "crd", "widgets.example.test", "--for=condition=StorageMigrating=False")
     define("v2")
 
 
 def pods_leave_tainted_devices_as_their_tolerations_say():
-    patience = {
-        "at-once": [],
-        "later": [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 3}],
-        "stays": [{"key": "broken", "operator": "Exists"}],
-    }
+    patience = {"at-once": [], "later": [{"operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 3}], "stays": [{"key": "broken", "operator": "Exists"}]}
 
     def offer(**more):
-        spec = {
-            "driver": "example.test",
-            "allNodes": True,
-            "pool": {"name": "p", "generation": 1, "resourceSliceCount": 1},
-            "devices": [{"name": f"d{i}", **more} for i in range(3)],
-        }
+        spec = {"driver": "example.test", "allNodes": True, "pool": {"name": "p", "generation": 1, "resourceSliceCount": 1}, "devices": [{"name": f"d{i}", **more} for i in range(3)]}
         apply(thing(DEVICES, "ResourceSlice", "s", spec=spec), thing(DEVICES, "DeviceClass", "any", spec={}))
-
     offer()
     for name, tolerations in patience.items():
-        apply(
-            thing(
-                DEVICES,
-                "ResourceClaim",
-                name,
-                spec={
-                    "devices": {
-                        "requests": [{"name": "r", "exactly": {"deviceClassName": "any", "tolerations": tolerations}}]
-                    }
-                },
-            ),
-            thing(
-                "v1",
-                "Pod",
-                name,
-                spec={
-                    "containers": [{"name": "c", "image": "i"}],
-                    "resourceClaims": [{"name": "r", "resourceClaimName": name}],
-                },
-            ),
-        )
+        apply(thing(DEVICES, "ResourceClaim", name, spec={"devices": {"requests": [{"name": "r", "exactly": {"deviceClassName": "any", "tolerations": tolerations}}]}}),
+              thing("v1", "Pod", name, spec={"containers": [{"name": "c", "image": "i"}], "resourceClaims": [{"name": "r", "resourceClaimName": name}]}))
     c.kubectl("wait", "pods", "--all", "--for=condition=Ready")
-    for effect, said, left in (
-        ("None", "2 pods would be evicted", "at-once later stays"),
-        ("NoExecute", "Completed", "stays"),
-    ):
-        apply(
-            thing(
-                DEVICES,
-                "DeviceTaintRule",
-                "r",
-                spec={"deviceSelector": {"pool": "p"}, "taint": {"key": "broken", "effect": effect}},
-            )
-        )
-        eventually(
-            said,
-            lambda: said in field(".status", "devicetaintrule/r") and field(".items[*].metadata.name", "pods") == left,
-        )
+    for effect, said, left in (("None", "2 pods would be evicted", "at-once later stays"), ("NoExecute", "Completed", "stays")):
+        apply(thing(DEVICES, "DeviceTaintRule", "r", spec={"deviceSelector": {"pool": "p"}, "taint": {"key": "broken", "effect": effect}}))
+        eventually(said, lambda: said in field(".status", "devicetaintrule/r") and field(".items[*].metadata.name", "pods") == left)
     offer(taints=[{"key": "hot", "effect": "NoExecute"}])
     eventually("the driver's own taint counts, too", lambda: field(".items[*]", "pods") == "")
 
 
 def a_class_of_attributes_stays_while_a_claim_names_it():
-    spec = {
-        "accessModes": ["ReadWriteOnce"],
-        "storageClassName": "",
-        "resources": {"requests": {"storage": "1Gi"}},
-        "volumeAttributesClassName": "used",
-    }
-    apply(
-        thing("v1", "PersistentVolumeClaim", "data", spec=spec),
-        *(
-            thing("storage.k8s.io/v1", "VolumeAttributesClass", name, driverName="example.test", parameters={"a": "b"})
-            for name in ("used", "unused")
-        ),
-    )
+    spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": "", "resources": {"requests": {"storage": "1Gi"}}, "volumeAttributesClassName": "used"}
+    apply(thing("v1", "PersistentVolumeClaim", "data", spec=spec),
+          *(thing("storage.k8s.io/v1", "VolumeAttributesClass", name, driverName="example.test", parameters={"a": "b"}) for name in ("used", "unused")))
     c.kubectl("delete", "vac/used", "--wait=false")
     c.kubectl("delete", "vac/unused")
     contains(field(".metadata.finalizers", "vac/used"), "kubernetes.io/vac-protection")
@@ -142,10 +69,4 @@ def a_class_of_attributes_stays_while_a_claim_names_it():
     eventually("it goes", lambda: field(".items[*]", "vac") == "")
 
 
-main(
-    [
-        objects_are_written_again_in_the_stored_version,
-        pods_leave_tainted_devices_as_their_tolerations_say,
-        a_class_of_attributes_stays_while_a_claim_names_it,
-    ]
-)
+main([objects_are_written_again_in_the_stored_version, pods_leave_tainted_devices_as_their_tolerations_say, a_class_of_attributes_stays_while_a_claim_names_it])

@@ -1,5 +1,4 @@
 """An HTTPS server of a test's own, on loopback: a webhook, for example."""
-
 import base64
 import http.server
 import json
@@ -12,7 +11,6 @@ from harness import free_port, run, scratch
 
 class Json(http.server.BaseHTTPRequestHandler):
     """Says JSON. To what is posted, that is answer(path, request) of the class that is made from it."""
-
     protocol_version = "HTTP/1.1"
 
     def do_POST(self):
@@ -34,26 +32,8 @@ def serve(handler, service, client_ca=None):
     """As localhost and as SERVICE. Answers its port and its certificate, as a caBundle wants it."""
     port = free_port()
     key, cert = pathlib.Path(scratch()) / "hook.key", pathlib.Path(scratch()) / "hook.crt"
-    run(
-        "openssl",
-        "req",
-        "-x509",
-        "-newkey",
-        "ec",
-        "-pkeyopt",
-        "ec_paramgen_curve:prime256v1",
-        "-nodes",
-        "-keyout",
-        key,
-        "-out",
-        cert,
-        "-days",
-        "2",
-        "-subj",
-        "/CN=hook",
-        "-addext",
-        f"subjectAltName=DNS:localhost,DNS:{service},IP:127.0.0.1",
-    )
+    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", key, "-out", cert, "-days", "2",
+        "-subj", "/CN=hook", "-addext", f"subjectAltName=DNS:localhost,DNS:{service},IP:127.0.0.1")
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(cert, key)
     if client_ca:

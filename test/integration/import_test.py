@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """`coxctl import` from a stock etcd, and from Coxswain: content, leases, refusals, a source that compacts, users, a target that fails meanwhile."""
-
 import json
 import random
 import shutil
@@ -143,9 +142,8 @@ def a_damaged_snapshot_is_refused(path, target):
         with open(path + ".bad", "wb") as f:
             f.write(content)
         return coxctl("import", "--from-snapshot", path + ".bad", "--endpoints", endpoints([target]), check=False)
-
     for at in (0, 20, 5000, len(data) // 2, len(data) - 40, len(data) - 1):
-        code, out = attempt(data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :])
+        code, out = attempt(data[:at] + bytes([data[at] ^ 1]) + data[at + 1:])
         equal(code, 1)
         contains(out, "SHA-256 checksum does not match")
     for content, text in ((b"", "too short"), (b"x" * 8192, "both meta pages are invalid"), (data[:8192], "truncated")):
@@ -159,7 +157,7 @@ def a_damaged_snapshot_is_refused(path, target):
     for _ in range(30):
         page = dice.randrange(len(body) // 4096) * 4096
         at = page + dice.choice([*range(0, 16), *range(16, 64)])
-        code, out = attempt(body[:at] + bytes([body[at] ^ 1 << dice.randrange(8)]) + body[at + 1 :])
+        code, out = attempt(body[:at] + bytes([body[at] ^ 1 << dice.randrange(8)]) + body[at + 1:])
         equal(code, 1, f"byte {at}: {out}")
         contains(out, "has no SHA-256" if "meta pages are invalid" not in out else "meta pages are invalid")
         told += "corrupt" in out
@@ -174,14 +172,7 @@ def users_of_both_sides_sign_in():
             server.etcdctl(*args)
     refused("etcdserver: user name is empty", "--user", "root:rootpw", target=[target])
     refused("etcdserver: user name is empty", "--from-user", "root:rootpw", target=[target])
-    refused(
-        "authentication failed, invalid user ID or password",
-        "--from-user",
-        "root:rootpw",
-        "--user",
-        "root:nonsense",
-        target=[target],
-    )
+    refused("authentication failed, invalid user ID or password", "--from-user", "root:rootpw", "--user", "root:nonsense", target=[target])
     contains(imported("--from-user", "root:rootpw", "--user", "root:rootpw", target=[target]), "imported")
     for server in (etcd, target):
         server.etcdctl("auth", "disable", "--user", "root:rootpw")
@@ -192,7 +183,6 @@ def users_of_both_sides_sign_in():
 def may_what_alice_may(target):
     def as_alice(*args, password="alicepw", **kw):
         return target.etcdctl(*args, "--user", "alice:" + password, **kw)
-
     contains(as_alice("get", "bulk/", "--prefix", "--limit", "1"), "bulk/000000")
     equal(as_alice("put", "own/alice", "1"), "OK\n")
     for args in (("put", "bulk/000000", "1"), ("get", "own/alice")):
@@ -238,17 +228,7 @@ def each_change_of_users_makes_a_signed_token_one_of_the_past():
     target.etcdctl("user", "add", "root:rootpw")
     target.etcdctl("user", "grant-role", "root", "root")
     target.etcdctl("auth", "enable")
-    out = coxctl(
-        "import",
-        "--from-snapshot",
-        root + "/users.snapshot",
-        "--endpoints",
-        endpoints([target]),
-        "--users",
-        "--force",
-        "--user",
-        "root:rootpw",
-    )
+    out = coxctl("import", "--from-snapshot", root + "/users.snapshot", "--endpoints", endpoints([target]), "--users", "--force", "--user", "root:rootpw")
     contains(out, "1 roles and 3 users")
     may_what_alice_may(target)
     target.stop()
@@ -281,10 +261,7 @@ def a_hash_is_taken_from_whom_may_change_users_and_only_a_real_one():
     target.ready()
 
     def add(name, **fields):
-        return run(
-            "curl", "-sS", f"http://{target.client}/v3/auth/user/add", "-d", json.dumps({"name": name, **fields})
-        )
-
+        return run("curl", "-sS", f"http://{target.client}/v3/auth/user/add", "-d", json.dumps({"name": name, **fields}))
     contains(add("a", hashedPassword="plain"), "hashedPassword is not a bcrypt hash")
     contains(add("a", password="a\0b"), "a password must not contain a NUL byte")
     contains(add("root", password="rootpw", hashedPassword="of no use"), "header")
@@ -301,12 +278,8 @@ def a_leader_that_dies_meanwhile_costs_nothing():
     for begin in range(KEYS, 12_000, 1000):
         puts = "".join(f"put bulk/{i:06} {'v' * 400}-{i}\n" for i in range(begin, begin + 1000))
         etcd.etcdctl("txn", stdin=f"\n{puts}\n\n")
-    command = subprocess.Popen(
-        [COXCTL, "import", "--from", "http://" + etcd.client, "--endpoints", endpoints(new), "--ops-per-txn", "20"],
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-    )
+    command = subprocess.Popen([COXCTL, "import", "--from", "http://" + etcd.client, "--endpoints", endpoints(new), "--ops-per-txn", "20"],
+                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     eventually("it has begun", lambda: new[0].etcdctl("get", "bulk/", "--prefix", "--limit", "1") != "", pause=0)
     status = json.loads(etcdctl(endpoints(new), "endpoint", "status", "-w", "json"))
     leader = next(m for m, s in zip(new, status) if s["Status"]["leader"] == s["Status"]["header"]["member_id"])
@@ -330,20 +303,7 @@ def coxswain_is_a_source_too():
     one.stop()
 
 
-main(
-    [
-        a_source_is_filled,
-        everything_is_copied_with_its_leases,
-        a_target_with_keys_is_refused_unless_it_is_forced,
-        a_prefix_is_copied_alone,
-        it_says_what_is_wrong,
-        an_etcds_snapshot_is_a_source,
-        users_of_both_sides_sign_in,
-        users_and_roles_come_along,
-        each_change_of_users_makes_a_signed_token_one_of_the_past,
-        passwords_that_are_not_told_are_to_be_set,
-        a_hash_is_taken_from_whom_may_change_users_and_only_a_real_one,
-        a_leader_that_dies_meanwhile_costs_nothing,
-        coxswain_is_a_source_too,
-    ]
-)
+main([a_source_is_filled, everything_is_copied_with_its_leases, a_target_with_keys_is_refused_unless_it_is_forced, a_prefix_is_copied_alone,
+      it_says_what_is_wrong, an_etcds_snapshot_is_a_source, users_of_both_sides_sign_in,
+      users_and_roles_come_along, each_change_of_users_makes_a_signed_token_one_of_the_past, passwords_that_are_not_told_are_to_be_set, a_hash_is_taken_from_whom_may_change_users_and_only_a_real_one,
+      a_leader_that_dies_meanwhile_costs_nothing, coxswain_is_a_source_too])

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """What kubelets answer, through the API server: logs, exec, attach, port-forward, cp and proxies, asked for by kubectl of hollow nodes."""
-
 import base64
 import concurrent.futures
 import http.server
@@ -17,20 +16,7 @@ import threading
 import time
 import urllib.parse
 
-from harness import (
-    COXSWAIN,
-    KUBECTL,
-    Cluster,
-    Skip,
-    contains,
-    equal,
-    eventually,
-    free_port,
-    kubectl_env,
-    main,
-    run,
-    scratch,
-)
+from harness import COXSWAIN, KUBECTL, Cluster, Skip, contains, equal, eventually, free_port, kubectl_env, main, run, scratch
 
 c = Cluster("--members", "1")
 status = c.status()
@@ -51,11 +37,7 @@ class Server(http.server.BaseHTTPRequestHandler):
             self.send_header("location", "/new")
             self.send_header("content-length", "0")
             return self.end_headers()
-        self.answer(
-            b"x" * 3_000_000
-            if self.path == "/large"
-            else json.dumps({"path": self.path, "headers": dict(self.headers.items())}).encode()
-        )
+        self.answer(b"x" * 3_000_000 if self.path == "/large" else json.dumps({"path": self.path, "headers": dict(self.headers.items())}).encode())
 
     def do_POST(self):
         if "chunked" in self.headers.get("transfer-encoding", ""):
@@ -85,21 +67,9 @@ def serve(address, at):
 
 
 def start_nodes():
-    flags = {
-        "server": status["members"][0]["api"],
-        "ca-file": status["ca"],
-        "cert-file": status["cert"],
-        "key-file": status["key"],
-        "count": 2,
-        "start-delay-ms": 10,
-        "logs-file": log,
-        "exec-file": said,
-        "port-forward-to": port,
-    }
-    return subprocess.Popen(
-        [COXSWAIN, "hollow-nodes", *(f"--{name}={value}" for name, value in flags.items())],
-        stderr=open(c.root + "/hollow.log", "a"),
-    )
+    flags = {"server": status["members"][0]["api"], "ca-file": status["ca"], "cert-file": status["cert"], "key-file": status["key"], "count": 2, "start-delay-ms": 10,
+             "logs-file": log, "exec-file": said, "port-forward-to": port}
+    return subprocess.Popen([COXSWAIN, "hollow-nodes", *(f"--{name}={value}" for name, value in flags.items())], stderr=open(c.root + "/hollow.log", "a"))
 
 
 serve("127.0.0.1", port)
@@ -108,24 +78,13 @@ nodes = start_nodes()
 
 def pod(name, *containers):
     spec = {"containers": [{"name": n, "image": "any"} for n in containers or ("main",)]}
-    c.kubectl(
-        "apply",
-        "-f",
-        "-",
-        stdin=json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}),
-    )
+    c.kubectl("apply", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}))
     c.kubectl("wait", "--for=condition=Ready", f"pod/{name}", "--timeout=30s")
 
 
 def start(*args, **env):
-    return subprocess.Popen(
-        [KUBECTL, *args],
-        env={**os.environ, **kubectl_env(c.kubeconfig), **env},
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-    )
+    return subprocess.Popen([KUBECTL, *args], env={**os.environ, **kubectl_env(c.kubeconfig), **env}, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                            stderr=subprocess.STDOUT, text=True)
 
 
 def connect(server=None):
@@ -144,11 +103,8 @@ def logs_are_shown_as_they_are_asked_for():
     equal(c.kubectl("logs", "web", "--limit-bytes=5"), "one\nt")
     contains(c.kubectl("logs", "web", "--timestamps", "--tail=1"), "Z three")
     equal(c.kubectl("logs", "two", "--all-containers"), 2 * "one\ntwo\nthree\n")
-    for args, wanted in (
-        (("web", "-p"), 'previous terminated container "main" in pod "web" not found'),
-        (("web", "-c", "x"), "container x is not valid for pod web"),
-        (("nobody",), 'pods "nobody" not found'),
-    ):
+    for args, wanted in ((("web", "-p"), 'previous terminated container "main" in pod "web" not found'), (("web", "-c", "x"), "container x is not valid for pod web"),
+                         (("nobody",), 'pods "nobody" not found')):
         code, out = c.kubectl("logs", *args, check=False)
         equal(code, 1)
         contains(out, wanted)
@@ -203,23 +159,17 @@ def ports_are_forwarded():
 
         def get(i):
             return run("curl", "-sS", f"http://127.0.0.1:{local}/{'large' if i % 5 == 0 else i}")
-
         with concurrent.futures.ThreadPoolExecutor(10) as pool:
             answers = list(pool.map(get, range(30)))
-        equal(
-            [len(a) == 3_000_000 if i % 5 == 0 else json.loads(a)["path"] == f"/{i}" for i, a in enumerate(answers)],
-            [True] * 30,
-        )
+        equal([len(a) == 3_000_000 if i % 5 == 0 else json.loads(a)["path"] == f"/{i}" for i, a in enumerate(answers)], [True] * 30)
         process.send_signal(signal.SIGINT)
         process.wait(timeout=10)
 
 
 def ports_are_forwarded_over_websocket_channels():
     s = connect()
-    s.sendall(
-        b"GET /api/v1/namespaces/default/pods/web/portforward?ports=80,443 HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
-        b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: v4.channel.k8s.io\r\n\r\n"
-    )
+    s.sendall(b"GET /api/v1/namespaces/default/pods/web/portforward?ports=80,443 HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+              b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: v4.channel.k8s.io\r\n\r\n")
     stream = s.makefile("rb")
     contains(stream.readline(), b" 101 ")
     list(iter(stream.readline, b"\r\n"))
@@ -239,9 +189,7 @@ def kubelets_are_asked_through_their_nodes():
     equal(c.kubectl("get", "--raw", f"{raw}/healthz"), "ok")
     contains(c.kubectl("get", "--raw", f"{raw}/metrics/resource"), "node_cpu_usage_seconds_total")
     equal(json.loads(c.kubectl("get", "--raw", f"{raw}/stats/summary"))["node"]["nodeName"], "hollow-node-0")
-    pods = [
-        json.loads(c.kubectl("get", "--raw", f"/api/v1/nodes/hollow-node-{i}/proxy/pods"))["items"] for i in range(2)
-    ]
+    pods = [json.loads(c.kubectl("get", "--raw", f"/api/v1/nodes/hollow-node-{i}/proxy/pods"))["items"] for i in range(2)]
     equal(sorted(p["metadata"]["name"] for p in pods[0] + pods[1]), ["two", "web"])
     code, out = c.kubectl("get", "--raw", f"/api/v1/nodes/hollow-node-0:{port}/proxy/", check=False)
     contains(out, "address not allowed")  # of this host, only a kubelet's port is
@@ -261,56 +209,24 @@ def pods_and_services_are_reached_by_http():
     address, at = own_address(), free_port()
     serve(address, at)
     # Bound to nobody: the test says how it is.
-    thing = {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": "app"},
-        "spec": {
-            "schedulerName": "none",
-            "containers": [{"name": "a", "image": "a", "ports": [{"containerPort": at}]}],
-        },
-    }
+    thing = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "app"}, "spec": {"schedulerName": "none", "containers": [{"name": "a", "image": "a", "ports": [{"containerPort": at}]}]}}
     c.kubectl("apply", "-f", "-", stdin=json.dumps(thing))
 
     def move(ip):
-        c.kubectl(
-            "patch",
-            "pod",
-            "app",
-            "--subresource=status",
-            "--type=merge",
-            "-p",
-            json.dumps({"status": {"podIP": ip, "podIPs": [{"ip": ip}]}}),
-        )
-
+        c.kubectl("patch", "pod", "app", "--subresource=status", "--type=merge", "-p", json.dumps({"status": {"podIP": ip, "podIPs": [{"ip": ip}]}}))
     move("127.0.0.1")
     code, out = c.kubectl("get", "--raw", f"/api/v1/namespaces/default/pods/app:{port}/proxy/", check=False)
     contains(out, "address not allowed")
     move(address)
 
     def curl(path, *args):
-        return run(
-            "curl",
-            "-sS",
-            "--cacert",
-            status["ca"],
-            "--cert",
-            status["cert"],
-            "--key",
-            status["key"],
-            *args,
-            status["members"][0]["api"] + path,
-        )
-
+        return run("curl", "-sS", "--cacert", status["ca"], "--cert", status["cert"], "--key", status["key"], *args, status["members"][0]["api"] + path)
     base = "/api/v1/namespaces/default/pods/app/proxy"
     equal(json.loads(c.kubectl("get", "--raw", base + "/hi"))["path"], "/hi")
     seen = json.loads(curl(base + "/a%2Fb/?x=1"))
     equal(seen["path"], "/a%2Fb/?x=1")
     headers = {k.lower(): v for k, v in seen["headers"].items()}
-    equal(
-        (headers["x-forwarded-uri"], "authorization" in headers, headers["host"]),
-        (base + "/a%2Fb/", False, f"{address}:{at}"),
-    )
+    equal((headers["x-forwarded-uri"], "authorization" in headers, headers["host"]), (base + "/a%2Fb/", False, f"{address}:{at}"))
 
     contains(curl(base + "/old", "-i").lower(), f"location: {base}/new")
     contains(curl(base, "-i").lower(), f"location: {base}/")
@@ -318,29 +234,13 @@ def pods_and_services_are_reached_by_http():
     large.write_bytes(b"b" * 20_000_000)
     for way in ("--http2", "--http1.1"):
         equal(curl(base + "/", way, "--data-binary", f"@{large}"), "20000000")
-        equal(
-            curl(base + "/", way, "-H", "transfer-encoding: chunked", "--data-binary", f"@{large}")
-            if way == "--http1.1"
-            else "20000000",
-            "20000000",
-        )
+        equal(curl(base + "/", way, "-H", "transfer-encoding: chunked", "--data-binary", f"@{large}") if way == "--http1.1" else "20000000", "20000000")
         equal(len(curl(base + "/large", way)), 3_000_000)
 
-    service = {
-        "apiVersion": "v1",
-        "kind": "Service",
-        "metadata": {"name": "app"},
-        "spec": {"ports": [{"name": "http", "port": 80}]},
-    }
+    service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "app"}, "spec": {"ports": [{"name": "http", "port": 80}]}}
     ready = {"addresses": [address], "targetRef": {"kind": "Pod", "namespace": "default", "name": "app"}}
-    slice_ = {
-        "apiVersion": "discovery.k8s.io/v1",
-        "kind": "EndpointSlice",
-        "metadata": {"name": "app", "labels": {"kubernetes.io/service-name": "app"}},
-        "addressType": "IPv4",
-        "endpoints": [{"addresses": [address]}],
-        "ports": [{"name": "http", "port": at}],
-    }
+    slice_ = {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": {"name": "app", "labels": {"kubernetes.io/service-name": "app"}}, "addressType": "IPv4",
+              "endpoints": [{"addresses": [address]}], "ports": [{"name": "http", "port": at}]}
     for one in (service, slice_):
         c.kubectl("apply", "-f", "-", stdin=json.dumps(one))
     path = "/api/v1/namespaces/default/services/app:http/proxy/hi"
@@ -362,91 +262,34 @@ def who_may_read_may_not_run():
     reader = ("--as=system:serviceaccount:default:reader",)
     equal(c.kubectl("logs", "web", "--tail=1", *reader), "four\n")
     for env in ({}, SPDY):
-        done = subprocess.run(
-            [KUBECTL, "exec", "web", *reader, "--", "ls"],
-            env={**os.environ, **kubectl_env(c.kubeconfig), **env},
-            capture_output=True,
-            text=True,
-        )
+        done = subprocess.run([KUBECTL, "exec", "web", *reader, "--", "ls"], env={**os.environ, **kubectl_env(c.kubeconfig), **env}, capture_output=True, text=True)
         contains(done.stderr, 'cannot create resource "pods/exec"')
     # A WebSocket comes as a GET, and wants the right to create all the same.
     token = c.kubectl("create", "token", "reader").strip()
-    out = run(
-        "curl",
-        "-sS",
-        "--http1.1",
-        "--cacert",
-        status["ca"],
-        "-H",
-        f"Authorization: Bearer {token}",
-        "-H",
-        "Connection: Upgrade",
-        "-H",
-        "Upgrade: websocket",
-        status["members"][0]["api"] + "/api/v1/namespaces/default/pods/web/exec?command=ls&stdout=1",
-    )
-    contains(out, "cannot create resource")
+    out = run("curl", "-sS", "--http1.1", "--cacert", status["ca"], "-H", f"Authorization: Bearer {token}", "-H", "Connection: Upgrade", "-H", "Upgrade: websocket",
+              status["members"][0]["api"] + "/api/v1/namespaces/default/pods/web/exec?command=ls&stdout=1")
+    contains(out, 'cannot create resource')
 
 
 def policies_see_who_connects():
-    rule = {
-        "operations": ["CONNECT"],
-        "apiGroups": [""],
-        "apiVersions": ["v1"],
-        "resources": ["pods/exec", "pods/portforward"],
-    }
-    spec = {
-        "matchConstraints": {"resourceRules": [rule]},
-        "validations": [
-            {
-                "expression": "request.kind.kind != 'PodExecOptions' || object.command[0] != 'rm'",
-                "message": "nothing is removed here",
-            },
-            {
-                "expression": "request.kind.kind != 'PodExecOptions' || object.stdout && !has(object.stdin) && object.container == 'main'",
-                "message": "what did it ask for?",
-            },
-        ],
-    }
-    for kind, body in (
-        ("ValidatingAdmissionPolicy", spec),
-        ("ValidatingAdmissionPolicyBinding", {"policyName": "tidy", "validationActions": ["Deny"]}),
-    ):
-        c.kubectl(
-            "apply",
-            "-f",
-            "-",
-            stdin=json.dumps(
-                {
-                    "apiVersion": "admissionregistration.k8s.io/v1",
-                    "kind": kind,
-                    "metadata": {"name": "tidy"},
-                    "spec": body,
-                }
-            ),
-        )
+    rule = {"operations": ["CONNECT"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods/exec", "pods/portforward"]}
+    spec = {"matchConstraints": {"resourceRules": [rule]}, "validations": [
+        {"expression": "request.kind.kind != 'PodExecOptions' || object.command[0] != 'rm'", "message": "nothing is removed here"},
+        {"expression": "request.kind.kind != 'PodExecOptions' || object.stdout && !has(object.stdin) && object.container == 'main'", "message": "what did it ask for?"}]}
+    for kind, body in (("ValidatingAdmissionPolicy", spec), ("ValidatingAdmissionPolicyBinding", {"policyName": "tidy", "validationActions": ["Deny"]})):
+        c.kubectl("apply", "-f", "-", stdin=json.dumps({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": {"name": "tidy"}, "spec": body}))
     for env in ({}, SPDY):
-        done = subprocess.run(
-            [KUBECTL, "exec", "web", "--", "rm", "x"],
-            env={**os.environ, **kubectl_env(c.kubeconfig), **env},
-            capture_output=True,
-            text=True,
-        )
+        done = subprocess.run([KUBECTL, "exec", "web", "--", "rm", "x"], env={**os.environ, **kubectl_env(c.kubeconfig), **env}, capture_output=True, text=True)
         contains(done.stderr, "nothing is removed here")
-        equal(
-            run(KUBECTL, "exec", "web", "-c", "main", "--", "ls", env={**kubectl_env(c.kubeconfig), **env}),
-            "as you wish\n",
-        )
+        equal(run(KUBECTL, "exec", "web", "-c", "main", "--", "ls", env={**kubectl_env(c.kubeconfig), **env}), "as you wish\n")
     c.kubectl("delete", "validatingadmissionpolicybinding", "tidy")
 
 
 def watches_come_by_websocket():
     s = connect()
     path = "/api/v1/namespaces/default/configmaps?watch=1&fieldSelector=metadata.name%3Dseen"
-    s.sendall(
-        f"GET {path} HTTP/1.1\r\nHost: localhost\r\nOrigin: http://localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
-        f"Sec-WebSocket-Key: {base64.b64encode(os.urandom(16)).decode()}\r\nSec-WebSocket-Protocol: base64.binary.k8s.io\r\n\r\n".encode()
-    )
+    s.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\nOrigin: http://localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+              f"Sec-WebSocket-Key: {base64.b64encode(os.urandom(16)).decode()}\r\nSec-WebSocket-Protocol: base64.binary.k8s.io\r\n\r\n".encode())
     stream = s.makefile("rb")
     head = b""
     while not head.endswith(b"\r\n\r\n"):
@@ -466,9 +309,7 @@ def a_thousand_follow_at_a_time():
     streams = []
     for _ in range(1000):
         s = connect()
-        s.sendall(
-            b"GET /api/v1/namespaces/default/pods/web/log?follow=true&tailLines=1 HTTP/1.1\r\nHost: localhost\r\n\r\n"
-        )
+        s.sendall(b"GET /api/v1/namespaces/default/pods/web/log?follow=true&tailLines=1 HTTP/1.1\r\nHost: localhost\r\n\r\n")
         streams.append(s.makefile("rb"))
     for stream in streams:
         while b"four\n" != stream.readline():
@@ -507,22 +348,20 @@ def a_kubelet_that_dies_is_told():
 
 
 try:
-    main(
-        [
-            logs_are_shown_as_they_are_asked_for,
-            logs_are_followed,
-            commands_run_by_websocket_and_by_spdy,
-            files_are_copied,
-            ports_are_forwarded,
-            ports_are_forwarded_over_websocket_channels,
-            kubelets_are_asked_through_their_nodes,
-            pods_and_services_are_reached_by_http,
-            who_may_read_may_not_run,
-            policies_see_who_connects,
-            watches_come_by_websocket,
-            a_thousand_follow_at_a_time,
-            a_kubelet_that_dies_is_told,
-        ]
-    )
+    main([
+        logs_are_shown_as_they_are_asked_for,
+        logs_are_followed,
+        commands_run_by_websocket_and_by_spdy,
+        files_are_copied,
+        ports_are_forwarded,
+        ports_are_forwarded_over_websocket_channels,
+        kubelets_are_asked_through_their_nodes,
+        pods_and_services_are_reached_by_http,
+        who_may_read_may_not_run,
+        policies_see_who_connects,
+        watches_come_by_websocket,
+        a_thousand_follow_at_a_time,
+        a_kubelet_that_dies_is_told,
+    ])
 finally:
     nodes.kill()

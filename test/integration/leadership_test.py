@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Who leads and what survives it: priority, leases, a paused leader, lease reads, and all members exchanged in one step.
 Three stores of their own, in clear text; then three others."""
-
 import json
 import signal
 import time
@@ -12,17 +11,7 @@ from stores import Load, Store, hashes, initial_cluster
 
 
 def store(name):
-    return Store(
-        name,
-        "--read-mode",
-        "lease",
-        "--lease-checkpoint-interval",
-        "1",
-        "--max-learners",
-        "3",
-        "--leader-priority",
-        "7" if name == "m1" else "0",
-    )
+    return Store(name, "--read-mode", "lease", "--lease-checkpoint-interval", "1", "--max-learners", "3", "--leader-priority", "7" if name == "m1" else "0")
 
 
 olds = [store(f"m{i}") for i in range(3)]
@@ -60,9 +49,7 @@ def start():
     for s in olds:
         s.flags += ("--initial-cluster", initial_cluster(olds))
         s.start()
-    eventually(
-        "the members publish themselves", lambda: len(members()) == 3 and all(m["client_urls"] for m in members())
-    )
+    eventually("the members publish themselves", lambda: len(members()) == 3 and all(m["client_urls"] for m in members()))
 
 
 def the_member_of_the_highest_priority_leads():
@@ -112,9 +99,7 @@ def a_leases_time_goes_on_after_a_change_of_leader():
     if now < 580:
         raise Failure(f"{now} s are left of 600 after a renewal")
     second.start()
-    eventually(
-        "all are back", lambda: leader() and all(etcdctl("get", "x", at="http://" + s.client) == "" for s in living)
-    )
+    eventually("all are back", lambda: leader() and all(etcdctl("get", "x", at="http://" + s.client) == "" for s in living))
 
 
 def a_paused_leader_neither_revokes_nor_reads_from_memory():
@@ -140,10 +125,7 @@ def a_paused_leader_neither_revokes_nor_reads_from_memory():
             equal(out, f"after {turn}\n", "a read at the member that was paused")
         renew(lease, 9)
         equal(etcdctl("get", "held", "--print-value-only"), "yes\n", "a key of a lease that was renewed")
-        eventually(
-            "the paused one follows",
-            lambda: etcdctl("get", "turn", "--print-value-only", at="http://" + old.client) == f"after {turn}\n",
-        )
+        eventually("the paused one follows", lambda: etcdctl("get", "turn", "--print-value-only", at="http://" + old.client) == f"after {turn}\n")
     time.sleep(1)
     equal(etcdctl("get", "held", "--print-value-only"), "yes\n", "a key of a lease that was renewed")
 
@@ -154,24 +136,10 @@ def all_members_are_exchanged_in_one_step_under_load():
     try:
         ids = []
         for n in news:
-            ids.append(
-                json.loads(coxctl("member", "add", "--learner", "--peer-urls", "http://" + n.peer, "-o", "json"))["id"]
-            )
-        code, out = run(
-            COXCTL,
-            "member",
-            "add",
-            "--learner",
-            "--peer-urls",
-            "http://127.0.0.1:1",
-            "--endpoints",
-            endpoints(),
-            check=False,
-        )
+            ids.append(json.loads(coxctl("member", "add", "--learner", "--peer-urls", "http://" + n.peer, "-o", "json"))["id"])
+        code, out = run(COXCTL, "member", "add", "--learner", "--peer-urls", "http://127.0.0.1:1", "--endpoints", endpoints(), check=False)
         contains(out, "too many learner members in cluster")
-        code, out = run(
-            COXCTL, "member", "change", "--promote", ids[0], "--remove", "m0", "--endpoints", endpoints(), check=False
-        )
+        code, out = run(COXCTL, "member", "change", "--promote", ids[0], "--remove", "m0", "--endpoints", endpoints(), check=False)
         equal(code, 1)  # nothing runs there yet
         for n in news:
             n.start("--join", endpoints())
@@ -192,12 +160,5 @@ def all_members_are_exchanged_in_one_step_under_load():
 
 
 if __name__ == "__main__":
-    main(
-        [
-            start,
-            the_member_of_the_highest_priority_leads,
-            a_leases_time_goes_on_after_a_change_of_leader,
-            a_paused_leader_neither_revokes_nor_reads_from_memory,
-            all_members_are_exchanged_in_one_step_under_load,
-        ]
-    )
+    main([start, the_member_of_the_highest_priority_leads, a_leases_time_goes_on_after_a_change_of_leader,
+          a_paused_leader_neither_revokes_nor_reads_from_memory, all_members_are_exchanged_in_one_step_under_load])

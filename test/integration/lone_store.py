@@ -1,5 +1,4 @@
 """A store alone, without the rest of a master."""
-
 import atexit
 import http.client
 import json
@@ -12,20 +11,8 @@ from harness import COXCTL, COXSWAIN, Failure, eventually, free_port, run
 class LoneStore:
     def __init__(self, directory, *under):
         self.client, self.peer = free_port(), free_port()
-        self.command = [
-            *under,
-            COXSWAIN,
-            "store",
-            "--insecure",
-            "--name",
-            "s",
-            "--data-dir",
-            directory,
-            "--listen-client",
-            f"127.0.0.1:{self.client}",
-            "--listen-peer",
-            f"127.0.0.1:{self.peer}",
-        ]
+        self.command = [*under, COXSWAIN, "store", "--insecure", "--name", "s", "--data-dir", directory,
+                        "--listen-client", f"127.0.0.1:{self.client}", "--listen-peer", f"127.0.0.1:{self.peer}"]
         self.log = tempfile.TemporaryFile("w+")
         self.process = None
         atexit.register(self.kill)

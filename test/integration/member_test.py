@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """All members of a running cluster are replaced, one by one, while it is written to; stores of their own, in clear text."""
-
 import json
 
 import stores
@@ -32,44 +31,20 @@ def start():
     # Each host has the list in an order of its own.
     for i, s in enumerate(olds):
         s.start("--initial-cluster", initial_cluster(olds[i:] + olds[:i]))
-    eventually(
-        "the members publish themselves", lambda: len(members()) == 3 and all(m["client_urls"] for m in members())
-    )
+    eventually("the members publish themselves", lambda: len(members()) == 3 and all(m["client_urls"] for m in members()))
 
 
 def refusals_in_etcds_words():
-    for args, text in [
-        (("member", "add", "x", "--peer-urls", "http://" + olds[0].peer), "Peer URLs already exists"),
-        (("member", "remove", "1234"), "member not found"),
-        (("member", "promote", members()[0]["id"]), "can only promote a learner member"),
-        (
-            (
-                "member",
-                "update",
-                members()[0]["id"],
-                "--peer-urls",
-                "http://" + olds[0].peer + ",http://" + olds[1].peer,
-            ),
-            "Peer URLs already exists",
-        ),
-    ]:
+    for args, text in [(("member", "add", "x", "--peer-urls", "http://" + olds[0].peer), "Peer URLs already exists"),
+                       (("member", "remove", "1234"), "member not found"),
+                       (("member", "promote", members()[0]["id"]), "can only promote a learner member"),
+                       (("member", "update", members()[0]["id"], "--peer-urls", "http://" + olds[0].peer + ",http://" + olds[1].peer),
+                        "Peer URLs already exists")]:
         code, out = etcdctl(*args, check=False)
         equal(code != 0, True, args)
         contains(out, text)
-    code, out = run(
-        COXSWAIN,
-        "store",
-        "--insecure",
-        "--name",
-        "no",
-        "--data-dir",
-        f"{root}/no",
-        "--listen-peer",
-        f"127.0.0.1:{free_port()}",
-        "--join",
-        "http://" + olds[0].client,
-        check=False,
-    )
+    code, out = run(COXSWAIN, "store", "--insecure", "--name", "no", "--data-dir", f"{root}/no", "--listen-peer",
+                    f"127.0.0.1:{free_port()}", "--join", "http://" + olds[0].client, check=False)
     equal(code, 1)
     contains(out, "has no member with the peer URL")
 
@@ -77,17 +52,8 @@ def refusals_in_etcds_words():
 def a_learner_serves_little(learner):
     """As etcd's: its state, snapshots, and ranges that need no leader."""
     refusal = ([], 9, "etcdserver: rpc not supported for learner")
-    for path in (
-        "KV/Put",
-        "Lease/LeaseGrant",
-        "Lease/LeaseTimeToLive",
-        "Lease/LeaseLeases",
-        "Cluster/MemberList",
-        "Maintenance/Alarm",
-        "Maintenance/HashKV",
-        "Maintenance/Defragment",
-        "Auth/Authenticate",
-    ):
+    for path in ("KV/Put", "Lease/LeaseGrant", "Lease/LeaseTimeToLive", "Lease/LeaseLeases", "Cluster/MemberList", "Maintenance/Alarm",
+                 "Maintenance/HashKV", "Maintenance/Defragment", "Auth/Authenticate"):
         equal(grpc(learner.client, "/etcdserverpb." + path), refusal, path)
     for path in ("KV/RangeStream", "Watch/Watch", "Lease/LeaseKeepAlive"):
         equal(grpc(learner.client, "/etcdserverpb." + path, None), refusal, path)
@@ -112,11 +78,7 @@ def all_members_are_replaced_under_load():
     load.start()
     for old, new in zip(olds, news):
         learner = new is not news[0]
-        added = json.loads(
-            coxctl(
-                "member", "add", "--peer-urls", "http://" + new.peer, *(["--learner"] if learner else []), "-o", "json"
-            )
-        )
+        added = json.loads(coxctl("member", "add", "--peer-urls", "http://" + new.peer, *(["--learner"] if learner else []), "-o", "json"))
         new.start("--join", endpoints())
         eventually(f"{new.name} is there", lambda: any(m["id"] == added["id"] and m["client_urls"] for m in members()))
         if learner:
@@ -147,9 +109,7 @@ def a_member_that_joined_restarts_from_its_own_directory():
     n = news[1]
     n.stop()
     n.start()  # no --join: who it is stands in its directory
-    eventually(
-        "it is back", lambda: run(COXCTL, "get", "load/000000", "--endpoints", "http://" + n.client).endswith("\n0\n")
-    )
+    eventually("it is back", lambda: run(COXCTL, "get", "load/000000", "--endpoints", "http://" + n.client).endswith("\n0\n"))
 
 
 def a_leader_gets_another_address():
@@ -163,9 +123,7 @@ def a_leader_gets_another_address():
         run(COXCTL, "put", "moved", str(i), "--endpoints", "http://" + leader.client)
     leader.stop()
     leader.start()
-    eventually(
-        "it is back", lambda: run(COXCTL, "get", "moved", "--endpoints", "http://" + leader.client).endswith("\n19\n")
-    )
+    eventually("it is back", lambda: run(COXCTL, "get", "moved", "--endpoints", "http://" + leader.client).endswith("\n19\n"))
 
 
 def a_removed_member_does_not_start_again():
@@ -192,15 +150,5 @@ def a_store_alone_becomes_a_cluster():
 
 
 if __name__ == "__main__":
-    main(
-        [
-            start,
-            refusals_in_etcds_words,
-            all_members_are_replaced_under_load,
-            nothing_is_lost_and_all_agree,
-            a_member_that_joined_restarts_from_its_own_directory,
-            a_leader_gets_another_address,
-            a_store_alone_becomes_a_cluster,
-            a_removed_member_does_not_start_again,
-        ]
-    )
+    main([start, refusals_in_etcds_words, all_members_are_replaced_under_load, nothing_is_lost_and_all_agree,
+          a_member_that_joined_restarts_from_its_own_directory, a_leader_gets_another_address, a_store_alone_becomes_a_cluster, a_removed_member_does_not_start_again])

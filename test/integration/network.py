@@ -1,5 +1,4 @@
 """The members' connections to each other run through here, and can be cut in each direction. As in a real network nobody is told: what is sent waits."""
-
 import asyncio
 import contextlib
 import itertools
@@ -23,11 +22,9 @@ class Network(threading.Thread):
 
     def way_to(self, peer):
         """Another address of the member that listens on `peer`."""
-
         async def listen():
             server = await asyncio.start_server(lambda r, w: self.connected(peer, r, w), "127.0.0.1", 0)
             return "%s:%d" % server.sockets[0].getsockname()[:2]
-
         return asyncio.run_coroutine_threadsafe(listen(), self.loop).result(10)
 
     def cut(self, froms, tos):
@@ -45,10 +42,8 @@ class Network(threading.Thread):
             there, to = await asyncio.open_connection(host, int(port))
             with contextlib.closing(to):
                 to.write(greeting)
-                await asyncio.gather(
-                    self.carry(lambda: (dialer, self.ids.get(peer)), reader, to),
-                    self.carry(lambda: (self.ids.get(peer), dialer), there, writer),
-                )
+                await asyncio.gather(self.carry(lambda: (dialer, self.ids.get(peer)), reader, to),
+                                     self.carry(lambda: (self.ids.get(peer), dialer), there, writer))
 
     async def carry(self, ends, reader, writer):
         try:

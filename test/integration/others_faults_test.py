@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Faults that other stores had and that show only on a whole process: their numbers are etcd's issues. The rest of that list is
 in test/contract and test/sim; docs/internals/etcd-contract.md says where each is."""
-
 import json
 import os
 import shutil
@@ -44,27 +43,8 @@ def puts(url, count, value, key=b"load", streams=100, expect=True):
     with tempfile.NamedTemporaryFile() as body:
         body.write(b"\0" + len(message).to_bytes(4, "big") + message)
         body.flush()
-        out = subprocess.run(
-            [
-                "h2load",
-                "-n",
-                str(count),
-                "-c",
-                "4",
-                "-m",
-                str(streams // 4),
-                "-d",
-                body.name,
-                "-H",
-                "content-type: application/grpc",
-                "-H",
-                "te: trailers",
-                url + "/etcdserverpb.KV/Put",
-            ],
-            capture_output=True,
-            text=True,
-            timeout=120,
-        ).stdout
+        out = subprocess.run(["h2load", "-n", str(count), "-c", "4", "-m", str(streams // 4), "-d", body.name, "-H", "content-type: application/grpc", "-H", "te: trailers",
+                              url + "/etcdserverpb.KV/Put"], capture_output=True, text=True, timeout=120).stdout
     if expect and f"{count} succeeded" not in out:
         raise Failure(f"not all puts were answered:\n{out}")
 
@@ -140,16 +120,7 @@ def leader():
 
 
 def terms():
-    out = run(
-        "etcdctl",
-        "--endpoints",
-        ",".join(m["client"] for m in cluster.status()["members"]),
-        "endpoint",
-        "status",
-        "-w",
-        "json",
-        env=ETCDCTL,
-    )
+    out = run("etcdctl", "--endpoints", ",".join(m["client"] for m in cluster.status()["members"]), "endpoint", "status", "-w", "json", env=ETCDCTL)
     return {row["Status"]["raftTerm"] for row in json.loads(out)}
 
 
@@ -165,12 +136,7 @@ def heartbeats_are_in_time_under_load():
 def a_paused_holder_of_a_lock_cannot_write_late():
     """Jepsen on etcd 3.4.3: locks outlive a holder that was paused. With the lock's revision in the write it is refused."""
     endpoint = leader()["client"]
-    holder = subprocess.Popen(
-        ["etcdctl", "--endpoints", endpoint, "lock", "mutex", "--ttl", "2"],
-        stdout=subprocess.PIPE,
-        text=True,
-        env={**os.environ, **ETCDCTL},
-    )
+    holder = subprocess.Popen(["etcdctl", "--endpoints", endpoint, "lock", "mutex", "--ttl", "2"], stdout=subprocess.PIPE, text=True, env={**os.environ, **ETCDCTL})
     try:
         name = holder.stdout.readline().strip()
         row = json.loads(run("etcdctl", "--endpoints", endpoint, "get", name, "-w", "json", env=ETCDCTL))["kvs"][0]
@@ -180,9 +146,7 @@ def a_paused_holder_of_a_lock_cannot_write_late():
         holder.send_signal(signal.SIGSTOP)
         contains(run("etcdctl", "--endpoints", endpoint, "lock", "mutex", "echo", "mine", env=ETCDCTL), "mine")
         contains(write("late"), "FAILURE")
-        equal(
-            run("etcdctl", "--endpoints", endpoint, "get", "protected", "--print-value-only", env=ETCDCTL), "in-time\n"
-        )
+        equal(run("etcdctl", "--endpoints", endpoint, "get", "protected", "--print-value-only", env=ETCDCTL), "in-time\n")
     finally:
         holder.send_signal(signal.SIGCONT)
         holder.kill()
@@ -193,21 +157,7 @@ def a_promotion_outlives_every_process():
     """#19557, #20793: a promoted learner was a learner again after a restart."""
     peer, client = f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
     root = tempfile.mkdtemp(prefix="coxswain-test-")
-    command = [
-        COXSWAIN,
-        "store",
-        "--insecure",
-        "--name",
-        "new",
-        "--data-dir",
-        root + "/d",
-        "--listen-peer",
-        peer,
-        "--listen-client",
-        client,
-        "--log-level",
-        "error",
-    ]
+    command = [COXSWAIN, "store", "--insecure", "--name", "new", "--data-dir", root + "/d", "--listen-peer", peer, "--listen-client", client, "--log-level", "error"]
     joined = None
 
     def rows():
@@ -224,13 +174,7 @@ def a_promotion_outlives_every_process():
         for m in cluster.status()["members"]:
             cluster.cluster("start-member", m["id"])
         joined = subprocess.Popen(command)
-        eventually(
-            "it votes",
-            lambda: (
-                not rows()["new"].get("learner")
-                and run("etcdctl", "--endpoints", client, "endpoint", "health", env=ETCDCTL, check=False)[0] == 0
-            ),
-        )
+        eventually("it votes", lambda: not rows()["new"].get("learner") and run("etcdctl", "--endpoints", client, "endpoint", "health", env=ETCDCTL, check=False)[0] == 0)
         cluster.coxctl("member", "remove", "new")
     finally:
         if joined:
@@ -246,11 +190,7 @@ def a_watch_loses_nothing_though_an_etcd_says_it_is_further():
     etcd, count = Etcd("ahead").start(), 1500
     etcd.ready()
     puts("http://" + etcd.client, count, b"v" * 16000, streams=40)
-    watch = subprocess.Popen(
-        [COXCTL, "watch", "load", "--rev", "1", "--endpoints", "http://" + etcd.client, "-o", "json"],
-        stdout=subprocess.PIPE,
-        text=True,
-    )
+    watch = subprocess.Popen([COXCTL, "watch", "load", "--rev", "1", "--endpoints", "http://" + etcd.client, "-o", "json"], stdout=subprocess.PIPE, text=True)
     late = threading.Timer(60, watch.kill)  # what is lost never comes
     late.start()
     try:
@@ -267,14 +207,5 @@ def a_watch_loses_nothing_though_an_etcd_says_it_is_further():
         etcd.kill()
 
 
-main(
-    [
-        updates_without_end_take_no_memory,
-        defragmentation_stops_nobody,
-        at_the_quotas_edge_what_is_refused_is_not_done,
-        heartbeats_are_in_time_under_load,
-        a_paused_holder_of_a_lock_cannot_write_late,
-        a_promotion_outlives_every_process,
-        a_watch_loses_nothing_though_an_etcd_says_it_is_further,
-    ]
-)
+main([updates_without_end_take_no_memory, defragmentation_stops_nobody, at_the_quotas_edge_what_is_refused_is_not_done, heartbeats_are_in_time_under_load,
+      a_paused_holder_of_a_lock_cannot_write_late, a_promotion_outlives_every_process, a_watch_loses_nothing_though_an_etcd_says_it_is_further])

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """The Debian package, installed, upgraded and removed on a copy of this machine (its files behind an overlay, its own processes and network, and systemd
 where there is one); and the libraries, by pkg-config from an installed prefix and as another project's subproject."""
-
 import atexit
 import contextlib
 import os
@@ -78,30 +77,9 @@ class Machine:
         self.cgroup = f"coxswain-test-{os.getpid()}"
         user = [] if os.getuid() == 0 else ["--map-root-user"]
         self.process = subprocess.Popen(
-            [
-                "unshare",
-                *user,
-                "--mount",
-                "--net",
-                "--pid",
-                "--ipc",
-                "--uts",
-                "--fork",
-                "--kill-child",
-                "sh",
-                "-c",
-                BOOT,
-                "sh",
-                str(root),
-                os.environ.get("COXSWAIN_INIT", ""),
-                self.cgroup,
-                ROOT,
-            ],
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            text=True,
-            env={**os.environ, "KUBECTL": KUBECTL},
-        )
+            ["unshare", *user, "--mount", "--net", "--pid", "--ipc", "--uts", "--fork", "--kill-child", "sh", "-c", BOOT, "sh", str(root),
+             os.environ.get("COXSWAIN_INIT", ""), self.cgroup, ROOT],
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env={**os.environ, "KUBECTL": KUBECTL})
         atexit.register(self.close)
         said = self.process.stdout.readline().split()
         if said[:1] != ["ready"]:
@@ -112,45 +90,16 @@ class Machine:
             eventually("systemd is up", lambda: "running" in self.run("systemctl is-system-running", check=False)[1])
 
     def run(self, command, **kw):
-        return run(
-            "nsenter",
-            "-t",
-            self.pid,
-            "-m",
-            "-n",
-            "-p",
-            "-i",
-            "-u",
-            "-r",
-            "-w",
-            "env",
-            "-i",
-            "HOME=/root",
-            "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
-            "bash",
-            "-c",
-            f"[ -e /mnt/copy ] || exit 99\n{command}",
-            **kw,
-        )
+        return run("nsenter", "-t", self.pid, "-m", "-n", "-p", "-i", "-u", "-r", "-w", "env", "-i", "HOME=/root", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
+                   "bash", "-c", f"[ -e /mnt/copy ] || exit 99\n{command}", **kw)
 
     def close(self):
         # The first of its processes, and all others with it.
         with contextlib.suppress(OSError, AttributeError):
             os.kill(int(self.pid), signal.SIGKILL)
         self.process.wait()
-        subprocess.run(
-            [
-                "unshare",
-                "--mount",
-                "sh",
-                "-c",
-                'mount -t cgroup2 none "$1" && cd "$1" && find "$2" -depth -type d -exec rmdir {} +',
-                "sh",
-                str(root),
-                self.cgroup,
-            ],
-            capture_output=True,
-        )
+        subprocess.run(["unshare", "--mount", "sh", "-c", 'mount -t cgroup2 none "$1" && cd "$1" && find "$2" -depth -type d -exec rmdir {} +', "sh",
+                        str(root), self.cgroup], capture_output=True)
 
 
 machine = None
@@ -190,21 +139,15 @@ def it_starts_nothing_by_itself():
     install("old")
     contains(machine.run("dpkg -s coxswain"), "Status: install ok installed")
     equal(master(), [])
-    contains(
-        machine.run("cat /usr/lib/systemd/system/coxswain.service"),
-        "ExecStart=/usr/bin/coxswain server --config /etc/coxswain/config.yaml",
-    )
+    contains(machine.run("cat /usr/lib/systemd/system/coxswain.service"), "ExecStart=/usr/bin/coxswain server --config /etc/coxswain/config.yaml")
     equal(machine.run("ls /etc/coxswain /var/lib/coxswain", check=False)[0] != 0, True, "directories of a cluster")
 
 
 def shells_complete_its_commands():
     def bash(*words):
         line = " ".join(shlex.quote(word) for word in words)
-        return machine.run(
-            f". /usr/share/bash-completion/completions/{words[0]}; COMP_WORDS=({line}); COMP_CWORD={len(words) - 1}; _{words[0]}; "
-            'echo "${COMPREPLY[@]}"'
-        ).split()
-
+        return machine.run(f". /usr/share/bash-completion/completions/{words[0]}; COMP_WORDS=({line}); COMP_CWORD={len(words) - 1}; _{words[0]}; "
+                           'echo "${COMPREPLY[@]}"').split()
     equal(bash("coxctl", "ini"), ["init"])
     equal(bash("coxctl", "cluster", "kill"), ["kill-member"])
     equal(bash("coxctl", "get", "--output", ""), ["table", "json"])
@@ -217,12 +160,7 @@ def shells_complete_its_commands():
 def each_command_has_a_manual_page():
     for program, section in (("coxctl", 1), ("coxswain", 8)):
         told = set(re.findall(r"^  ([a-z][a-z-]*)  ", machine.run(f"{program} --help"), re.M))
-        pages = set(
-            machine.run(f"cd /usr/share/man/man{section} && ls {program}-*")
-            .replace(f"{program}-", "")
-            .replace(f".{section}.gz", "")
-            .split()
-        )
+        pages = set(machine.run(f"cd /usr/share/man/man{section} && ls {program}-*").replace(f"{program}-", "").replace(f".{section}.gz", "").split())
         equal(pages, told, program)
     page = machine.run("zcat /usr/share/man/man1/coxctl-join.1.gz")
     contains(page, "Hash of the cluster CA")
@@ -235,35 +173,20 @@ def each_command_has_a_manual_page():
 def init_makes_a_master_of_what_is_installed():
     contains(machine.run("coxctl init --masters 1", errors=True), "export KUBECONFIG=/etc/coxswain/admin.kubeconfig")
     equal(len(master()), 1)
-    equal(
-        machine.run("ls /etc/systemd/system/coxswain.service", check=False)[0] != 0, True, "a unit beside the package's"
-    )
+    equal(machine.run("ls /etc/systemd/system/coxswain.service", check=False)[0] != 0, True, "a unit beside the package's")
     machine.run("coxctl put greeting hello")
     if os.path.exists(KUBECTL):
-        contains(
-            machine.run(
-                "KUBECONFIG=/etc/coxswain/admin.kubeconfig /mnt/kubectl create configmap kept --from-literal=a=b"
-            ),
-            "created",
-        )
+        contains(machine.run("KUBECONFIG=/etc/coxswain/admin.kubeconfig /mnt/kubectl create configmap kept --from-literal=a=b"), "created")
 
 
 def the_sandboxed_service_reports_readiness_and_writes_where_it_is_told():
     if not machine.systemd:
         raise Skip("no systemd")
-    machine.run(
-        "echo '{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}' >/etc/coxswain/audit.yaml; cat >>/etc/coxswain/config.yaml",
-        stdin="audit-policy-file: /etc/coxswain/audit.yaml\naudit-log-path: /srv/my audit/log\n",
-    )
+    machine.run("echo '{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}' >/etc/coxswain/audit.yaml; cat >>/etc/coxswain/config.yaml",
+                stdin="audit-policy-file: /etc/coxswain/audit.yaml\naudit-log-path: /srv/my audit/log\n")
     machine.run("coxctl restart")
     eventually("it is active", lambda: machine.run("systemctl is-active coxswain"))
-    eventually(
-        "its controllers work",
-        lambda: (
-            "service-account-controller"
-            in machine.run("/mnt/kubectl --kubeconfig /etc/coxswain/admin.kubeconfig get sa -A")
-        ),
-    )
+    eventually("its controllers work", lambda: "service-account-controller" in machine.run("/mnt/kubectl --kubeconfig /etc/coxswain/admin.kubeconfig get sa -A"))
     machine.run("test -s '/srv/my audit/log'")
     contains(machine.run(f"nsenter -t {master()[0]} -m -r touch /etc/passwd", check=False)[1], "Read-only file system")
     before = master()
@@ -317,13 +240,8 @@ def make_examples():
         run("meson", "install", "-C", BUILD, "--no-rebuild", "--tags", "devel", "--destdir", prefix, timeout=120)
         (where,) = prefix.rglob("pkgconfig")
         # ccache finds them again from another directory.
-        env = {
-            "PKG_CONFIG_SYSROOT_DIR": str(prefix),
-            "PKG_CONFIG_PATH": str(where),
-            "CCACHE_BASEDIR": str(root),
-            "CCACHE_NOHASHDIR": "1",
-            "CXX": "ccache g++" if shutil.which("ccache") else "g++",
-        }
+        env = {"PKG_CONFIG_SYSROOT_DIR": str(prefix), "PKG_CONFIG_PATH": str(where), "CCACHE_BASEDIR": str(root), "CCACHE_NOHASHDIR": "1",
+               "CXX": "ccache g++" if shutil.which("ccache") else "g++"}
         for name in ("raft", "kvstore"):
             shutil.copytree(SOURCE / "examples" / name, root / name)
             run("make", "-C", root / name, env=env, timeout=300)
@@ -339,12 +257,7 @@ def installed_headers_are_whole():
     if "error" in making:
         raise making["error"]
     (top,) = prefix.rglob("include/coxswain")
-    missing = {
-        include
-        for header in top.rglob("*.h")
-        for include in re.findall(r'^#include "([^"]+)"', header.read_text(), re.M)
-        if not (top / include).exists()
-    }
+    missing = {include for header in top.rglob("*.h") for include in re.findall(r'^#include "([^"]+)"', header.read_text(), re.M) if not (top / include).exists()}
     equal(missing, set())
 
 
@@ -353,18 +266,12 @@ def a_counter_is_replicated():
     ports = [str(free_port()) for _ in range(3)]
 
     def start(number):
-        return subprocess.Popen(
-            [root / "raft/counter", root / "counters", str(number), *ports],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            text=True,
-        )
+        return subprocess.Popen([root / "raft/counter", root / "counters", str(number), *ports], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def add(member, number):
         member.stdin.write(f"{number}\n")
         member.stdin.flush()
         return int(member.stdout.readline())
-
     members = [start(i) for i in (1, 2, 3)]
     try:
         equal([add(members[0], 5), add(members[1], 7), add(members[2], 1)], [5, 12, 13])
@@ -380,7 +287,6 @@ def a_counter_is_replicated():
 def a_store_is_embedded():
     def settings(*words):
         return run(root / "kvstore/settings", root / "settings", *words)
-
     contains(settings("colour=red", "size=3"), "size is 3 since revision 3")
     contains(settings("colour=blue"), "colour is blue since revision 4, was red")
 
@@ -389,13 +295,9 @@ def another_project_builds_what_it_asks_for():
     """The libraries alone: no tests, no programs, and none of what only these need."""
     outer = root / "outer"
     (outer / "subprojects").mkdir(parents=True)
-    (outer / "subprojects/coxswain.wrap").write_text(
-        f"[wrap-git]\nurl = file://{SOURCE}\nrevision = HEAD\ndepth = 1\n[provide]\ndependency_names = coxswain-raft, coxswain-kvstore\n"
-    )
+    (outer / "subprojects/coxswain.wrap").write_text(f"[wrap-git]\nurl = file://{SOURCE}\nrevision = HEAD\ndepth = 1\n[provide]\ndependency_names = coxswain-raft, coxswain-kvstore\n")
     shutil.copy(SOURCE / "examples/raft/counter.cc", outer)
-    (outer / "meson.build").write_text(
-        "project('outer', 'cpp', default_options: ['cpp_std=c++20'])\nexecutable('counter', 'counter.cc', dependencies: dependency('coxswain-raft'))\n"
-    )
+    (outer / "meson.build").write_text("project('outer', 'cpp', default_options: ['cpp_std=c++20'])\nexecutable('counter', 'counter.cc', dependencies: dependency('coxswain-raft'))\n")
     run("meson", "setup", outer / "build", outer, timeout=120)
     targets = run("ninja", "-C", outer / "build", "-t", "targets", "all")
     contains(targets, "libraft_core.a")
@@ -405,20 +307,8 @@ def another_project_builds_what_it_asks_for():
 
 if __name__ == "__main__":
     maker.start()
-    main(
-        [
-            the_package_is_made_of_what_is_built,
-            it_starts_nothing_by_itself,
-            shells_complete_its_commands,
-            each_command_has_a_manual_page,
-            init_makes_a_master_of_what_is_installed,
-            the_sandboxed_service_reports_readiness_and_writes_where_it_is_told,
-            an_upgrade_restarts_the_master_and_waits_for_it,
-            an_own_unit_of_other_programs_gives_way,
-            removal_leaves_the_data_and_says_where,
-            installed_headers_are_whole,
-            a_counter_is_replicated,
-            a_store_is_embedded,
-            another_project_builds_what_it_asks_for,
-        ]
-    )
+    main([the_package_is_made_of_what_is_built, it_starts_nothing_by_itself, shells_complete_its_commands, each_command_has_a_manual_page,
+          init_makes_a_master_of_what_is_installed, the_sandboxed_service_reports_readiness_and_writes_where_it_is_told,
+      an_upgrade_restarts_the_master_and_waits_for_it, an_own_unit_of_other_programs_gives_way,
+          removal_leaves_the_data_and_says_where, installed_headers_are_whole, a_counter_is_replicated, a_store_is_embedded,
+          another_project_builds_what_it_asks_for])

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Who may do what: the roles that come with the server, a namespace's admin, nodes, roles that collect others; and how far a request reaches."""
-
 import base64
 import csv
 import json
@@ -18,25 +17,8 @@ COLLECT = "rbac.authorization.k8s.io/aggregate-to-"
 
 def request(method, path, body=None, as_user=None):
     """An answer's status and its JSON."""
-    out = run(
-        "curl",
-        "-s",
-        "-w",
-        "\n%{http_code}",
-        "-X",
-        method,
-        "--cacert",
-        STATUS["ca"],
-        "--cert",
-        STATUS["cert"],
-        "--key",
-        STATUS["key"],
-        "-H",
-        "Content-Type: application/json",
-        *(("-H", f"Impersonate-User: {as_user}") if as_user else ()),
-        *(("--data-binary", json.dumps(body)) if body is not None else ()),
-        API + path,
-    )
+    out = run("curl", "-s", "-w", "\n%{http_code}", "-X", method, "--cacert", STATUS["ca"], "--cert", STATUS["cert"], "--key", STATUS["key"], "-H", "Content-Type: application/json",
+              *(("-H", f"Impersonate-User: {as_user}") if as_user else ()), *(("--data-binary", json.dumps(body)) if body is not None else ()), API + path)
     text, _, code = out.rpartition("\n")
     return int(code), json.loads(text) if text.strip().startswith("{") else text
 
@@ -52,10 +34,7 @@ def upstreams_roles():
                 continue
             rule = {"verbs": sorted({v for w in row["verbs"].split() for v in VERBS.get(w, [w])})}
             if row["groups"]:
-                rule.update(
-                    apiGroups=["" if g == "core" else g for g in row["groups"].split()],
-                    resources=row["resources"].split(),
-                )
+                rule.update(apiGroups=["" if g == "core" else g for g in row["groups"].split()], resources=row["resources"].split())
             else:
                 rule["nonResourceURLs"] = row["resources"].split()
             if row["names"]:
@@ -70,16 +49,9 @@ def upstreams_roles():
 
 def the_roles_are_upstreams():
     wanted = upstreams_roles()
-    stored = {
-        r["metadata"]["name"]: r
-        for r in c.kubectl_json("get", "clusterroles", "-l", "kubernetes.io/bootstrapping=rbac-defaults")["items"]
-    }
-    stored.update(
-        {
-            f"{r['metadata']['namespace']}/{r['metadata']['name']}": r
-            for r in c.kubectl_json("get", "roles", "-A", "-l", "kubernetes.io/bootstrapping=rbac-defaults")["items"]
-        }
-    )
+    stored = {r["metadata"]["name"]: r for r in c.kubectl_json("get", "clusterroles", "-l", "kubernetes.io/bootstrapping=rbac-defaults")["items"]}
+    stored.update({f"{r['metadata']['namespace']}/{r['metadata']['name']}": r
+                   for r in c.kubectl_json("get", "roles", "-A", "-l", "kubernetes.io/bootstrapping=rbac-defaults")["items"]})
     equal(sorted(stored), sorted(wanted))
     for name, (labels, rules) in wanted.items():
         equal(stored[name]["rules"], rules, name)
@@ -91,11 +63,8 @@ def a_namespaces_admin_changes_neither_its_limits_nor_itself():
     c.kubectl("create", "quota", "q", "-n", "team", "--hard=pods=1")
     c.kubectl("create", "rolebinding", "adm", "-n", "team", "--clusterrole=admin", "--user=ann")
     eventually("the role counts", lambda: c.kubectl("create", "configmap", "mine", "-n", "team", "--as=ann"))
-    for refused in (
-        ("patch", "quota", "q", "-n", "team", "--type=merge", "-p", '{"spec": {"hard": {"pods": "1000"}}}'),
-        ("label", "namespace", "team", "pod-security.kubernetes.io/enforce=privileged"),
-        ("delete", "namespace", "team"),
-    ):
+    for refused in (("patch", "quota", "q", "-n", "team", "--type=merge", "-p", '{"spec": {"hard": {"pods": "1000"}}}'),
+                    ("label", "namespace", "team", "pod-security.kubernetes.io/enforce=privileged"), ("delete", "namespace", "team")):
         contains(c.kubectl(*refused, "--as=ann", check=False)[1], "Forbidden")
     equal(c.kubectl("auth", "can-i", "get", "quota", "-n", "team", "--as=ann").strip(), "yes")
 
@@ -134,97 +103,32 @@ def no_more_is_deleted_than_was_asked_for():
 
 def a_node_reads_and_writes_what_is_its_own():
     path = scratch() + "/node"
-    run(
-        "openssl",
-        "req",
-        "-new",
-        "-newkey",
-        "ec",
-        "-pkeyopt",
-        "ec_paramgen_curve:prime256v1",
-        "-nodes",
-        "-subj",
-        "/O=system:nodes/CN=system:node:hollow-node-0",
-        "-keyout",
-        path + ".key",
-        "-out",
-        path + ".csr",
-    )
-    run(
-        "openssl",
-        "x509",
-        "-req",
-        "-in",
-        path + ".csr",
-        "-CA",
-        c.dir + "/pki/users-ca.crt",
-        "-CAkey",
-        c.dir + "/pki/users-ca.key",
-        "-CAcreateserial",
-        "-CAserial",
-        path + ".srl",
-        "-days",
-        "2",
-        "-out",
-        path + ".crt",
-    )
+    run("openssl", "req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/O=system:nodes/CN=system:node:hollow-node-0", "-keyout", path + ".key", "-out", path + ".csr")
+    run("openssl", "x509", "-req", "-in", path + ".csr", "-CA", c.dir + "/pki/users-ca.crt", "-CAkey", c.dir + "/pki/users-ca.key", "-CAcreateserial", "-CAserial", path + ".srl", "-days", "2", "-out", path + ".crt")
 
     def node(*args):
-        return kubectl(
-            "--server",
-            API,
-            "--certificate-authority",
-            STATUS["ca"],
-            "--client-certificate",
-            path + ".crt",
-            "--client-key",
-            path + ".key",
-            *args,
-            config=os.devnull,
-            check=False,
-        )
+        return kubectl("--server", API, "--certificate-authority", STATUS["ca"], "--client-certificate", path + ".crt", "--client-key", path + ".key", *args, config=os.devnull, check=False)
 
     for secret in ("used", "other"):
         c.kubectl("create", "secret", "generic", secret, "--from-literal=a=b")
-    c.kubectl(
-        "run",
-        "here",
-        "--image=busybox:1",
-        "--overrides",
-        '{"spec": {"nodeName": "hollow-node-0", "volumes": [{"name": "s", "secret": {"secretName": "used"}}]}}',
-    )
+    c.kubectl("run", "here", "--image=busybox:1", "--overrides",
+              '{"spec": {"nodeName": "hollow-node-0", "volumes": [{"name": "s", "secret": {"secretName": "used"}}]}}')
     equal(node("get", "secret", "used")[0], 0)
     contains(node("get", "secret", "other")[1], "no relationship found between node 'hollow-node-0' and this object")
     contains(node("get", "secrets", "-A")[1], "Forbidden")
     equal(node("get", "node", "hollow-node-0")[0], 0)
-    contains(
-        node("label", "node", "hollow-node-0", "node-role.kubernetes.io/control-plane=")[1],
-        "is not allowed to modify labels",
-    )
+    contains(node("label", "node", "hollow-node-0", "node-role.kubernetes.io/control-plane=")[1], "is not allowed to modify labels")
     contains(node("run", "mine", "--image=busybox:1")[1], "can only create mirror pods")
     equal(node("get", "pods", "-A", "--field-selector=spec.nodeName=hollow-node-0")[0], 0)
     c.kubectl("delete", "pod", "here", "--now")
 
 
 def a_role_collects_others():
-    role = {
-        "metadata": {"name": "widgets"},
-        "rules": [{"apiGroups": ["example.com"], "resources": ["widgets"], "verbs": ["get", "list"]}],
-    }
+    role = {"metadata": {"name": "widgets"}, "rules": [{"apiGroups": ["example.com"], "resources": ["widgets"], "verbs": ["get", "list"]}]}
     equal(request("POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles", role)[0], 201)
 
     def ann_may():
-        ask = {
-            "spec": {
-                "user": "ann",
-                "resourceAttributes": {
-                    "namespace": "team",
-                    "verb": "list",
-                    "group": "example.com",
-                    "resource": "widgets",
-                },
-            }
-        }
+        ask = {"spec": {"user": "ann", "resourceAttributes": {"namespace": "team", "verb": "list", "group": "example.com", "resource": "widgets"}}}
         return request("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", ask)[1]["status"]["allowed"]
 
     equal(ann_may(), False)
@@ -234,56 +138,17 @@ def a_role_collects_others():
 
 def a_signed_request_opens_the_api():
     key, csr, crt = (f"{scratch()}/ann.{kind}" for kind in ("key", "csr", "crt"))
-    run(
-        "openssl",
-        "req",
-        "-new",
-        "-newkey",
-        "ec",
-        "-pkeyopt",
-        "ec_paramgen_curve:P-256",
-        "-nodes",
-        "-keyout",
-        key,
-        "-subj",
-        "/CN=ann/O=team",
-        "-out",
-        csr,
-    )
+    run("openssl", "req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", key, "-subj", "/CN=ann/O=team", "-out", csr)
     asked = base64.b64encode(pathlib.Path(csr).read_bytes()).decode()
-    body = {
-        "apiVersion": "certificates.k8s.io/v1",
-        "kind": "CertificateSigningRequest",
-        "metadata": {"name": "ann"},
-        "spec": {
-            "signerName": "kubernetes.io/kube-apiserver-client",
-            "usages": ["client auth"],
-            "expirationSeconds": 3600,
-            "request": asked,
-        },
-    }
+    body = {"apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", "metadata": {"name": "ann"},
+            "spec": {"signerName": "kubernetes.io/kube-apiserver-client", "usages": ["client auth"], "expirationSeconds": 3600, "request": asked}}
     c.kubectl("apply", "-f", "-", stdin=json.dumps(body))
     c.kubectl("certificate", "approve", "ann")
     signed = eventually("it is signed", lambda: c.kubectl_json("get", "csr", "ann")["status"].get("certificate"))
     pathlib.Path(crt).write_bytes(base64.b64decode(signed))
     ask = {"kind": "SelfSubjectReview", "apiVersion": "authentication.k8s.io/v1"}
-    who = json.loads(
-        run(
-            "curl",
-            "-s",
-            "--cacert",
-            STATUS["ca"],
-            "--cert",
-            crt,
-            "--key",
-            key,
-            "-H",
-            "Content-Type: application/json",
-            "--data-binary",
-            json.dumps(ask),
-            API + "/apis/authentication.k8s.io/v1/selfsubjectreviews",
-        )
-    )["status"]["userInfo"]
+    who = json.loads(run("curl", "-s", "--cacert", STATUS["ca"], "--cert", crt, "--key", key, "-H", "Content-Type: application/json", "--data-binary", json.dumps(ask),
+                         API + "/apis/authentication.k8s.io/v1/selfsubjectreviews"))["status"]["userInfo"]
     equal((who["username"], "team" in who["groups"]), ("ann", True))
 
 
@@ -298,16 +163,5 @@ def the_masters_are_found_where_proxies_look():
         contains(data["client-ca-file"], f.read())
 
 
-main(
-    [
-        the_roles_are_upstreams,
-        a_namespaces_admin_changes_neither_its_limits_nor_itself,
-        a_put_makes_nothing_without_the_right_to_create,
-        a_collection_is_deleted_in_one_namespace,
-        no_more_is_deleted_than_was_asked_for,
-        a_node_reads_and_writes_what_is_its_own,
-        a_role_collects_others,
-        a_signed_request_opens_the_api,
-        the_masters_are_found_where_proxies_look,
-    ]
-)
+main([the_roles_are_upstreams, a_namespaces_admin_changes_neither_its_limits_nor_itself, a_put_makes_nothing_without_the_right_to_create, a_collection_is_deleted_in_one_namespace,
+      no_more_is_deleted_than_was_asked_for, a_node_reads_and_writes_what_is_its_own, a_role_collects_others, a_signed_request_opens_the_api, the_masters_are_found_where_proxies_look])

@@ -1,5 +1,4 @@
 """Where pods go: by an extender's word, by devices that they claim, by volumes; on a real master, asked by kubectl."""
-
 import json
 
 from harness import COXCTL, Cluster, contains, equal, eventually, main, run, scratch
@@ -56,38 +55,20 @@ spec:
 
 class Extender(Json):
     """Has one seat, on hollow-node-2."""
-
     asked = []
 
     def answer(self, path, question):
         self.asked.append((path, question))
         names = question["NodeNames"]
-        return {
-            "NodeNames": [n for n in names if n == "hollow-node-2"],
-            "FailedNodes": {n: "no seat" for n in names if n != "hollow-node-2"},
-        }
+        return {"NodeNames": [n for n in names if n == "hollow-node-2"], "FailedNodes": {n: "no seat" for n in names if n != "hollow-node-2"}}
 
 
 port, authority = serve(Extender, "extender.example.com")
 configuration = scratch() + "/scheduler.yaml"
 with open(configuration, "w") as f:
-    json.dump(
-        {
-            "apiVersion": "kubescheduler.config.k8s.io/v1",
-            "kind": "KubeSchedulerConfiguration",
-            "extenders": [
-                {
-                    "urlPrefix": f"https://localhost:{port}/seats",
-                    "filterVerb": "filter",
-                    "nodeCacheCapable": True,
-                    "enableHTTPS": True,
-                    "tlsConfig": {"caData": authority},
-                    "managedResources": [{"name": "example.com/seat", "ignoredByScheduler": True}],
-                }
-            ],
-        },
-        f,
-    )
+    json.dump({"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration",
+               "extenders": [{"urlPrefix": f"https://localhost:{port}/seats", "filterVerb": "filter", "nodeCacheCapable": True, "enableHTTPS": True,
+                              "tlsConfig": {"caData": authority}, "managedResources": [{"name": "example.com/seat", "ignoredByScheduler": True}]}]}, f)
 c = Cluster("--members", "1", "--hollow-nodes", "3", "--set", "scheduler-config: " + configuration)
 
 
@@ -96,19 +77,7 @@ def node_of(pod):
 
 
 def explained(pod):
-    return json.loads(
-        run(
-            COXCTL,
-            "explain-scheduling",
-            pod,
-            "--kubeconfig",
-            c.kubeconfig,
-            "--scheduler-config",
-            configuration,
-            "-o",
-            "json",
-        )
-    )
+    return json.loads(run(COXCTL, "explain-scheduling", pod, "--kubeconfig", c.kubeconfig, "--scheduler-config", configuration, "-o", "json"))
 
 
 def an_extender_says_where_its_pods_go():
@@ -125,10 +94,8 @@ def a_pod_gets_the_device_that_its_template_asks_for():
     eventually("the pod runs", lambda: c.kubectl_json("get", "pod", "first")["status"]["phase"] == "Running")
     equal(node_of("first"), "hollow-node-1")
     claim = c.kubectl_json("get", "resourceclaims")["items"][0]
-    equal(
-        claim["status"]["allocation"]["devices"]["results"],
-        [{"request": "gpu", "driver": "gpu.example.com", "pool": "hollow-node-1", "device": "gpu-0"}],
-    )
+    equal(claim["status"]["allocation"]["devices"]["results"],
+          [{"request": "gpu", "driver": "gpu.example.com", "pool": "hollow-node-1", "device": "gpu-0"}])
     equal(claim["status"]["reservedFor"][0]["name"], "first")
     contains(c.kubectl("get", "resourceclaims"), "allocated,reserved")
 
@@ -143,11 +110,7 @@ def the_next_one_waits_until_the_device_is_free():
 
 def a_node_attaches_no_more_volumes_than_it_can():
     for i in range(3):
-        c.kubectl(
-            "apply",
-            "-f",
-            "-",
-            stdin=f"""
+        c.kubectl("apply", "-f", "-", stdin=f"""
 apiVersion: storage.k8s.io/v1
 kind: CSINode
 metadata: {{name: hollow-node-{i}}}
@@ -167,8 +130,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {{name: disk-{i}}}
 spec: {{accessModes: [ReadWriteOncePod], storageClassName: "", volumeName: disk-{i}, resources: {{requests: {{storage: 1Gi}}}}}}
-""",
-        )
+""")
     pod = """
 apiVersion: v1
 kind: Pod
@@ -182,22 +144,11 @@ spec:
     c.kubectl("apply", "-f", "-", stdin=pod % ("one", "disk-0"))
     eventually("the pod has a node", lambda: node_of("one") == "hollow-node-0")
     c.kubectl("apply", "-f", "-", stdin=pod % ("two", "disk-1"))
-    eventually(
-        "it says why it waits", lambda: "1 node(s) exceed max volume count" in c.kubectl("describe", "pod", "two")
-    )
+    eventually("it says why it waits", lambda: "1 node(s) exceed max volume count" in c.kubectl("describe", "pod", "two"))
     c.kubectl("apply", "-f", "-", stdin=pod % ("three", "disk-0"))
-    eventually(
-        "it says why it waits",
-        lambda: "ReadWriteOncePod access mode already in-use" in c.kubectl("describe", "pod", "three"),
-    )
+    eventually("it says why it waits", lambda: "ReadWriteOncePod access mode already in-use" in c.kubectl("describe", "pod", "three"))
 
 
 if __name__ == "__main__":
-    main(
-        [
-            an_extender_says_where_its_pods_go,
-            a_pod_gets_the_device_that_its_template_asks_for,
-            the_next_one_waits_until_the_device_is_free,
-            a_node_attaches_no_more_volumes_than_it_can,
-        ]
-    )
+    main([an_extender_says_where_its_pods_go, a_pod_gets_the_device_that_its_template_asks_for, the_next_one_waits_until_the_device_is_free,
+          a_node_attaches_no_more_volumes_than_it_can])

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """What masters answer to a user who may do little, to questions about versions of a list, and without their store's majority."""
-
 import json
 import pathlib
 import re
@@ -14,40 +13,9 @@ MASTERS = STATUS["members"]
 
 def certificate_of(user):
     path = f"{scratch()}/{user}"
-    run(
-        "openssl",
-        "req",
-        "-new",
-        "-newkey",
-        "ec",
-        "-pkeyopt",
-        "ec_paramgen_curve:prime256v1",
-        "-nodes",
-        "-subj",
-        "/CN=" + user,
-        "-keyout",
-        path + ".key",
-        "-out",
-        path + ".csr",
-    )
-    run(
-        "openssl",
-        "x509",
-        "-req",
-        "-in",
-        path + ".csr",
-        "-CA",
-        c.dir + "/pki/users-ca.crt",
-        "-CAkey",
-        c.dir + "/pki/users-ca.key",
-        "-CAcreateserial",
-        "-CAserial",
-        path + ".srl",
-        "-days",
-        "2",
-        "-out",
-        path + ".crt",
-    )
+    run("openssl", "req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj", "/CN=" + user, "-keyout", path + ".key", "-out", path + ".csr")
+    run("openssl", "x509", "-req", "-in", path + ".csr", "-CA", c.dir + "/pki/users-ca.crt", "-CAkey", c.dir + "/pki/users-ca.key", "-CAcreateserial", "-CAserial", path + ".srl", "-days", "2",
+        "-out", path + ".crt")
     return "--client-certificate", path + ".crt", "--client-key", path + ".key"
 
 
@@ -57,62 +25,34 @@ def bob(*args, **kw):
 
 def ask(path, *more, accept="application/json"):
     """As it is answered the first time: kubectl tries some things again."""
-    return run(
-        "curl",
-        "-s",
-        "-H",
-        "Accept: " + accept,
-        "--cacert",
-        STATUS["ca"],
-        "--cert",
-        STATUS["cert"],
-        "--key",
-        STATUS["key"],
-        *more,
-        MASTERS[0]["api"] + path,
-    )
+    return run("curl", "-s", "-H", "Accept: " + accept, "--cacert", STATUS["ca"], "--cert", STATUS["cert"], "--key", STATUS["key"], *more, MASTERS[0]["api"] + path)
 
 
 def a_role_for_one_object_lets_it_be_listed_and_watched():
     c.kubectl("create", "configmap", "mine", "--from-literal=a=b")
     c.kubectl("create", "role", "one", "--verb=get,list,watch", "--resource=configmaps", "--resource-name=mine")
     c.kubectl("create", "rolebinding", "one", "--role=one", "--user=bob")
-    eventually(
-        "the role counts on every master", lambda: bob("get", "configmap", "mine", "-o", "name") == "configmap/mine\n"
-    )
+    eventually("the role counts on every master", lambda: bob("get", "configmap", "mine", "-o", "name") == "configmap/mine\n")
     equal(bob("get", "configmaps", "--field-selector", "metadata.name=mine", "-o", "name"), "configmap/mine\n")
     contains(bob("wait", "configmap/mine", "--for=jsonpath={.data.a}=b", "--timeout=10s"), "condition met")
     contains(bob("get", "configmaps", check=False)[1], "cannot list resource")
-    contains(
-        bob("get", "configmaps", "--field-selector", "metadata.name=other", check=False)[1], "cannot list resource"
-    )
+    contains(bob("get", "configmaps", "--field-selector", "metadata.name=other", check=False)[1], "cannot list resource")
 
 
 def nobody_gives_away_more_than_he_has():
     c.kubectl("create", "role", "giver", "--verb=create,update,get,patch", "--resource=roles,rolebindings")
     c.kubectl("create", "rolebinding", "giver", "--role=giver", "--user=bob")
     eventually("the role counts on every master", lambda: bob("get", "role", "one", "-o", "name"))
-    contains(
-        bob("create", "rolebinding", "evil", "--clusterrole=cluster-admin", "--user=bob", check=False)[1],
-        "is attempting to grant RBAC permissions not currently held",
-    )
-    contains(
-        bob("create", "role", "evil", "--verb=get", "--resource=secrets", check=False)[1],
-        '{APIGroups:[""], Resources:["secrets"], Verbs:["get"]}',
-    )
+    contains(bob("create", "rolebinding", "evil", "--clusterrole=cluster-admin", "--user=bob", check=False)[1], "is attempting to grant RBAC permissions not currently held")
+    contains(bob("create", "role", "evil", "--verb=get", "--resource=secrets", check=False)[1], '{APIGroups:[""], Resources:["secrets"], Verbs:["get"]}')
     more = '{"rules": [{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"]}]}'
-    contains(
-        bob("patch", "role", "one", "--type=merge", "-p", more, check=False)[1],
-        '{APIGroups:[""], Resources:["secrets"], Verbs:["get"]}',
-    )
+    contains(bob("patch", "role", "one", "--type=merge", "-p", more, check=False)[1], '{APIGroups:[""], Resources:["secrets"], Verbs:["get"]}')
     bob("create", "role", "less", "--verb=get", "--resource=configmaps", "--resource-name=mine")
     bob("create", "rolebinding", "less", "--role=less", "--user=carol")
 
 
 def a_body_may_be_yaml():
-    post = lambda text: json.loads(
-        ask("/api/v1/namespaces/default/configmaps", "-H", "Content-Type: application/yaml", "--data-binary", text)
-    )
+    post = lambda text: json.loads(ask("/api/v1/namespaces/default/configmaps", "-H", "Content-Type: application/yaml", "--data-binary", text))
     equal(post("metadata: {name: yaml}\ndata:\n  a: |\n    two\n    lines\n")["data"], {"a": "two\nlines\n"})
     contains(post("metadata: [")["message"], "error converting YAML to JSON: yaml: line")
     c.kubectl("delete", "configmap", "yaml")
@@ -138,10 +78,7 @@ def a_long_list_is_whole_in_every_form():
     names = [f"long-{i}" for i in range(5)]
     for name in names:
         c.kubectl("create", "configmap", name, "-n", "long", "--from-file=a=" + value)
-    equal(
-        [(i["metadata"]["name"], len(i["data"]["a"])) for i in json.loads(ask(path))["items"]],
-        [(n, 300_000) for n in names],
-    )
+    equal([(i["metadata"]["name"], len(i["data"]["a"])) for i in json.loads(ask(path))["items"]], [(n, 300_000) for n in names])
     partial = json.loads(ask(path, accept="application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"))
     equal((partial["kind"], [i["metadata"]["name"] for i in partial["items"]]), ("PartialObjectMetadataList", names))
     ask(path, "--output", value, accept="application/vnd.kubernetes.protobuf")
@@ -165,10 +102,7 @@ def a_master_without_a_majority_is_not_ready():
     contains(ask("/readyz"), "[-]etcd failed")
     # It may be stored yet: a client that tried again by itself would make a second one.
     unsure = '{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "unsure-"}}'
-    contains(
-        c.kubectl("--server", MASTERS[0]["api"], "create", "-f", "-", stdin=unsure, check=False)[1],
-        "etcdserver: request timed out",
-    )
+    contains(c.kubectl("--server", MASTERS[0]["api"], "create", "-f", "-", stdin=unsure, check=False)[1], "etcdserver: request timed out")
     equal(ask("/livez"), "ok")
     equal(ask("/readyz?exclude=etcd"), "ok")
     for m in MASTERS[1:]:
@@ -177,14 +111,5 @@ def a_master_without_a_majority_is_not_ready():
 
 
 BOB = certificate_of("bob")
-main(
-    [
-        a_role_for_one_object_lets_it_be_listed_and_watched,
-        nobody_gives_away_more_than_he_has,
-        a_body_may_be_yaml,
-        a_list_is_of_the_version_that_is_asked_for,
-        a_long_list_is_whole_in_every_form,
-        documents_that_a_client_has_are_not_sent_again,
-        a_master_without_a_majority_is_not_ready,
-    ]
-)
+main([a_role_for_one_object_lets_it_be_listed_and_watched, nobody_gives_away_more_than_he_has, a_body_may_be_yaml, a_list_is_of_the_version_that_is_asked_for,
+      a_long_list_is_whole_in_every_form, documents_that_a_client_has_are_not_sent_again, a_master_without_a_majority_is_not_ready])

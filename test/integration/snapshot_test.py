@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """A snapshot of a loaded cluster of three is saved, looked at, damaged, and restored into new clusters, and a stock etcd, and that one's into Coxswain."""
-
 import hashlib
 import json
 import os
@@ -17,40 +16,14 @@ before = {}
 
 def restore(members, *flags, token="new"):
     for m in members:
-        coxctl(
-            "snapshot",
-            "restore",
-            saved,
-            "--data-dir",
-            m.directory,
-            "--name",
-            m.name,
-            "--initial-cluster",
-            initial_cluster(members),
-            "--initial-cluster-token",
-            token,
-            "--initial-advertise-peer-urls",
-            "http://" + m.peer,
-            *flags,
-        )
+        coxctl("snapshot", "restore", saved, "--data-dir", m.directory, "--name", m.name, "--initial-cluster", initial_cluster(members),
+               "--initial-cluster-token", token, "--initial-advertise-peer-urls", "http://" + m.peer, *flags)
 
 
 def etcd_of(path, name):
     etcd = Etcd(name)
-    etcdctl(
-        "",
-        "snapshot",
-        "restore",
-        path,
-        "--data-dir",
-        etcd.directory,
-        "--name",
-        name,
-        "--initial-cluster",
-        f"{name}=http://{etcd.peer}",
-        "--initial-advertise-peer-urls",
-        "http://" + etcd.peer,
-    )
+    etcdctl("", "snapshot", "restore", path, "--data-dir", etcd.directory, "--name", name, "--initial-cluster", f"{name}=http://{etcd.peer}",
+            "--initial-advertise-peer-urls", "http://" + etcd.peer)
     etcd.start().ready()
     return etcd
 
@@ -67,14 +40,8 @@ def a_loaded_cluster_is_saved():
     etcdctl("del", "gone")
     before["lease"] = etcdctl("lease", "grant", "1000").split()[1]
     etcdctl("put", "leased", "x", "--lease", before["lease"])
-    for args in (
-        ("user", "add", "root:rootpw"),
-        ("user", "grant-role", "root", "root"),
-        ("role", "add", "reader"),
-        ("role", "grant-permission", "reader", "read", "changed"),
-        ("user", "add", "ann:annpw"),
-        ("user", "grant-role", "ann", "reader"),
-    ):
+    for args in (("user", "add", "root:rootpw"), ("user", "grant-role", "root", "root"), ("role", "add", "reader"),
+                 ("role", "grant-permission", "reader", "read", "changed"), ("user", "add", "ann:annpw"), ("user", "grant-role", "ann", "reader")):
         etcdctl(*args)
     before["revision"] = old[0].revision()
     before["content"] = old[0].etcdctl("get", "", "--prefix", "-w", "json")
@@ -96,13 +63,8 @@ def status_tells_what_is_in_it():
     equal(json.loads(coxctl("snapshot", "status", root + "/by-etcdctl", "-o", "json")), status)
     # And etcdctl says the same of it. It counts entries of all kinds.
     theirs = json.loads(etcdctl("", "snapshot", "status", saved, "-w", "json"))
-    equal(
-        (theirs["hash"], theirs["revision"], theirs["totalSize"]),
-        (status["hash"], status["revision"], status["totalSize"] - 32),
-    )
-    equal(
-        theirs["totalKey"], status["totalVersion"] + 1 + 1 + 2 + 2, "a lease, a role, two users, two facts about them"
-    )
+    equal((theirs["hash"], theirs["revision"], theirs["totalSize"]), (status["hash"], status["revision"], status["totalSize"] - 32))
+    equal(theirs["totalKey"], status["totalVersion"] + 1 + 1 + 2 + 2, "a lease, a role, two users, two facts about them")
 
 
 def damage_anywhere_is_told_and_refused():
@@ -112,10 +74,7 @@ def damage_anywhere_is_told_and_refused():
     def refused(name, content, *texts):
         path = f"{root}/bad-{name}"
         open(path, "wb").write(content)
-        commands = (
-            ("restore", path, "--data-dir", root + "/bad", "--initial-cluster", "default=http://127.0.0.1:1"),
-            ("status", path),
-        )
+        commands = (("restore", path, "--data-dir", root + "/bad", "--initial-cluster", "default=http://127.0.0.1:1"), ("status", path))
         # Both read it in the same way: the other one looks at a few.
         for args in commands if not name.startswith("flip") or name in ("flip-0", "flip-25") else commands[:1]:
             code, out = coxctl("snapshot", *args, check=False)
@@ -128,52 +87,29 @@ def damage_anywhere_is_told_and_refused():
 
     # The heads, pages, the digest.
     for at in [0, 16, 25, 4096, 8192, 3 * 4096 + 20, *range(20_000, size, size // 23), size - 33, size - 32, size - 1]:
-        refused(f"flip-{at}", data[:at] + bytes([data[at] ^ 0x40]) + data[at + 1 :], "SHA-256 checksum does not match")
+        refused(f"flip-{at}", data[:at] + bytes([data[at] ^ 0x40]) + data[at + 1:], "SHA-256 checksum does not match")
     refused("empty", b"", "too short")
     refused("short", data[:-512], "SHA-256 checksum does not match")
     refused("longer", data + b"\0" * 512, "SHA-256 checksum does not match")
     refused("text", b"#!/bin/sh\n" * 50, "too short")
     # A digest that fits what is wrong: what lies in the file says no.
     body = data[:-32]
-    root_page = body[3 * 4096 : 4 * 4096]
-    for name, bad, text in (
-        ("cut", body[:8192], "truncated"),
-        ("other", b"x" * 8192, "both meta pages are invalid"),
-        ("record", body.replace(b"\x0a\x08many/0/0", b"\x7a\x08many/0/0"), "cannot decode"),
-        ("place", body.replace((3).to_bytes(8, "big") + b"_", (1).to_bytes(8, "big") + b"_"), "is out of order"),
-        ("bucket", body.replace(root_page, root_page.replace(b"key", b"kex")), "no bucket"),
-    ):
+    root_page = body[3 * 4096:4 * 4096]
+    for name, bad, text in (("cut", body[:8192], "truncated"), ("other", b"x" * 8192, "both meta pages are invalid"),
+                            ("record", body.replace(b"\x0a\x08many/0/0", b"\x7a\x08many/0/0"), "cannot decode"),
+                            ("place", body.replace((3).to_bytes(8, "big") + b"_", (1).to_bytes(8, "big") + b"_"), "is out of order"),
+                            ("bucket", body.replace(root_page, root_page.replace(b"key", b"kex")), "no bucket")):
         refused("signed-" + name, bad + hashlib.sha256(bad).digest(), text)
     # A member's own file has no digest. Then nobody knows, and that is said.
     open(root + "/bare", "wb").write(body)
-    code, out = coxctl(
-        "snapshot",
-        "restore",
-        root + "/bare",
-        "--data-dir",
-        root + "/bad",
-        "--initial-cluster",
-        "default=http://127.0.0.1:1",
-        check=False,
-    )
+    code, out = coxctl("snapshot", "restore", root + "/bare", "--data-dir", root + "/bad", "--initial-cluster", "default=http://127.0.0.1:1", check=False)
     equal(code, 1)
     contains(out, "--skip-hash-check")
     contains(coxctl("snapshot", "status", root + "/bare", check=False)[1], "has no SHA-256")
     # It is known by its content all the same: other members must be made of the same.
     equal(*(json.loads(coxctl("snapshot", "status", f, "-o", "json"))["sha256"] for f in (root + "/bare", saved)))
-    contains(
-        coxctl(
-            "snapshot",
-            "restore",
-            root + "/bare",
-            "--data-dir",
-            root + "/bare-member",
-            "--initial-cluster",
-            "default=http://127.0.0.1:1",
-            "--skip-hash-check",
-        ),
-        "restored 2002 keys",
-    )
+    contains(coxctl("snapshot", "restore", root + "/bare", "--data-dir", root + "/bare-member", "--initial-cluster", "default=http://127.0.0.1:1",
+                    "--skip-hash-check"), "restored 2002 keys")
 
 
 def restore_refuses_what_makes_no_sense():
@@ -181,19 +117,11 @@ def restore_refuses_what_makes_no_sense():
         code, out = coxctl("snapshot", "restore", saved, *args, check=False)
         equal(code != 0, True, args)
         contains(out, text)
-
     os.makedirs(root + "/taken/x")
     one = ("--name", "n1", "--initial-cluster", "n1=http://127.0.0.1:1,n2=http://127.0.0.1:2")
     refused("already exists", "--data-dir", root + "/taken", *one)
     refused("does not include this member", "--data-dir", root + "/new", "--name", "n3", *one[2:])
-    refused(
-        "does not match the --initial-cluster entry",
-        "--data-dir",
-        root + "/new",
-        *one,
-        "--initial-advertise-peer-urls",
-        "http://127.0.0.1:3",
-    )
+    refused("does not match the --initial-cluster entry", "--data-dir", root + "/new", *one, "--initial-advertise-peer-urls", "http://127.0.0.1:3")
     refused("must be set together", "--data-dir", root + "/new", *one, "--bump-revision", "5")
     refused("must be set together", "--data-dir", root + "/new", *one, "--mark-compacted")
     refused("overflows", "--data-dir", root + "/new", *one, "--mark-compacted", "--bump-revision", str(2**63 - 2))
@@ -214,19 +142,11 @@ def it_is_restored_into_a_cluster_of_five():
     got = json.loads(new[3].etcdctl("get", "", "--prefix", "-w", "json"))
     wanted = json.loads(before["content"])
     equal((got["kvs"], got["header"]["revision"]), (wanted["kvs"], before["revision"]))
-    equal(
-        new[1].etcdctl("get", "gone", "--rev", str(before["middle"]), "--print-value-only"), "x\n", "history is there"
-    )
+    equal(new[1].etcdctl("get", "gone", "--rev", str(before["middle"]), "--print-value-only"), "x\n", "history is there")
     contains(new[2].etcdctl("lease", "timetolive", before["lease"], "--keys"), "leased")
     members = json.loads(new[0].etcdctl("member", "list", "-w", "json"))["members"]
     equal(sorted(m["name"] for m in members), sorted(m.name for m in new))
-    equal(
-        len(
-            {m["ID"] for m in members}
-            & {m["ID"] for m in json.loads(old[0].etcdctl("member", "list", "-w", "json"))["members"]}
-        ),
-        0,
-    )
+    equal(len({m["ID"] for m in members} & {m["ID"] for m in json.loads(old[0].etcdctl("member", "list", "-w", "json"))["members"]}), 0)
     new[4].etcdctl("put", "after", "restore")
     equal(new[0].revision(), before["revision"] + 1)
     # Users and roles came along.
@@ -274,30 +194,13 @@ def revisions_go_past_what_watchers_have_seen():
     equal(len(hashes(new)), 1)
     # Whoever goes on from what the old cluster told is sent to look again.
     for revision in (before["middle"], before["revision"], before["revision"] + 1):
-        watch = subprocess.run(
-            ["etcdctl", "--endpoints", "http://" + new[2].client, "watch", "changed", "--rev", str(revision)],
-            capture_output=True,
-            text=True,
-            timeout=20,
-            env={**os.environ, "ETCDCTL_API": "3"},
-        )
+        watch = subprocess.run(["etcdctl", "--endpoints", "http://" + new[2].client, "watch", "changed", "--rev", str(revision)],
+                               capture_output=True, text=True, timeout=20, env={**os.environ, "ETCDCTL_API": "3"})
         contains(watch.stdout + watch.stderr, "required revision has been compacted")
         new[0].refused("required revision has been compacted", "get", "changed", "--rev", str(revision))
     # Whoever looked sees what comes.
-    watch = subprocess.Popen(
-        [
-            "etcdctl",
-            "--endpoints",
-            "http://" + new[2].client,
-            "watch",
-            "changed",
-            "--rev",
-            str(before["revision"] + bump + 1),
-        ],
-        stdout=subprocess.PIPE,
-        text=True,
-        env={**os.environ, "ETCDCTL_API": "3"},
-    )
+    watch = subprocess.Popen(["etcdctl", "--endpoints", "http://" + new[2].client, "watch", "changed", "--rev", str(before["revision"] + bump + 1)],
+                             stdout=subprocess.PIPE, text=True, env={**os.environ, "ETCDCTL_API": "3"})
     try:
         new[0].etcdctl("put", "changed", "5")
         equal([watch.stdout.readline().strip() for _ in range(3)], ["PUT", "changed", "5"])
@@ -322,24 +225,8 @@ def revisions_go_past_what_watchers_have_seen():
 
 def history(server, revision):
     """What a watch tells of everything from `revision` on, and what lies there at the end and in the middle."""
-    watch = subprocess.Popen(
-        [
-            "etcdctl",
-            "--endpoints",
-            "http://" + server.client,
-            "watch",
-            "",
-            "--prefix",
-            "--prev-kv",
-            "--rev",
-            str(revision),
-            "-w",
-            "json",
-        ],
-        stdout=subprocess.PIPE,
-        text=True,
-        env={**os.environ, "ETCDCTL_API": "3"},
-    )
+    watch = subprocess.Popen(["etcdctl", "--endpoints", "http://" + server.client, "watch", "", "--prefix", "--prev-kv", "--rev", str(revision), "-w", "json"],
+                             stdout=subprocess.PIPE, text=True, env={**os.environ, "ETCDCTL_API": "3"})
     events = []
     try:
         while not events or events[-1]["kv"].get("mod_revision") != server.revision():
@@ -347,10 +234,7 @@ def history(server, revision):
     finally:
         watch.kill()
         watch.wait()
-    return events, [
-        json.loads(server.etcdctl("get", "", "--prefix", "-w", "json", "--rev", str(r)))["kvs"]
-        for r in (revision, before["middle"], 0)
-    ]
+    return events, [json.loads(server.etcdctl("get", "", "--prefix", "-w", "json", "--rev", str(r)))["kvs"] for r in (revision, before["middle"], 0)]
 
 
 def an_etcd_goes_on_with_it_and_back():
@@ -361,9 +245,7 @@ def an_etcd_goes_on_with_it_and_back():
     restore([one], token="one")
     one.start().ready()
     one.etcdctl("compaction", str(before["middle"] - 3))
-    coxctl(
-        "txn", "--endpoints", endpoints([one]), "--then", "put c 1", f"put b {'L' * 5000}", "put a 1", "del many/0/1"
-    )
+    coxctl("txn", "--endpoints", endpoints([one]), "--then", "put c 1", f"put b {'L' * 5000}", "put a 1", "del many/0/1")
     one.etcdctl("put", "b", "2")
     coxctl("snapshot", "save", root + "/there", "--endpoints", endpoints([one]))
     told = history(one, before["middle"] - 3)
@@ -393,17 +275,7 @@ def an_etcd_goes_on_with_it_and_back():
     told = history(etcd, before["middle"] - 3)
     back = [Store(f"e{i}") for i in range(3)]
     for m in back:
-        coxctl(
-            "snapshot",
-            "restore",
-            root + "/back",
-            "--data-dir",
-            m.directory,
-            "--name",
-            m.name,
-            "--initial-cluster",
-            initial_cluster(back),
-        )
+        coxctl("snapshot", "restore", root + "/back", "--data-dir", m.directory, "--name", m.name, "--initial-cluster", initial_cluster(back))
     for m in back:
         m.start()
     for m in back:
@@ -413,11 +285,7 @@ def an_etcd_goes_on_with_it_and_back():
     equal(len(hashes(back)), 1)
     back[0].etcdctl("auth", "enable")
     equal(back[1].etcdctl("get", "a", "--print-value-only", "--user", "root:ofetcd"), "of etcd\n")
-    equal(
-        back[2].etcdctl("get", "changed", "--print-value-only", "--user", "ann:annpw"),
-        "4\n",
-        "her password went through etcd",
-    )
+    equal(back[2].etcdctl("get", "changed", "--print-value-only", "--user", "ann:annpw"), "4\n", "her password went through etcd")
     revision = etcd.revision()
     for m in (*back, etcd):
         m.stop()
@@ -425,21 +293,8 @@ def an_etcd_goes_on_with_it_and_back():
     own = etcd.directory + "/member/snap/db"
     equal(json.loads(coxctl("snapshot", "status", own, "-o", "json"))["revision"], revision)
     last = Store("last")
-    contains(
-        coxctl(
-            "snapshot",
-            "restore",
-            own,
-            "--skip-hash-check",
-            "--data-dir",
-            last.directory,
-            "--name",
-            last.name,
-            "--initial-cluster",
-            initial_cluster([last]),
-        ),
-        f"at revision {revision}",
-    )
+    contains(coxctl("snapshot", "restore", own, "--skip-hash-check", "--data-dir", last.directory, "--name", last.name, "--initial-cluster", initial_cluster([last])),
+             f"at revision {revision}")
     last.start().ready()
     check(last)
     last.stop()
@@ -457,16 +312,6 @@ def a_failed_save_leaves_nothing():
         raise Failure("a failed save left a file")
 
 
-main(
-    [
-        a_loaded_cluster_is_saved,
-        status_tells_what_is_in_it,
-        damage_anywhere_is_told_and_refused,
-        restore_refuses_what_makes_no_sense,
-        it_is_restored_into_a_cluster_of_five,
-        a_member_that_was_not_restored_stays_out,
-        revisions_go_past_what_watchers_have_seen,
-        an_etcd_goes_on_with_it_and_back,
-        a_failed_save_leaves_nothing,
-    ]
-)
+main([a_loaded_cluster_is_saved, status_tells_what_is_in_it, damage_anywhere_is_told_and_refused, restore_refuses_what_makes_no_sense,
+      it_is_restored_into_a_cluster_of_five, a_member_that_was_not_restored_stays_out, revisions_go_past_what_watchers_have_seen, an_etcd_goes_on_with_it_and_back,
+      a_failed_save_leaves_nothing])

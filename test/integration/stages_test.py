@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Hollow nodes that go through KWOK's stages: the ones in examples/, and KWOK's own where they were fetched."""
-
 import json
 
 import stores
@@ -13,19 +12,9 @@ own = Apart("store", 2, nodes=["--stages", str(SOURCE / "examples/stages/pods.ya
 
 def pod(cluster, name, image="example.test/a", policy="Always", labels=None, **annotations):
     notes = {f"hollow/{k.replace('_', '-')}": v for k, v in annotations.items()}
-    cluster.kubectl(
-        "apply",
-        "-f",
-        "-",
-        stdin=json.dumps(
-            {
-                "apiVersion": "v1",
-                "kind": "Pod",
-                "metadata": {"name": name, "annotations": notes, "labels": labels or {}},
-                "spec": {"restartPolicy": policy, "containers": [{"name": "main", "image": image}]},
-            }
-        ),
-    )
+    cluster.kubectl("apply", "-f", "-", stdin=json.dumps({
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "annotations": notes, "labels": labels or {}},
+        "spec": {"restartPolicy": policy, "containers": [{"name": "main", "image": image}]}}))
 
 
 def line(cluster, name):
@@ -48,24 +37,14 @@ def pods_live():
     eventually("a crash", lambda: line(own, "crashes") == ["0/1", "CrashLoopBackOff", "1"])
     eventually("an end", lambda: line(own, "ends") == ["0/1", "Completed", "0"])
     eventually("back, and down again", lambda: line(own, "crashes")[:3] == ["0/1", "CrashLoopBackOff", "2"], seconds=40)
-    equal(
-        own.kubectl_json("get", "pod", "crashes")["status"]["containerStatuses"][0]["lastState"]["terminated"][
-            "exitCode"
-        ],
-        3,
-    )
+    equal(own.kubectl_json("get", "pod", "crashes")["status"]["containerStatuses"][0]["lastState"]["terminated"]["exitCode"], 3)
     own.kubectl("delete", "pod", "--all", "--grace-period=1", "--timeout=30s")
 
 
 def kwoks_own_files_are_read():
     if not KWOK.exists():
         raise Skip("tools/dev test fetches them, where there is Go")
-    files = [
-        str(f)
-        for part in ("node/fast", "node/chaos", "pod/general", "pod/chaos")
-        for f in (KWOK / part).glob("*.yaml")
-        if f.name != "kustomization.yaml"
-    ]
+    files = [str(f) for part in ("node/fast", "node/chaos", "pod/general", "pod/chaos") for f in (KWOK / part).glob("*.yaml") if f.name != "kustomization.yaml"]
     theirs = Apart("kwok", 2, nodes=["--stages", ",".join(files), "--name-prefix", "kwok-"])
     eventually("nodes are ready", lambda: theirs.kubectl("get", "nodes", "--no-headers").split().count("Ready") == 2)
     equal(theirs.kubectl_json("get", "node", "kwok-0")["status"]["capacity"]["pods"], "1M")
@@ -84,9 +63,7 @@ def kwoks_own_files_are_read():
 def a_bad_file_is_refused_by_name():
     file = stores.root + "/bad.yaml"
     with open(file, "w") as f:
-        f.write(
-            "{apiVersion: kwok.x-k8s.io/v1alpha1, kind: Stage, metadata: {name: x}, spec: {resourceRef: {kind: Pod}, selector: {}, next: {statusTemplate: '{{ oops }}'}}}"
-        )
+        f.write("{apiVersion: kwok.x-k8s.io/v1alpha1, kind: Stage, metadata: {name: x}, spec: {resourceRef: {kind: Pod}, selector: {}, next: {statusTemplate: '{{ oops }}'}}}")
     code, said = run(COXSWAIN, "hollow-nodes", "--insecure", "--server", own.api, "--stages", file, check=False)
     equal(code != 0, True)
     contains(said, 'stage x.spec.next.statusTemplate: template, line 1: function "oops" not defined')

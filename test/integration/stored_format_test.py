@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """A data directory that an earlier version wrote (format 4, test/data) opens whole: its member was stopped once, and killed later."""
-
 import base64
 import json
 import pathlib
@@ -53,14 +52,8 @@ def what_an_earlier_version_wrote_is_all_there():
         now = {f"many/{i:03}".encode(): f"value {200 + i}".encode() for i in range(99)}
         now[b"many/000"] = b"after the stop"
         equal(member.range("many/", "many0"), now)
-        others = {
-            b"binary\0key": b"\0\xc3\xbf",
-            b"large": random.Random(2).randbytes(3000),
-            b"last": b"before the power failed",
-            b"leased": b"until then",
-            b"txn/a": b"2",
-            b"txn/b": b"1",
-        }
+        others = {b"binary\0key": b"\0\xc3\xbf", b"large": random.Random(2).randbytes(3000), b"last": b"before the power failed",
+                  b"leased": b"until then", b"txn/a": b"2", b"txn/b": b"1"}
         equal(member.range("\0", "\0"), now | others)
         # History, as far as it was not compacted.
         before = member.range("many/", "many0", revision=302)

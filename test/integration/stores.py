@@ -1,5 +1,4 @@
 """Stores of their own, in clear text and without the Kubernetes API, and a stock etcd beside them: processes, and etcdctl and coxctl on them."""
-
 import atexit
 import contextlib
 import json
@@ -35,7 +34,6 @@ def spawn(command, log):
 
 class Server:
     """One process that speaks etcd's API on `client`."""
-
     process = None
 
     def etcdctl(self, *args, **kw):
@@ -62,7 +60,6 @@ class Server:
             if self.process.poll() is not None:
                 raise Failure(f"{self.name} has ended: {self.said()[-2000:]}")
             return "is healthy" in self.etcdctl("endpoint", "health", check=False)[1]
-
         eventually(f"{self.name} serves", healthy)
 
     def said(self):
@@ -86,24 +83,8 @@ class Store(Server):
         self.security = ("--insecure",)
 
     def start(self, *flags):
-        self.process = spawn(
-            [
-                COXSWAIN,
-                "store",
-                *self.security,
-                "--name",
-                self.name,
-                "--data-dir",
-                self.directory,
-                "--listen-peer",
-                self.peer,
-                "--listen-client",
-                self.client,
-                *self.flags,
-                *flags,
-            ],
-            self.name + ".log",
-        )
+        self.process = spawn([COXSWAIN, "store", *self.security, "--name", self.name, "--data-dir", self.directory, "--listen-peer", self.peer,
+                              "--listen-client", self.client, *self.flags, *flags], self.name + ".log")
         return self
 
 
@@ -116,28 +97,10 @@ class Etcd(Server):
         self.directory = f"{root}/{name}"
 
     def start(self, *flags):
-        self.process = spawn(
-            [
-                "etcd",
-                "--name",
-                self.name,
-                "--data-dir",
-                self.directory,
-                "--listen-peer-urls",
-                "http://" + self.peer,
-                "--initial-advertise-peer-urls",
-                "http://" + self.peer,
-                "--listen-client-urls",
-                "http://" + self.client,
-                "--advertise-client-urls",
-                "http://" + self.client,
-                "--log-level",
-                "error",
-                *(flags or ("--initial-cluster", f"{self.name}=http://{self.peer}")),
-                *self.flags,
-            ],
-            self.name + ".log",
-        )
+        self.process = spawn(["etcd", "--name", self.name, "--data-dir", self.directory, "--listen-peer-urls", "http://" + self.peer,
+                              "--initial-advertise-peer-urls", "http://" + self.peer, "--listen-client-urls", "http://" + self.client,
+                              "--advertise-client-urls", "http://" + self.client, "--log-level", "error",
+                              *(flags or ("--initial-cluster", f"{self.name}=http://{self.peer}")), *self.flags], self.name + ".log")
         return self
 
 
@@ -148,16 +111,8 @@ class Kine(Server):
         self.name, self.client = name, f"127.0.0.1:{free_port()}"
 
     def start(self):
-        self.process = spawn(
-            [
-                os.environ["KINE"],
-                "--listen-address",
-                self.client,
-                "--metrics-bind-address=0",
-                f"--endpoint=sqlite://{root}/{self.name}.db?_journal=WAL&_busy_timeout=30000&_txlock=immediate",
-            ],
-            self.name + ".log",
-        )
+        self.process = spawn([os.environ["KINE"], "--listen-address", self.client, "--metrics-bind-address=0",
+                              f"--endpoint=sqlite://{root}/{self.name}.db?_journal=WAL&_busy_timeout=30000&_txlock=immediate"], self.name + ".log")
         return self
 
     def ready(self):
@@ -180,21 +135,8 @@ class Load(threading.Thread):
     def run(self):
         while not self.ended and not self.failed:
             try:
-                eventually(
-                    "a put",
-                    lambda: (
-                        coxctl(
-                            "put",
-                            f"load/{self.done:06}",
-                            str(self.done),
-                            "--endpoints",
-                            endpoints(self.members()),
-                            timeout=20,
-                        )
-                        == "OK\n"
-                    ),
-                    seconds=10,
-                )
+                eventually("a put", lambda: coxctl("put", f"load/{self.done:06}", str(self.done), "--endpoints", endpoints(self.members()), timeout=20) == "OK\n",
+                           seconds=10)
                 self.done += 1
             except Exception as e:  # noqa: BLE001
                 self.failed = e
@@ -238,11 +180,9 @@ def coxctl(*args, **kw):
 
 def wait_for_voters(member, count):
     """A member that joins serves before it has published its name, and until then the cluster admits no other."""
-
     def voters():
         listed = json.loads(coxctl("member", "list", "--endpoints", endpoints([member]), "-o", "json"))["members"]
         return sum(not m["learner"] and bool(m["client_urls"]) for m in listed)
-
     eventually(f"{count} voters", lambda: voters() == count)
 
 

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """A cluster of three over TLS: who a certificate's name is, and certificates and authorities that change while it runs."""
-
 import contextlib
 import json
 import os
@@ -37,27 +36,8 @@ extendedKeyUsage = clientAuth
 def issue(path, name, ca=None, use="leaf"):
     """PATH.crt and PATH.key; signed by the authority, or one itself. Put in place whole, as a tool that rotates them does."""
     signed = ("-CA", ca + ".crt", "-CAkey", ca + ".key", "-extensions", use) if ca else ("-extensions", "ca")
-    run(
-        "openssl",
-        "req",
-        "-x509",
-        "-newkey",
-        "ec",
-        "-pkeyopt",
-        "ec_paramgen_curve:prime256v1",
-        "-nodes",
-        "-days",
-        "2",
-        "-subj",
-        "/CN=" + name,
-        "-keyout",
-        path + ".key.new",
-        "-out",
-        path + ".crt.new",
-        "-config",
-        root + "/openssl.cnf",
-        *signed,
-    )
+    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2", "-subj", "/CN=" + name,
+        "-keyout", path + ".key.new", "-out", path + ".crt.new", "-config", root + "/openssl.cnf", *signed)
     for end in (".key", ".crt"):
         os.rename(path + end + ".new", path + end)
 
@@ -78,18 +58,7 @@ def as_(name, *args, at=None, **kw):
     urls = ",".join("https://" + m.client for m in ([at] if at else members))
     # A client whose handshake fails tries again until its time is over.
     patience = ("--dial-timeout", "1s", "--command-timeout", "2s") if kw.get("check") is False else ()
-    return etcdctl(
-        urls,
-        *patience,
-        "--cacert",
-        root + "/ca.crt",
-        "--cert",
-        f"{root}/{name}.crt",
-        "--key",
-        f"{root}/{name}.key",
-        *args,
-        **kw,
-    )
+    return etcdctl(urls, *patience, "--cacert", root + "/ca.crt", "--cert", f"{root}/{name}.crt", "--key", f"{root}/{name}.key", *args, **kw)
 
 
 def refused(name, text, *args, **kw):
@@ -99,19 +68,8 @@ def refused(name, text, *args, **kw):
 
 
 def coxctl(name, *args, **kw):
-    return run(
-        COXCTL,
-        *args,
-        "--endpoints",
-        ",".join("https://" + m.client for m in members),
-        "--cacert",
-        root + "/ca.crt",
-        "--cert",
-        f"{root}/{name}.crt",
-        "--key-file",
-        f"{root}/{name}.key",
-        **kw,
-    )
+    return run(COXCTL, *args, "--endpoints", ",".join("https://" + m.client for m in members), "--cacert", root + "/ca.crt", "--cert",
+               f"{root}/{name}.crt", "--key-file", f"{root}/{name}.key", **kw)
 
 
 def shown(address, name="root", authority="ca"):
@@ -119,10 +77,7 @@ def shown(address, name="root", authority="ca"):
     context = ssl.create_default_context(cafile=f"{root}/{authority}.crt")
     context.load_cert_chain(f"{root}/{name}.crt", f"{root}/{name}.key")
     host, port = address.split(":")
-    with (
-        socket.create_connection((host, int(port)), timeout=10) as s,
-        context.wrap_socket(s, server_hostname="127.0.0.1") as tls,
-    ):
+    with socket.create_connection((host, int(port)), timeout=10) as s, context.wrap_socket(s, server_hostname="127.0.0.1") as tls:
         return tls.getpeercert(binary_form=True)
 
 
@@ -131,10 +86,7 @@ def turned_away(address, name, patience=20):
     context = ssl.create_default_context(cafile=root + "/ca.crt")
     context.load_cert_chain(f"{root}/{name}.crt", f"{root}/{name}.key")
     host, port = address.split(":")
-    with (
-        socket.create_connection((host, int(port)), timeout=10) as s,
-        context.wrap_socket(s, server_hostname="127.0.0.1") as tls,
-    ):
+    with socket.create_connection((host, int(port)), timeout=10) as s, context.wrap_socket(s, server_hostname="127.0.0.1") as tls:
         tls.settimeout(patience)
         try:
             tls.recv(1)
@@ -153,26 +105,9 @@ def der(path):
 @contextlib.contextmanager
 def watch(key):
     after = json.loads(as_("root", "get", key, "-w", "json"))["header"]["revision"] + 1
-    p = subprocess.Popen(
-        [
-            "etcdctl",
-            "--endpoints",
-            "https://" + members[0].client,
-            "--cacert",
-            root + "/ca.crt",
-            "--cert",
-            root + "/root.crt",
-            "--key",
-            root + "/root.key",
-            "watch",
-            key,
-            "--rev",
-            str(after),
-        ],
-        stdout=subprocess.PIPE,
-        text=True,
-        env={**os.environ, "ETCDCTL_API": "3"},
-    )
+    p = subprocess.Popen(["etcdctl", "--endpoints", "https://" + members[0].client, "--cacert", root + "/ca.crt", "--cert", root + "/root.crt",
+                          "--key", root + "/root.key", "watch", key, "--rev", str(after)], stdout=subprocess.PIPE, text=True,
+                         env={**os.environ, "ETCDCTL_API": "3"})
     try:
         yield p
     finally:
@@ -194,45 +129,21 @@ def it_starts():
     for m in members:
         issue(f"{root}/{m.name}", "member " + m.name, root + "/authority1")
         shutil.copy(root + "/ca.crt", f"{root}/{m.name}-ca.crt")
-        m.security = (
-            "--ca-file",
-            f"{root}/{m.name}-ca.crt",
-            "--cert-file",
-            f"{root}/{m.name}.crt",
-            "--key-file",
-            f"{root}/{m.name}.key",
-            "--trusted-ca-file",
-            root + "/guests-authority.crt",
-        )
+        m.security = ("--ca-file", f"{root}/{m.name}-ca.crt", "--cert-file", f"{root}/{m.name}.crt", "--key-file", f"{root}/{m.name}.key",
+                      "--trusted-ca-file", root + "/guests-authority.crt")
         m.start("--initial-cluster", everyone)
     for m in members:
         eventually("it serves", lambda m=m: as_("root", "put", "a", "1", at=m) == "OK\n")
     refused("forged", "", "get", "a")
-    code, out = etcdctl(
-        "https://" + members[0].client,
-        "--cacert",
-        root + "/ca.crt",
-        "--dial-timeout",
-        "1s",
-        "--command-timeout",
-        "2s",
-        "get",
-        "a",
-        check=False,
-    )
+    code, out = etcdctl("https://" + members[0].client, "--cacert", root + "/ca.crt", "--dial-timeout", "1s", "--command-timeout", "2s", "get", "a",
+                        check=False)
     equal(code != 0, True, "nobody comes in without a certificate: " + out)
 
 
 def a_certificates_name_is_the_user():
-    for args in (
-        ("user", "add", "root:rootpw"),
-        ("user", "grant-role", "root", "root"),
-        ("user", "add", "ann", "--no-password"),
-        ("role", "add", "reader"),
-        ("role", "grant-permission", "reader", "read", "a"),
-        ("user", "grant-role", "ann", "reader"),
-        ("auth", "enable"),
-    ):
+    for args in (("user", "add", "root:rootpw"), ("user", "grant-role", "root", "root"), ("user", "add", "ann", "--no-password"),
+                 ("role", "add", "reader"), ("role", "grant-permission", "reader", "read", "a"), ("user", "grant-role", "ann", "reader"),
+                 ("auth", "enable")):
         as_("root", *args)
     for m in members:
         equal(as_("ann", "get", "a", at=m), "a\n1\n")
@@ -253,10 +164,7 @@ def a_client_of_another_authority_is_no_member():
         equal(as_("guest", "get", "a", at=m), "a\n1\n")
         refused("guest", "etcdserver: permission denied", "put", "a", "2", at=m)
         equal(turned_away(m.peer, "root", patience=0.5), False)
-        equal(
-            [turned_away(*who) for who in ((m.client, "forged"), (m.peer, "forged"), (m.peer, "guest"))],
-            [True, True, True],
-        )
+        equal([turned_away(*who) for who in ((m.client, "forged"), (m.peer, "forged"), (m.peer, "guest"))], [True, True, True])
 
 
 def passwords_are_enough_where_no_certificate_is_asked_for():
@@ -279,16 +187,7 @@ def passwords_are_enough_where_no_certificate_is_asked_for():
 
 def members_are_changed_by_root_through_any_member():
     for m in members:
-        refused(
-            "ann",
-            "etcdserver: permission denied",
-            "member",
-            "add",
-            "more",
-            "--learner",
-            "--peer-urls=https://127.0.0.1:1",
-            at=m,
-        )
+        refused("ann", "etcdserver: permission denied", "member", "add", "more", "--learner", "--peer-urls=https://127.0.0.1:1", at=m)
         new = as_("root", "member", "add", "more", "--learner", "--peer-urls=https://127.0.0.1:1", at=m).split()[1]
         refused("ann", "etcdserver: permission denied", "member", "remove", new, at=m)
         as_("root", "member", "remove", new, at=m)
@@ -311,18 +210,8 @@ def a_member_joins_and_shows_its_certificate():
     # Certificates that are good for one purpose each.
     issue(root + "/t3", "member t3", root + "/authority1", use="server")
     issue(root + "/t3-client", "member t3", root + "/authority1", use="client")
-    new.security = (
-        "--ca-file",
-        root + "/ca.crt",
-        "--cert-file",
-        root + "/t3.crt",
-        "--key-file",
-        root + "/t3.key",
-        "--client-cert-file",
-        root + "/t3-client.crt",
-        "--client-key-file",
-        root + "/t3-client.key",
-    )
+    new.security = ("--ca-file", root + "/ca.crt", "--cert-file", root + "/t3.crt", "--key-file", root + "/t3.key",
+                    "--client-cert-file", root + "/t3-client.crt", "--client-key-file", root + "/t3-client.key")
     added = as_("root", "member", "add", "t3", "--learner", "--peer-urls=https://" + new.peer).split()[1]
     new.start("--join", ",".join("https://" + m.client for m in members))
     eventually("it is there", lambda: "https://" + new.client in as_("ann", "member", "list"))
@@ -335,82 +224,23 @@ def an_api_server_of_its_own_is_root_by_its_certificate():
     issue(root + "/user", "root", root + "/users-authority")
     write(root + "/tokens", 'sesame,ali,1,"system:masters"\n')
     api = f"127.0.0.1:{free_port()}"
-    server = spawn(
-        [
-            COXSWAIN,
-            "apiserver",
-            "--store",
-            ",".join("https://" + m.client for m in members),
-            "--listen-api",
-            api,
-            "--ca-file",
-            root + "/ca.crt",
-            "--cert-file",
-            root + "/root.crt",
-            "--key-file",
-            root + "/root.key",
-            "--client-ca-file",
-            root + "/users-authority.crt",
-            "--token-auth-file",
-            root + "/tokens",
-            "--etcd-compaction-interval",
-            "1s",
-        ],
-        "api.log",
-    )
-    ask = (
-        "curl",
-        "-s",
-        "--cacert",
-        root + "/ca.crt",
-        "--cert",
-        root + "/root.crt",
-        "--key",
-        root + "/root.key",
-        f"https://{api}/readyz",
-    )
+    server = spawn([COXSWAIN, "apiserver", "--store", ",".join("https://" + m.client for m in members), "--listen-api", api, "--ca-file", root + "/ca.crt",
+                    "--cert-file", root + "/root.crt", "--key-file", root + "/root.key", "--client-ca-file", root + "/users-authority.crt",
+                    "--token-auth-file", root + "/tokens", "--etcd-compaction-interval", "1s"], "api.log")
+    ask = ("curl", "-s", "--cacert", root + "/ca.crt", "--cert", root + "/root.crt", "--key", root + "/root.key", f"https://{api}/readyz")
     eventually("it is ready", lambda: run(*ask, check=False)[1] == "ok")
     # Its users are its own: their certificates open neither the store nor the way between members.
-    who = run(
-        "curl",
-        "-s",
-        "--cacert",
-        root + "/ca.crt",
-        "--cert",
-        root + "/user.crt",
-        "--key",
-        root + "/user.key",
-        "-H",
-        "Content-Type: application/json",
-        "-d",
-        '{"apiVersion":"authentication.k8s.io/v1","kind":"SelfSubjectReview"}',
-        f"https://{api}/apis/authentication.k8s.io/v1/selfsubjectreviews",
-    )
+    who = run("curl", "-s", "--cacert", root + "/ca.crt", "--cert", root + "/user.crt", "--key", root + "/user.key", "-H", "Content-Type: application/json",
+              "-d", '{"apiVersion":"authentication.k8s.io/v1","kind":"SelfSubjectReview"}', f"https://{api}/apis/authentication.k8s.io/v1/selfsubjectreviews")
     equal(json.loads(who)["status"]["userInfo"]["username"], "root")
     equal([turned_away(address, "user") for address in (members[0].client, members[0].peer)], [True, True])
     # A token counts, whoever signed the certificate that comes with it; without one nobody is let in by it.
-    stranger = (
-        "curl",
-        "-s",
-        "--cacert",
-        root + "/ca.crt",
-        "--cert",
-        root + "/forged.crt",
-        "--key",
-        root + "/forged.key",
-        "-w",
-        "%{http_code}",
-        "-o",
-        "/dev/null",
-        f"https://{api}/api/v1/namespaces",
-    )
+    stranger = ("curl", "-s", "--cacert", root + "/ca.crt", "--cert", root + "/forged.crt", "--key", root + "/forged.key", "-w", "%{http_code}",
+                "-o", "/dev/null", f"https://{api}/api/v1/namespaces")
     equal(run(*stranger, "-H", "Authorization: Bearer sesame"), "200")
     equal(run(*stranger), "401")
     # It keeps the store's history short; who reads the present notices nothing.
-    eventually(
-        "the past goes",
-        lambda: "required revision has been compacted" in as_("root", "get", "a", "--rev", "2", check=False)[1],
-    )
+    eventually("the past goes", lambda: "required revision has been compacted" in as_("root", "get", "a", "--rev", "2", check=False)[1])
     equal(run(*ask), "ok")
     server.terminate()
     server.wait(30)
@@ -454,11 +284,7 @@ def a_new_certificate_is_used_without_a_restart():
             before = shown(one.client)
             issue(f"{root}/{one.name}", f"member {one.name} {i}", root + "/authority1")
             for address in (one.client, one.peer):
-                eventually(
-                    "new connections get the new one",
-                    lambda a=address: shown(a) == der(f"{root}/{one.name}.crt"),
-                    seconds=10,
-                )
+                eventually("new connections get the new one", lambda a=address: shown(a) == der(f"{root}/{one.name}.crt"), seconds=10)
             equal(shown(one.client) != before, True)
             # What was connected before goes on.
             as_("root", "put", "rotated", str(i))
@@ -474,12 +300,7 @@ def a_broken_one_is_not_used_and_the_log_says_so():
     def complaints():
         return one.said().count("cannot reload the changed TLS files")
 
-    for what, end, text in (
-        ("no PEM", ".crt", "garbage"),
-        ("nothing", ".crt", ""),
-        ("another's", ".key", read(root + "/ann.key")),
-        ("a broken CA", "-ca.crt", "x"),
-    ):
+    for what, end, text in (("no PEM", ".crt", "garbage"), ("nothing", ".crt", ""), ("another's", ".key", read(root + "/ann.key")), ("a broken CA", "-ca.crt", "x")):
         seen = complaints()
         old = read(path + end)
         write(path + end, text)
@@ -514,15 +335,11 @@ def the_authority_is_replaced():
         issue(f"{root}/{m.name}", "member " + m.name, root + "/authority2")
     for m in members:
         for address in (m.client, m.peer):
-            eventually(
-                "it shows the second's", lambda m=m, a=address: shown(a) == der(f"{root}/{m.name}.crt"), seconds=10
-            )
+            eventually("it shows the second's", lambda m=m, a=address: shown(a) == der(f"{root}/{m.name}.crt"), seconds=10)
     for name in ("ca", *(m.name + "-ca" for m in members)):
         write(f"{root}/{name}.crt", read(root + "/authority2.crt"))
     for m in members:
-        eventually(
-            "the first's are refused", lambda m=m: as_("root", "get", "a", at=m, check=False)[0] != 0, seconds=10
-        )
+        eventually("the first's are refused", lambda m=m: as_("root", "get", "a", at=m, check=False)[0] != 0, seconds=10)
         equal(as_("second", "put", "a", "1", at=m), "OK\n")
     # One comes back and knows nothing of the first: the others, which never stopped, talk to it.
     members[2].stop()
@@ -530,25 +347,11 @@ def the_authority_is_replaced():
     eventually("it takes part", lambda: as_("second", "put", "back", "again", at=members[2], check=False)[0] == 0)
     equal(as_("second", "get", "back", "--print-value-only", at=members[0]), "again\n")
     members[0].stop()
-    eventually(
-        "the two are a majority", lambda: as_("second", "put", "two", "of three", at=members[1], check=False)[0] == 0
-    )
+    eventually("the two are a majority", lambda: as_("second", "put", "two", "of three", at=members[1], check=False)[0] == 0)
 
 
-main(
-    [
-        it_starts,
-        a_certificates_name_is_the_user,
-        a_client_of_another_authority_is_no_member,
-        passwords_are_enough_where_no_certificate_is_asked_for,
-        members_are_changed_by_root_through_any_member,
-        leases_are_renewed_through_any_member_by_who_may,
-        a_member_joins_and_shows_its_certificate,
-        an_api_server_of_its_own_is_root_by_its_certificate,
-        signed_tokens_too,
-        coxctl_signs_in,
-        a_new_certificate_is_used_without_a_restart,
-        a_broken_one_is_not_used_and_the_log_says_so,
-        the_authority_is_replaced,
-    ]
-)
+main([it_starts, a_certificates_name_is_the_user, a_client_of_another_authority_is_no_member,
+      passwords_are_enough_where_no_certificate_is_asked_for, members_are_changed_by_root_through_any_member,
+      leases_are_renewed_through_any_member_by_who_may, a_member_joins_and_shows_its_certificate,
+      an_api_server_of_its_own_is_root_by_its_certificate, signed_tokens_too,
+      coxctl_signs_in, a_new_certificate_is_used_without_a_restart, a_broken_one_is_not_used_and_the_log_says_so, the_authority_is_replaced])

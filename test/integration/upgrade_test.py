@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """From an earlier version to this one and back, a master at a time, while clients write: `tools/dev upgrade [COMMIT]` builds the earlier one and runs this."""
-
 import http.client
 import json
 import os
@@ -22,9 +21,7 @@ class Load(threading.Thread):
 
     def __init__(self, status):
         super().__init__(daemon=True)
-        self.url = urllib.parse.urlparse(
-            json.loads(run(COXCTL, "cluster", "status", "--dir", c.dir, "-o", "json"))["haproxy"]["api"]
-        )
+        self.url = urllib.parse.urlparse(json.loads(run(COXCTL, "cluster", "status", "--dir", c.dir, "-o", "json"))["haproxy"]["api"])
         self.tls = ssl.create_default_context(cafile=status["ca"])
         self.tls.load_cert_chain(status["cert"], status["key"])
         self.made, self.errors, self.gap, self.stopping = [], [], 0.0, False
@@ -36,12 +33,8 @@ class Load(threading.Thread):
             i += 1
             body = json.dumps({"metadata": {"name": f"load-{i}"}, "data": {"number": str(i)}})
             try:
-                connection = connection or http.client.HTTPSConnection(
-                    self.url.hostname, self.url.port, context=self.tls, timeout=20
-                )
-                connection.request(
-                    "POST", "/api/v1/namespaces/default/configmaps", body, {"Content-Type": "application/json"}
-                )
+                connection = connection or http.client.HTTPSConnection(self.url.hostname, self.url.port, context=self.tls, timeout=20)
+                connection.request("POST", "/api/v1/namespaces/default/configmaps", body, {"Content-Type": "application/json"})
                 answer = connection.getresponse()
                 text = answer.read().decode()
                 if answer.status != 201:
@@ -67,10 +60,7 @@ def everything_is_there():
     made = set(load.made)
     there = set(c.kubectl("get", "configmaps", "-o", "name").split())
     equal(sorted(made - there), [], "what is missing")
-    eventually(
-        "all members have the same",
-        lambda: len({m["hash"] for m in json.loads(c.coxctl("hash", "-o", "json"))["members"]}) == 1,
-    )
+    eventually("all members have the same", lambda: len({m["hash"] for m in json.loads(c.coxctl("hash", "-o", "json"))["members"]}) == 1)
 
 
 def the_earlier_version_runs():
@@ -82,9 +72,7 @@ def the_earlier_version_runs():
     c.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=0")
     c.kubectl("set", "serviceaccount", "deployment", "web", "default")
     c.kubectl("scale", "deployment", "web", "--replicas=3")
-    eventually(
-        "its pods run", lambda: c.kubectl("get", "deployment", "web", "-o", "jsonpath={.status.readyReplicas}") == "3"
-    )
+    eventually("its pods run", lambda: c.kubectl("get", "deployment", "web", "-o", "jsonpath={.status.readyReplicas}") == "3")
 
 
 def each_master_is_replaced(before, after):
@@ -103,9 +91,7 @@ def this_version_takes_its_place():
     each_master_is_replaced(OLD, NEW)
     c.kubectl("label", "deployments,replicasets,pods", "--all", "written=again")
     c.kubectl("scale", "deployment", "web", "--replicas=5")
-    eventually(
-        "its pods run", lambda: c.kubectl("get", "deployment", "web", "-o", "jsonpath={.status.readyReplicas}") == "5"
-    )
+    eventually("its pods run", lambda: c.kubectl("get", "deployment", "web", "-o", "jsonpath={.status.readyReplicas}") == "5")
     equal(c.kubectl("get", "replicasets", "-o", "name"), sets, "replica sets: defaults that are new roll nothing out")
 
 

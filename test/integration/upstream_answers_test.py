@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Requests that upstream's servers have answered (tools/dev conformance [built-in] --record): ours answers the same."""
-
 import json
 import pathlib
 import sys

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """House rules that a machine can check: who may include whom, what may stand where. Prints TAP; exit code 1 on a fault."""
-
 import pathlib
 import re
 import sys
@@ -22,20 +21,7 @@ ALLOWED = {
     "controllers": {"controllers", "kinds", "client", "schema", "api", "base"},
     "scheduler": {"scheduler", "client", "schema", "api", "net", "base"},
     "hollow": {"hollow", "scheduler", "client", "schema", "api", "net", "base"},
-    "simulate": {
-        "simulate",
-        "net",
-        "hollow",
-        "apiserver",
-        "controllers",
-        "scheduler",
-        "kinds",
-        "client",
-        "schema",
-        "api",
-        "kvstore",
-        "base",
-    },
+    "simulate": {"simulate", "net", "hollow", "apiserver", "controllers", "scheduler", "kinds", "client", "schema", "api", "kvstore", "base"},
     "top": {"top", "client", "net", "base"},
 }
 ALLOWED["tools"] = {"tools", *ALLOWED}
@@ -48,32 +34,14 @@ USERS = {
 }
 # Pure parts know neither time nor threads nor sockets, and no room but base.
 PURE = ["raft/core", "kvstore/auth", "kvstore/core", "kvstore/mvcc"]
-PURE_ALLOWED = {
-    "raft/core": {"raft/core", "base"},
-    "kvstore/auth": {"kvstore", "base"},
-    "kvstore/core": {"kvstore", "base"},
-    "kvstore/mvcc": {"kvstore", "base"},
-}
+PURE_ALLOWED = {"raft/core": {"raft/core", "base"}, "kvstore/auth": {"kvstore", "base"}, "kvstore/core": {"kvstore", "base"}, "kvstore/mvcc": {"kvstore", "base"}}
 # All of kvstore/ that is on a client's side.
-CLIENT_SIDE = {
-    "kvstore/client.h",
-    "kvstore/drained.h",
-    "kvstore/errors.h",
-    "kvstore/prefixed_client.h",
-    "kvstore/remote_client.h",
-    "kvstore/mvcc/event.h",
-    "kvstore/mvcc/record.h",
-    "kvstore/proto/rpc.pb.h",
-}
-BANNED_IN_PURE = re.compile(
-    r"system_clock|steady_clock|random_device|\brand\(|sleep_for|std::thread|std::mutex|boost/asio"
-)
+CLIENT_SIDE = {"kvstore/client.h", "kvstore/drained.h", "kvstore/errors.h", "kvstore/prefixed_client.h", "kvstore/remote_client.h", "kvstore/mvcc/event.h", "kvstore/mvcc/record.h", "kvstore/proto/rpc.pb.h"}
+BANNED_IN_PURE = re.compile(r"system_clock|steady_clock|random_device|\brand\(|sleep_for|std::thread|std::mutex|boost/asio")
 # What a simulation runs takes time and randomness only from base/, which replaces them (base/virtual_time.h).
 SIMULATED = {"api", "schema", "kinds", "client", "apiserver", "controllers", "scheduler", "hollow", "simulate"}
-BANNED_IN_SIMULATED = re.compile(
-    r"[cC]lock::now\b|\b(?:steady|system|deadline)_timer\b(?!\.hpp)|clock_gettime|gettimeofday|\btime\((?:nullptr|NULL|0)\)|absl::Now"
-    r"|random_device|random_generator|BitGen|getrandom|RAND_\w*bytes|\bs?rand\(|std::(?:j?thread|this_thread|async)\b"
-)
+BANNED_IN_SIMULATED = re.compile(r"[cC]lock::now\b|\b(?:steady|system|deadline)_timer\b(?!\.hpp)|clock_gettime|gettimeofday|\btime\((?:nullptr|NULL|0)\)|absl::Now"
+                                 r"|random_device|random_generator|BitGen|getrandom|RAND_\w*bytes|\bs?rand\(|std::(?:j?thread|this_thread|async)\b")
 INCLUDE = re.compile(r'^#include "([^"]+)"', re.M)
 
 faults = {"arrows": [], "pure parts": [], "virtual time": [], "pragma once": [], "size": []}
@@ -96,28 +64,15 @@ for file in sorted(ROOT.glob("*/**/*")):
         target = room_of(include)
         for folder, users in USERS.items():
             if include.startswith(folder) and not name.startswith((folder, *users)):
-                faults["arrows"].append(
-                    f"{name} includes {include}, which is private to {' and '.join(users) or folder}"
-                )
+                faults["arrows"].append(f"{name} includes {include}, which is private to {' and '.join(users) or folder}")
         if target not in ALLOWED.get("/".join(name.split("/")[:2]), ALLOWED[room]):
             faults["arrows"].append(f"{name} includes {include}: {room}/ may not use {target}/")
         if room == "raft" and target == "net" and not name.startswith("raft/transport"):
             faults["arrows"].append(f"{name} includes {include}: raft/ uses net/ in its transport only")
-        if (
-            room in ("apiserver", "hosts")
-            and target == "kvstore"
-            and include not in CLIENT_SIDE
-            and not name.startswith("hosts/lifecycle/")
-        ):
+        if room in ("apiserver", "hosts") and target == "kvstore" and include not in CLIENT_SIDE and not name.startswith("hosts/lifecycle/"):
             faults["arrows"].append(f"{name} includes {include}: {room}/ sees the store through its client only")
-        if (
-            name.startswith("hosts/lifecycle/")
-            and target == "kvstore"
-            and not include.startswith(("kvstore/admin/", "kvstore/backup/", "kvstore/errors.h", *CLIENT_SIDE))
-        ):
-            faults["arrows"].append(
-                f"{name} includes {include}: hosts/lifecycle/ uses the datastore through kvstore/admin/ and kvstore/backup/ only"
-            )
+        if name.startswith("hosts/lifecycle/") and target == "kvstore" and not include.startswith(("kvstore/admin/", "kvstore/backup/", "kvstore/errors.h", *CLIENT_SIDE)):
+            faults["arrows"].append(f"{name} includes {include}: hosts/lifecycle/ uses the datastore through kvstore/admin/ and kvstore/backup/ only")
     if room != "tools" and "<CLI/" in text:
         faults["arrows"].append(f"{name} includes CLI11: command lines belong in tools/")
     if room in SIMULATED and (banned := BANNED_IN_SIMULATED.search(text)):

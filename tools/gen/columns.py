@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Writes kinds/columns.inc, the columns of tables, from api/facts/kube-columns.tsv."""
-
 import csv
 import pathlib
 
@@ -10,10 +9,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 def main():
     with open(ROOT / "api/facts/kube-columns.tsv") as f:
         rows = list(csv.DictReader(f, delimiter="\t", quoting=csv.QUOTE_NONE))
-    out = [
-        "// Made by tools/gen/columns.py from api/facts/kube-columns.tsv: kind, name, type, format, priority.",
-        "// clang-format off",
-    ]
+    out = ["// Made by tools/gen/columns.py from api/facts/kube-columns.tsv: kind, name, type, format, priority.",
+           "// clang-format off"]
     for r in rows:
         if r["kind"].startswith("("):
             continue

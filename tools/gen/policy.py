@@ -3,7 +3,6 @@
 
 There, `read` and `write` stand for the verbs that do so, `core` for the group without a name, and `+edit` behind a role's
 name for the label by which the role `edit` collects it."""
-
 import csv
 import pathlib
 
@@ -12,19 +11,13 @@ VERBS = {"read": ["get", "list", "watch"], "write": ["create", "delete", "delete
 
 
 def main():
-    out = [
-        "// Made by tools/gen/policy.py from api/facts/kube-policy.tsv: role, what collects it, verbs, groups, resources or paths, names.",
-        "// clang-format off",
-    ]
+    out = ["// Made by tools/gen/policy.py from api/facts/kube-policy.tsv: role, what collects it, verbs, groups, resources or paths, names.",
+           "// clang-format off"]
     with open(ROOT / "api/facts/kube-policy.tsv") as f:
         for r in csv.DictReader(f, delimiter="\t", quoting=csv.QUOTE_NONE):
             role, _, collector = r["role"].partition(" +")
             verbs = " ".join(sorted({v for word in r["verbs"].split() for v in VERBS.get(word, [word])}))
-            out.append(
-                "{"
-                + ", ".join(f'"{cell}"' for cell in (role, collector, verbs, r["groups"], r["resources"], r["names"]))
-                + "},"
-            )
+            out.append("{" + ", ".join(f'"{cell}"' for cell in (role, collector, verbs, r["groups"], r["resources"], r["names"])) + "},")
     (ROOT / "apiserver/registry/policy.inc").write_text("\n".join(out) + "\n// clang-format on\n")
 
 

@@ -8,7 +8,6 @@ The .proto files are the source that is built; run this only when the tables cha
 Names, numbers, types and labels are the wire contract of Kubernetes v1. What JSON, patches and server-side apply need
 beyond them goes into the options of api/proto/options.proto.
 """
-
 import collections
 import csv
 import pathlib
@@ -19,46 +18,19 @@ OUT = ROOT / "api/proto"
 
 # core/v1 is split, so that no file takes long to compile. A group takes what its roots reach and no earlier group has.
 CORE_GROUPS = [
-    (
-        "reference",
-        [
-            "ObjectReference",
-            "LocalObjectReference",
-            "TypedLocalObjectReference",
-            "TypedObjectReference",
-            "SecretReference",
-            "NodeSelector",
-            "Toleration",
-            "Taint",
-            "TopologySelectorTerm",
-        ],
-    ),
+    ("reference", ["ObjectReference", "LocalObjectReference", "TypedLocalObjectReference", "TypedObjectReference",
+                   "SecretReference", "NodeSelector", "Toleration", "Taint", "TopologySelectorTerm"]),
     ("volume", ["Volume"]),
     ("container", ["Container", "EphemeralContainer"]),
     ("podspec", ["PodTemplateSpec"]),
-    (
-        "pod",
-        [
-            "Pod",
-            "PodList",
-            "PodTemplateList",
-            "Binding",
-            "PodStatusResult",
-            "PodAttachOptions",
-            "PodExecOptions",
-            "PodLogOptions",
-            "PodPortForwardOptions",
-            "PodProxyOptions",
-        ],
-    ),
+    ("pod", ["Pod", "PodList", "PodTemplateList", "Binding", "PodStatusResult", "PodAttachOptions", "PodExecOptions",
+             "PodLogOptions", "PodPortForwardOptions", "PodProxyOptions"]),
     ("node", ["NodeList", "NodeProxyOptions"]),
     ("persistentvolume", ["PersistentVolumeList", "PersistentVolumeClaimList"]),
     ("replicationcontroller", ["ReplicationControllerList"]),
     ("service", ["ServiceList", "EndpointsList", "ServiceProxyOptions"]),
-    (
-        "config",
-        ["ConfigMapList", "SecretList", "ServiceAccountList", "NamespaceList", "LimitRangeList", "ResourceQuotaList"],
-    ),
+    ("config", ["ConfigMapList", "SecretList", "ServiceAccountList", "NamespaceList", "LimitRangeList",
+                "ResourceQuotaList"]),
     ("event", ["EventList", "ComponentStatusList"]),
     ("other", []),
 ]
@@ -72,11 +44,8 @@ def table(name):
 def file_of_package(package):
     """k8s.io.api.apps.v1 → apps_v1.proto, k8s.io.apimachinery.pkg.apis.meta.v1 → meta_v1.proto."""
     parts = package.split(".")
-    special = {
-        "k8s.io.apimachinery.pkg.api.resource": "quantity.proto",
-        "k8s.io.apimachinery.pkg.runtime": "runtime.proto",
-        "k8s.io.apimachinery.pkg.util.intstr": "intstr.proto",
-    }
+    special = {"k8s.io.apimachinery.pkg.api.resource": "quantity.proto", "k8s.io.apimachinery.pkg.runtime": "runtime.proto",
+               "k8s.io.apimachinery.pkg.util.intstr": "intstr.proto"}
     return special.get(package, f"{parts[-2]}_{parts[-1]}.proto")
 
 
@@ -116,7 +85,7 @@ def field_options(row, messages):
         out.append(f'struct_type: "{row["struct_type"].removesuffix("(type)")}"')
     if row["required_or_optional"] == "+required":
         out.append("required: true")
-    return f" [(coxswain.api.field) = {{ {' '.join(out)} }}]" if out else ""
+    return f' [(coxswain.api.field) = {{ {" ".join(out)} }}]' if out else ""
 
 
 def render(package, names, path, files, fields, messages):
@@ -131,35 +100,29 @@ def render(package, names, path, files, fields, messages):
         if messages[full]["json_form"]:
             traits.append(f'json_form: "{messages[full]["json_form"]}"')
         if traits:
-            body.append(f"  option (coxswain.api.message) = {{ {' '.join(traits)} }};")
+            body.append(f'  option (coxswain.api.message) = {{ {" ".join(traits)} }};')
         for row in fields.get(full, []):
             for target in types_in(row["proto_type"]):
                 if files[target] != path:
                     imports.add("api/proto/" + files[target])
             label = "" if row["label"] == "map" else row["label"] + " "
-            body.append(
-                f"  {label}{row['proto_type']} {row['proto_name']} = {row['field_number']}"
-                f"{field_options(row, messages)};"
-            )
+            body.append(f'  {label}{row["proto_type"]} {row["proto_name"]} = {row["field_number"]}'
+                        f"{field_options(row, messages)};")
         body.append("}\n")
     if any("coxswain.api." in line for line in body):
         imports.add("api/proto/options.proto")
-    head = [
-        "// Wire-compatible with Kubernetes: made by tools/gen/protos.py, names and numbers never change.",
-        'syntax = "proto2";',
-        f"package {package};",
-        "",
-    ]
+    head = ["// Wire-compatible with Kubernetes: made by tools/gen/protos.py, names and numbers never change.",
+            'syntax = "proto2";', f"package {package};", ""]
     head += [f'import "{i}";' for i in sorted(imports)]
     out = OUT / path
     out.write_text("\n".join(head + [""] + body).rstrip() + "\n")
 
 
 def main():
-    messages = {f"{m['proto_package']}.{m['message']}": m for m in table("kube-messages.tsv")}
+    messages = {f'{m["proto_package"]}.{m["message"]}': m for m in table("kube-messages.tsv")}
     fields = collections.defaultdict(list)
     for row in table("kube-fields.tsv"):
-        fields[f"{row['proto_package']}.{row['message']}"].append(row)
+        fields[f'{row["proto_package"]}.{row["message"]}'].append(row)
     # A message whose every field is newer than the version we serve is not there at all.
     present = [m for m in messages if m in fields or messages[m]["field_count"] == "0"]
     used = {t for rows in fields.values() for row in rows for t in types_in(row["proto_type"])}

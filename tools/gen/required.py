@@ -5,7 +5,6 @@ A field is required when its marker says so, or when it is always in JSON and no
 
     tools/gen/required.py
 """
-
 import csv
 import pathlib
 
@@ -19,10 +18,8 @@ def is_required(row):
 
 
 def main():
-    out = [
-        "// Made by tools/gen/required.py from api/facts/kube-fields.tsv: message, field number.",
-        "// clang-format off",
-    ]
+    out = ["// Made by tools/gen/required.py from api/facts/kube-fields.tsv: message, field number.",
+           "// clang-format off"]
     with open(ROOT / "api/facts/kube-fields.tsv") as f:
         for row in csv.DictReader(f, delimiter="\t", quoting=csv.QUOTE_NONE):
             if is_required(row):

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Kubernetes' own conformance tests, unchanged, on masters of ours with real nodes. Their images are made here: of upstream's agnhost, and of this machine's programs."""
-
 import argparse
 import subprocess
 import sys
@@ -19,10 +18,8 @@ LEFT_OUT = {
     "AllowPrivilegeEscalation": "its image is not made",
 }
 # --extended: the control plane's specs that are not conformance tests and need no cloud provider or optional feature.
-EXTENDED_LABELS = (
-    "(sig-api-machinery || sig-apps || sig-auth || sig-scheduling || sig-storage) && !Conformance && !Alpha && "
-    "Feature: isSubsetOf {NodeAuthorizer, PodPriority, SchedulerAsyncPreemption, ComprehensiveNamespaceDraining}"
-)
+EXTENDED_LABELS = ("(sig-api-machinery || sig-apps || sig-auth || sig-scheduling || sig-storage) && !Conformance && !Alpha && "
+                   "Feature: isSubsetOf {NodeAuthorizer, PodPriority, SchedulerAsyncPreemption, ComprehensiveNamespaceDraining}")
 EXTENDED_FOCUS = r"\[sig-(api-machinery|apps|auth|scheduling)\]|\[sig-storage\] (PersistentVolumes|PVC? Protection)"
 EXTENDED_LEFT_OUT = {
     r"\[Provider:|gce-localssd": "it needs a cloud provider",
@@ -41,17 +38,8 @@ def images(base):
     # The shell of Debian's busybox drops variables with a dash in their names.
     bash = {**with_libraries("/usr/bin/bash"), "/bin/bash": "/usr/bin/bash", "/bin/sh": "/usr/bin/bash"}
     shell = layer(bash)
-    tools = layer(
-        {
-            **bash,
-            **with_libraries("curl", "dig", "getent", "nc"),
-            **keys,
-            "/agnhost": program("agnhost"),
-            "/agnhost-2": "agnhost",
-            "/uploads": None,
-            "/coredns": coredns(),
-        }
-    )
+    tools = layer({**bash, **with_libraries("curl", "dig", "getent", "nc"), **keys,
+                   "/agnhost": program("agnhost"), "/agnhost-2": "agnhost", "/uploads": None, "/coredns": coredns()})
     pages = layer({"/" + f.name: f for f in (folder / "nautilus/html").iterdir()})
     known = {
         "agnhost": ([tools], {"Entrypoint": ["/agnhost"], "Cmd": ["pause"]}),
@@ -61,10 +49,7 @@ def images(base):
         "nautilus": ([tools, pages], {"Entrypoint": ["/agnhost"], "Cmd": ["test-webserver"]}),
         "nginx": ([tools], {"Cmd": ["/agnhost", "test-webserver"]}),
         "pause": ([], {"Entrypoint": WAIT, "User": "65535:65535"}),
-        "sample-apiserver": (
-            [layer({"/sample-apiserver": program("sample-apiserver")})],
-            {"Entrypoint": ["/sample-apiserver"]},
-        ),
+        "sample-apiserver": ([layer({"/sample-apiserver": program("sample-apiserver")})], {"Entrypoint": ["/sample-apiserver"]}),
     }
     out = Archive()
     for name in run(program("e2e.test"), "--list-images").split():
@@ -75,9 +60,7 @@ def images(base):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument(
-        "--extended", action="store_true", help="run the non-conformance specs of the control plane's SIGs instead"
-    )
+    parser.add_argument("--extended", action="store_true", help="run the non-conformance specs of the control plane's SIGs instead")
     parser.add_argument("--focus", help="a regular expression for their names")
     parser.add_argument("--labels", help="as Ginkgo's --label-filter")
     parser.add_argument("--at-once", type=int, default=10)
@@ -99,26 +82,10 @@ def main():
     cluster.load(images(cluster.base))
     if args.extended:
         provisioner.start(cluster)
-    sys.exit(
-        subprocess.run(
-            [
-                program("ginkgo"),
-                f"--procs={args.at_once}",
-                "--no-color",
-                "--silence-skips",
-                "--timeout=3h",
-                f"--label-filter={args.labels or labels}",
-                f"--focus={args.focus or focus}",
-                *([f"--json-report={args.report}"] if args.report else []),
-                *(f"--skip={words}" for words in left_out),
-                program("e2e.test"),
-                "--",
-                f"--kubectl-path={KUBECTL}",
-                "--dump-logs-on-failure=false",
-            ],
-            env={"PATH": "/usr/bin", **kubectl_env(str(cluster.kubeconfig))},
-        ).returncode
-    )
+    sys.exit(subprocess.run([program("ginkgo"), f"--procs={args.at_once}", "--no-color", "--silence-skips", "--timeout=3h", f"--label-filter={args.labels or labels}",
+                             f"--focus={args.focus or focus}", *([f"--json-report={args.report}"] if args.report else []),
+                             *(f"--skip={words}" for words in left_out), program("e2e.test"), "--", f"--kubectl-path={KUBECTL}", "--dump-logs-on-failure=false"],
+                            env={"PATH": "/usr/bin", **kubectl_env(str(cluster.kubeconfig))}).returncode)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,4 @@
 """Images for containers, made of this machine's programs: no registry is asked."""
-
 import hashlib
 import io
 import json
@@ -17,23 +16,13 @@ PATH = "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/bin"
 def with_libraries(*programs):
     """For layer(): programs of this machine, each in its place."""
     paths = [shutil.which(p) or str(p) for p in programs]
-    return {
-        path: pathlib.Path(path) for path in [*paths, *re.findall(r"\s(/\S+) \(0x", run("ldd", *paths, check=False)[1])]
-    }
+    return {path: pathlib.Path(path) for path in [*paths, *re.findall(r"\s(/\S+) \(0x", run("ldd", *paths, check=False)[1])]}
 
 
 def busybox():
     """For layer(): the least that a shell script expects."""
     links = {f"/bin/{name}": "busybox" for name in run("busybox", "--list").split()}
-    return {
-        **links,
-        "/bin/busybox": pathlib.Path(shutil.which("busybox")),
-        "/tmp": None,
-        "/var/tmp": None,
-        "/root": None,
-        "/etc/passwd": b"root:x:0:0::/root:/bin/sh\n",
-        "/etc/group": b"root:x:0:\n",
-    }
+    return {**links, "/bin/busybox": pathlib.Path(shutil.which("busybox")), "/tmp": None, "/var/tmp": None, "/root": None, "/etc/passwd": b"root:x:0:0::/root:/bin/sh\n", "/etc/group": b"root:x:0:\n"}
 
 
 def layer(files):
@@ -68,12 +57,8 @@ class Archive:
     def add(self, name, layers, **config):
         """`config`: Entrypoint, Cmd, User."""
         digests = [self.keep(one) for one in layers]
-        described = {
-            "architecture": {"x86_64": "amd64", "aarch64": "arm64"}[os.uname().machine],
-            "os": "linux",
-            "config": {"Env": [PATH], "Labels": {"name": name}, **config},
-            "rootfs": {"type": "layers", "diff_ids": ["sha256:" + d for d in digests]},
-        }
+        described = {"architecture": {"x86_64": "amd64", "aarch64": "arm64"}[os.uname().machine], "os": "linux", "config": {"Env": [PATH], "Labels": {"name": name}, **config},
+                     "rootfs": {"type": "layers", "diff_ids": ["sha256:" + d for d in digests]}}
         self.images.append({"Config": self.keep(json.dumps(described).encode()), "RepoTags": [name], "Layers": digests})
 
     def write(self, path):

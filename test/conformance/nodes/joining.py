@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Real nodes join by kubeadm and run containers."""
-
 from real_cluster import BUSYBOX, RealCluster, coredns
 from harness import contains, equal, eventually, main
 from hosts import isolate
@@ -15,11 +14,7 @@ def inside(*command, **kw):
 def all_pods_answer(count):
     c.kubectl("rollout", "status", "deployment/web", "--timeout=120s")
     seen = set()
-    eventually(
-        "each pod of the service answers",
-        lambda: seen.add(inside("timeout", "3", "wget", "-qO-", "web")) or len(seen) == count,
-        seconds=90,
-    )
+    eventually("each pod of the service answers", lambda: seen.add(inside("timeout", "3", "wget", "-qO-", "web")) or len(seen) == count, seconds=90)
 
 
 def nodes_join_by_the_line_that_a_master_prints():
@@ -61,13 +56,5 @@ def a_node_is_drained():
 coredns()
 isolate()
 c = RealCluster()
-main(
-    [
-        nodes_join_by_the_line_that_a_master_prints,
-        kubeadm_adds_kube_proxy_and_coredns,
-        a_service_is_reached_by_its_name,
-        kubectl_gets_through_to_containers,
-        a_master_is_lost,
-        a_node_is_drained,
-    ]
-)
+main([nodes_join_by_the_line_that_a_master_prints, kubeadm_adds_kube_proxy_and_coredns, a_service_is_reached_by_its_name, kubectl_gets_through_to_containers,
+      a_master_is_lost, a_node_is_drained])

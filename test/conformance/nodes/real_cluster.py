@@ -1,6 +1,5 @@
 """A whole cluster on hosts made of namespaces (test/chaos): three masters behind two load balancers, and nodes with containerd and upstream's kubelet, kube-proxy
 and CoreDNS, set up as docs/nodes.md says. It has no way out of this machine, and changes none of its settings."""
-
 import atexit
 import contextlib
 import json
@@ -24,14 +23,7 @@ PODS = "10.244.0.0/16"
 BUSYBOX, PAUSE = "example.test/busybox:1", "example.test/pause:1"
 WAIT = ["/bin/sh", "-c", "trap exit TERM INT; while :; do sleep 10000 & wait; done"]
 # A kubelet sets these for the whole machine. It is shown files that say what it wants.
-KERNEL = {
-    "vm/overcommit_memory": 1,
-    "vm/panic_on_oom": 0,
-    "kernel/panic": 10,
-    "kernel/panic_on_oops": 1,
-    "kernel/keys/root_maxkeys": 1000000,
-    "kernel/keys/root_maxbytes": 25000000,
-}
+KERNEL = {"vm/overcommit_memory": 1, "vm/panic_on_oom": 0, "kernel/panic": 10, "kernel/panic_on_oops": 1, "kernel/keys/root_maxkeys": 1000000, "kernel/keys/root_maxbytes": 25000000}
 CONTAINERD = f"""version = 2
 [plugins."io.containerd.grpc.v1.cri"]
 sandbox_image = "{PAUSE}"
@@ -52,9 +44,7 @@ def coredns():
     directory = module(COREDNS, "v1.15.0")
     if not (directory / "coredns").exists():
         plugins = "cache errors forward health kubernetes loadbalance loop metrics ready reload".split()
-        (directory / "core/plugin/zplugin.go").write_text(
-            "package plugin\n" + "".join(f'import _ "{COREDNS}/plugin/{name}"\n' for name in plugins)
-        )
+        (directory / "core/plugin/zplugin.go").write_text("package plugin\n" + "".join(f'import _ "{COREDNS}/plugin/{name}"\n' for name in plugins))
         go("build", *QUICKLY, "-buildvcs=false", cwd=directory)
     return directory / "coredns"
 
@@ -83,16 +73,8 @@ class Node(Host):
         super().__init__(name, number, disk_mb=4096)
         self.groups = []
         atexit.register(self.remove)
-        script = [
-            self.own_files(),
-            *(
-                f"echo {value} >/run/{i} && mount --bind /run/{i} /proc/sys/{key}"
-                for i, (key, value) in enumerate(KERNEL.items())
-            ),
-            "mount --bind /dev/null /dev/kmsg",
-            "mount --make-rshared /",
-            "echo 1 >/proc/sys/net/ipv4/ip_forward",
-        ]
+        script = [self.own_files(), *(f"echo {value} >/run/{i} && mount --bind /run/{i} /proc/sys/{key}" for i, (key, value) in enumerate(KERNEL.items())),
+                  "mount --bind /dev/null /dev/kmsg", "mount --make-rshared /", "echo 1 >/proc/sys/net/ipv4/ip_forward"]
         self.run("sh", "-ec", "\n".join(script))
         self.write("/etc/containerd/config.toml", CONTAINERD)
         self.in_own_control_groups(f"containerd >{self.disk}/containerd.log 2>&1 &\n{KUBELET}")
@@ -100,12 +82,10 @@ class Node(Host):
 
     def own_files(self):
         """Commands by which what a node writes goes to its disk."""
-        return (
-            f"cd {self.disk} && mkdir etc work && mount -t overlay -o lowerdir=/etc,upperdir=etc,workdir=work etc /etc && rm -f /etc/resolv.conf\n"
-            f"echo nameserver {FLOATING} >/etc/resolv.conf && echo {self.address} {self.name} >>/etc/hosts\n"
-            "for d in var/lib var/log opt usr/libexec; do mkdir -p $d && mount --bind $d /$d; done\n"
-            "mkdir lib lib-work && mount -t overlay -o lowerdir=/usr/lib,upperdir=lib,workdir=lib-work lib /usr/lib && mkdir -p /lib/modules /etc/kubernetes/manifests"
-        )
+        return (f"cd {self.disk} && mkdir etc work && mount -t overlay -o lowerdir=/etc,upperdir=etc,workdir=work etc /etc && rm -f /etc/resolv.conf\n"
+                f"echo nameserver {FLOATING} >/etc/resolv.conf && echo {self.address} {self.name} >>/etc/hosts\n"
+                "for d in var/lib var/log opt usr/libexec; do mkdir -p $d && mount --bind $d /$d; done\n"
+                "mkdir lib lib-work && mount -t overlay -o lowerdir=/usr/lib,upperdir=lib,workdir=lib-work lib /usr/lib && mkdir -p /lib/modules /etc/kubernetes/manifests")
 
     def in_own_control_groups(self, script):
         """Starts it in groups below those of this process, which it takes for the machine's."""
@@ -119,14 +99,7 @@ class Node(Host):
             enter.append(f"echo $$ >{group}/cgroup.procs")
             show.append(f"umount {where} && mount -t {kind} -o {options} cgroup {where}")
         with open(self.disk / "kubelet.log", "w") as log:
-            self.start(
-                "sh",
-                "-ec",
-                "\n".join([*enter, 'exec unshare --cgroup sh -ec "$0"']),
-                "\n".join([*show, "set +e", script]),
-                stdout=log,
-                stderr=subprocess.STDOUT,
-            )
+            self.start("sh", "-ec", "\n".join([*enter, 'exec unshare --cgroup sh -ec "$0"']), "\n".join([*show, "set +e", script]), stdout=log, stderr=subprocess.STDOUT)
 
     def write(self, path, text):
         self.run("sh", "-c", 'mkdir -p "${0%/*}" && cat >"$0"', path, stdin=text)
@@ -137,16 +110,13 @@ class Node(Host):
                 with contextlib.suppress(OSError):
                     os.rmdir(folder)
             return not any(group.exists() for group in self.groups)
-
         self.power_off()
         eventually("its control groups are gone", are_gone)
 
 
 class RealCluster(Cluster):
     def __init__(self, workers=2):
-        super().__init__(
-            nodes=0, settings=("allocate-node-cidrs: true", f"cluster-cidr: {PODS}"), haproxy=("--patience", "5s")
-        )
+        super().__init__(nodes=0, settings=("allocate-node-cidrs: true", f"cluster-cidr: {PODS}"), haproxy=("--patience", "5s"))
         os.environ["PATH"] += f":{NODE_PROGRAMS}"
         self.workers = [Node(f"n{i}", 50 + i) for i in range(1, workers + 1)]
         self.base = layer(busybox())
@@ -170,18 +140,14 @@ class RealCluster(Cluster):
         line = self.masters[0].coxctl("token", "create", "--node").split()
         for node in self.workers:
             node.run(*line, "--ignore-preflight-errors=SystemVerification", timeout=200)
-            self.connect(
-                node, eventually("it has addresses for pods", lambda: self.field(".spec.podCIDR", "node", node.name))
-            )
+            self.connect(node, eventually("it has addresses for pods", lambda: self.field(".spec.podCIDR", "node", node.name)))
         self.kubectl("wait", "nodes", "--all", "--for=condition=Ready", "--timeout=120s")
 
     def connect(self, node, addresses):
         """What a network plug-in does."""
         ipam = {"type": "host-local", "ranges": [[{"subnet": addresses}]], "routes": [{"dst": "0.0.0.0/0"}]}
         plugins = [{"type": "ptp", "ipam": ipam}, {"type": "portmap", "capabilities": {"portMappings": True}}]
-        node.write(
-            "/etc/cni/net.d/pods.conflist", json.dumps({"cniVersion": "0.3.1", "name": "pods", "plugins": plugins})
-        )
+        node.write("/etc/cni/net.d/pods.conflist", json.dumps({"cniVersion": "0.3.1", "name": "pods", "plugins": plugins}))
         for host in Host.all.values():
             if host is not node:
                 host.run("ip", "route", "add", addresses, "via", node.address)

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """cert-manager, installed by its chart: its controllers, webhook and injector, with the rights that the chart gives them, issue certificates."""
-
 import base64
 import json
 import pathlib
@@ -15,21 +14,12 @@ def apply(*things):
 
 
 def issuer(name, **spec):
-    return {
-        "apiVersion": "cert-manager.io/v1",
-        "kind": "Issuer",
-        "metadata": {"name": name, "namespace": "default"},
-        "spec": spec,
-    }
+    return {"apiVersion": "cert-manager.io/v1", "kind": "Issuer", "metadata": {"name": name, "namespace": "default"}, "spec": spec}
 
 
 def certificate(name, by, **spec):
-    return {
-        "apiVersion": "cert-manager.io/v1",
-        "kind": "Certificate",
-        "metadata": {"name": name, "namespace": "default"},
-        "spec": {"secretName": name, "dnsNames": [f"{name}.example.com"], "issuerRef": {"name": by}, **spec},
-    }
+    return {"apiVersion": "cert-manager.io/v1", "kind": "Certificate", "metadata": {"name": name, "namespace": "default"},
+            "spec": {"secretName": name, "dnsNames": [f"{name}.example.com"], "issuerRef": {"name": by}, **spec}}
 
 
 def issued(name):
@@ -52,10 +42,7 @@ def its_programs_run_with_the_charts_rights():
 
 def its_webhook_refuses_what_makes_no_sense():
     wrong = certificate("wrong", "nobody", duration="1s")
-    code, out = eventually(
-        "it is asked",
-        lambda: (r := c.kubectl("create", "-f", "-", stdin=json.dumps(wrong), check=False)) and "denied" in r[1] and r,
-    )
+    code, out = eventually("it is asked", lambda: (r := c.kubectl("create", "-f", "-", stdin=json.dumps(wrong), check=False)) and "denied" in r[1] and r)
     equal(code, 1)
     contains(out, 'admission webhook "webhook.cert-manager.io" denied the request: spec.duration: Invalid value')
 
@@ -78,10 +65,7 @@ def an_authority_issues_others():
 def a_lost_secret_comes_again():
     before = c.kubectl("get", "secret", "door", "-o", "jsonpath={.metadata.uid}")
     c.kubectl("delete", "secret", "door")
-    eventually(
-        "it is issued anew",
-        lambda: c.kubectl("get", "secret", "door", "-o", "jsonpath={.metadata.uid}") not in ("", before),
-    )
+    eventually("it is issued anew", lambda: c.kubectl("get", "secret", "door", "-o", "jsonpath={.metadata.uid}") not in ("", before))
     issued("door")
     for one in running:
         one.said()
@@ -95,14 +79,12 @@ def its_chart_goes():
 running = []
 apart(prepare)
 c = Cluster("--members", "1", "--hollow-nodes", "1")
-main(
-    [
-        its_chart_is_installed,
-        its_programs_run_with_the_charts_rights,
-        its_webhook_refuses_what_makes_no_sense,
-        a_self_signed_certificate_is_issued,
-        an_authority_issues_others,
-        a_lost_secret_comes_again,
-        its_chart_goes,
-    ]
-)
+main([
+    its_chart_is_installed,
+    its_programs_run_with_the_charts_rights,
+    its_webhook_refuses_what_makes_no_sense,
+    a_self_signed_certificate_is_issued,
+    an_authority_issues_others,
+    a_lost_secret_comes_again,
+    its_chart_goes,
+])

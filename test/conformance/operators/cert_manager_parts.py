@@ -1,5 +1,4 @@
 """cert-manager beside a cluster: what its own test and those of others that need certificates share."""
-
 import pathlib
 import re
 
@@ -36,36 +35,16 @@ def helm(cluster, *args):
 
 
 def install(cluster, *flags):
-    helm(
-        cluster,
-        "install",
-        "cert-manager",
-        module(MODULE, VERSION) / "deploy/charts/cert-manager",
-        "--create-namespace",
-        "--set=crds.enabled=true",
-        "--wait",
-        *flags,
-    )
+    helm(cluster, "install", "cert-manager", module(MODULE, VERSION) / "deploy/charts/cert-manager", "--create-namespace", "--set=crds.enabled=true", "--wait", *flags)
 
 
 def start(cluster, host="localhost"):
     """The programs, each with the rights that the chart gives it, once the API server believes the webhook."""
-    accounts = {
-        "TestController": "cert-manager",
-        "TestInjector": "cert-manager-cainjector",
-        "TestWebhook": "cert-manager-webhook",
-    }
-    started = [
-        Program(built(), f"-test.run={test}$", "-test.timeout=0", KUBECONFIG=as_account(cluster, NAMESPACE, account))
-        for test, account in accounts.items()
-    ]
-    port = eventually(
-        "the webhook listens", lambda: re.search(r"listening at https://.*:(\d+)", started[2].said()), seconds=60
-    )
+    accounts = {"TestController": "cert-manager", "TestInjector": "cert-manager-cainjector", "TestWebhook": "cert-manager-webhook"}
+    started = [Program(built(), f"-test.run={test}$", "-test.timeout=0", KUBECONFIG=as_account(cluster, NAMESPACE, account)) for test, account in accounts.items()]
+    port = eventually("the webhook listens", lambda: re.search(r"listening at https://.*:(\d+)", started[2].said()), seconds=60)
     lead_here(cluster, NAMESPACE, "cert-manager-webhook", int(port[1]), host=host)
     for kind in ("validatingwebhookconfiguration", "mutatingwebhookconfiguration"):
-        bundle = lambda: cluster.kubectl(
-            "get", kind, "cert-manager-webhook", "-o", "jsonpath={.webhooks[*].clientConfig.caBundle}"
-        )
+        bundle = lambda: cluster.kubectl("get", kind, "cert-manager-webhook", "-o", "jsonpath={.webhooks[*].clientConfig.caBundle}")
         eventually("the injector tells whom to believe", bundle, seconds=60)
     return started

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """A project as kubebuilder makes it: its own tests, its manifests and its manager, all unchanged."""
-
 import base64
 import pathlib
 import shutil
@@ -30,16 +29,7 @@ def make_project():
     say = lambda *args: run(program, *args, cwd=PROJECT, timeout=LONG_S)
     say("init", "--domain=example.com", "--repo=example.com/garden", "--project-name=garden")
     for version, kind in KINDS:
-        say(
-            "create",
-            "api",
-            "--group=garden",
-            f"--version={version}",
-            f"--kind={kind}",
-            "--resource",
-            f"--controller={str(version == 'v1').lower()}",
-            "--make=false",
-        )
+        say("create", "api", "--group=garden", f"--version={version}", f"--kind={kind}", "--resource", f"--controller={str(version == 'v1').lower()}", "--make=false")
     for version, kind, *what in WEBHOOKS:
         say("create", "webhook", "--group=garden", f"--version={version}", f"--kind={kind}", *what, "--make=false")
     make("manifests")
@@ -67,52 +57,23 @@ def its_manifests_are_applied():
 
 def certificate():
     """The one that cert-manager would issue, as a kubelet would lay it for the manager."""
-    run(
-        "openssl",
-        "req",
-        "-x509",
-        "-newkey",
-        "ec",
-        "-pkeyopt",
-        "ec_paramgen_curve:prime256v1",
-        "-nodes",
-        "-keyout",
-        f"{scratch()}/tls.key",
-        "-out",
-        f"{scratch()}/tls.crt",
-        "-days",
-        "2",
-        "-subj",
-        "/CN=garden",
-        "-addext",
-        f"subjectAltName=DNS:garden-webhook-service.{NAMESPACE}.svc",
-    )
+    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", f"{scratch()}/tls.key", "-out", f"{scratch()}/tls.crt",
+        "-days", "2", "-subj", "/CN=garden", "-addext", f"subjectAltName=DNS:garden-webhook-service.{NAMESPACE}.svc")
     return base64.b64encode(pathlib.Path(scratch(), "tls.crt").read_bytes()).decode()
 
 
 def its_manager_runs_with_their_rights():
     port = free_port()
     lead_here(c, NAMESPACE, "garden-webhook-service", port, certificate())
-    running.append(
-        Program(
-            PROJECT / "bin/manager",
-            f"--health-probe-bind-address=127.0.0.1:{free_port()}",
-            f"--webhook-port={port}",
-            f"--webhook-cert-path={scratch()}",
-            KUBECONFIG=as_account(c, NAMESPACE, "garden-controller-manager"),
-        )
-    )
+    running.append(Program(PROJECT / "bin/manager", f"--health-probe-bind-address=127.0.0.1:{free_port()}", f"--webhook-port={port}",
+                           f"--webhook-cert-path={scratch()}", KUBECONFIG=as_account(c, NAMESPACE, "garden-controller-manager")))
     eventually("it works", lambda: "Starting workers" in running[0].said(), seconds=60)
 
 
 def its_objects_go_through_its_webhooks():
     """Its samples, with a field where they say that fields are to be added."""
     for sample in sorted((PROJECT / "config/samples").glob("garden_*.yaml")):
-        text = (
-            sample.read_text()
-            .replace("# TODO(user): Add fields here", "foo: bar")
-            .replace("-sample", f"-{sample.stem[7:9]}")
-        )
+        text = sample.read_text().replace("# TODO(user): Add fields here", "foo: bar").replace("-sample", f"-{sample.stem[7:9]}")
         eventually("the webhooks answer", lambda: c.kubectl("apply", "-f", "-", stdin=text), seconds=30)
     for what in ("Defaulting", "Validation"):
         contains(running[0].said(), f"{what} for Flower")
@@ -120,22 +81,17 @@ def its_objects_go_through_its_webhooks():
 
 def its_versions_are_converted():
     for version in ("v1", "v2"):
-        contains(
-            c.kubectl("get", f"trees.{version}.garden.example.com", "-o", "jsonpath={.items[*].apiVersion}"),
-            f"garden.example.com/{version} garden.example.com/{version}",
-        )
+        contains(c.kubectl("get", f"trees.{version}.garden.example.com", "-o", "jsonpath={.items[*].apiVersion}"), f"garden.example.com/{version} garden.example.com/{version}")
     contains(running[0].said(), "Converting Tree from")
 
 
 running = []
 apart(lambda: (make_project(), module(CERT_MANAGER, CERT_MANAGER_VERSION)))
 c = Cluster("--members", "1", "--hollow-nodes", "1")
-main(
-    [
-        its_own_tests_pass,
-        its_manifests_are_applied,
-        its_manager_runs_with_their_rights,
-        its_objects_go_through_its_webhooks,
-        its_versions_are_converted,
-    ]
-)
+main([
+    its_own_tests_pass,
+    its_manifests_are_applied,
+    its_manager_runs_with_their_rights,
+    its_objects_go_through_its_webhooks,
+    its_versions_are_converted,
+])

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Kueue, installed by its chart, runs in a pod of a real node and admits jobs as their quota allows."""
-
 import json
 import pathlib
 import sys
@@ -18,55 +17,25 @@ IMAGE = {"repository": "example.test/kueue", "tag": VERSION, "pullPolicy": "Neve
 
 
 def apply(kind, name, spec, version="kueue.x-k8s.io/v1beta2", **metadata):
-    return c.kubectl(
-        "apply",
-        "-f",
-        "-",
-        stdin=json.dumps({"apiVersion": version, "kind": kind, "metadata": {"name": name, **metadata}, "spec": spec}),
-    )
+    return c.kubectl("apply", "-f", "-", stdin=json.dumps({"apiVersion": version, "kind": kind, "metadata": {"name": name, **metadata}, "spec": spec}))
 
 
 def add_job(name, *command):
     container = {"name": "c", "image": BUSYBOX, "command": command, "resources": {"requests": {"cpu": "100m"}}}
-    apply(
-        "Job",
-        name,
-        {"template": {"spec": {"restartPolicy": "Never", "containers": [container]}}},
-        "batch/v1",
-        labels={"kueue.x-k8s.io/queue-name": "team"},
-    )
+    apply("Job", name, {"template": {"spec": {"restartPolicy": "Never", "containers": [container]}}}, "batch/v1", labels={"kueue.x-k8s.io/queue-name": "team"})
 
 
 def its_chart_is_installed():
     images = Archive()
-    images.add(
-        "{repository}:{tag}".format(**IMAGE),
-        [c.base, layer({**with_libraries("true"), "/manager": program})],
-        User="65532:65532",
-    )
+    images.add("{repository}:{tag}".format(**IMAGE), [c.base, layer({**with_libraries("true"), "/manager": program})], User="65532:65532")
     c.load(images)
-    run(
-        HELM,
-        "install",
-        "kueue",
-        chart,
-        "-n",
-        "kueue-system",
-        "--create-namespace",
-        "--wait",
-        "--set-json",
-        "controllerManager.manager.image=" + json.dumps(IMAGE),
-        env=kubectl_env(str(c.kubeconfig)),
-        timeout=400,
-    )
+    run(HELM, "install", "kueue", chart, "-n", "kueue-system", "--create-namespace", "--wait", "--set-json", "controllerManager.manager.image=" + json.dumps(IMAGE),
+        env=kubectl_env(str(c.kubeconfig)), timeout=400)
 
 
 def a_job_is_admitted():
     eventually("its webhook answers", lambda: apply("ResourceFlavor", "plain", {}), seconds=120)
-    quota = {
-        "coveredResources": ["cpu"],
-        "flavors": [{"name": "plain", "resources": [{"name": "cpu", "nominalQuota": "100m"}]}],
-    }
+    quota = {"coveredResources": ["cpu"], "flavors": [{"name": "plain", "resources": [{"name": "cpu", "nominalQuota": "100m"}]}]}
     apply("ClusterQueue", "all", {"namespaceSelector": {}, "resourceGroups": [quota]})
     apply("LocalQueue", "team", {"clusterQueue": "all"})
     add_job("first", "sh", "-c", "until [ -e /tmp/end ]; do sleep 1; done")

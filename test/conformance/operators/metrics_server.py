@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """metrics-server, installed by its manifests, tells `kubectl top` and autoscalers what pods use."""
-
 from programs import Program, apart, as_account, installed, lead_here, module
 from harness import Cluster, equal, eventually, free_port, main, scratch
 
@@ -22,34 +21,19 @@ def it_runs_with_their_rights():
     port, config = free_port(), as_account(c, "kube-system", "metrics-server")
     lead_here(c, "kube-system", "metrics-server", port)
     flags = ("kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig")
-    running.append(
-        Program(
-            program(),
-            *(f"--{flag}={config}" for flag in flags),
-            f"--cert-dir={scratch()}",
-            f"--secure-port={port}",
-            "--kubelet-preferred-address-types=InternalIP,ExternalIP,Hostname",
-            "--kubelet-use-node-status-port",
-            "--metric-resolution=10s",
-            "--kubelet-request-timeout=5s",
-            "--kubelet-insecure-tls",
-        )
-    )
+    running.append(Program(program(), *(f"--{flag}={config}" for flag in flags), f"--cert-dir={scratch()}", f"--secure-port={port}",
+                           "--kubelet-preferred-address-types=InternalIP,ExternalIP,Hostname", "--kubelet-use-node-status-port", "--metric-resolution=10s", "--kubelet-request-timeout=5s",
+                           "--kubelet-insecure-tls"))
     ready = ("wait", "apiservice/v1beta1.metrics.k8s.io", "--for=condition=Available", "--timeout=1s")
     eventually("it answers", lambda: (running[0].said(), c.kubectl(*ready)), seconds=90)
 
 
 def top_tells_what_pods_use():
     c.kubectl(*RUN)
-    name, cpu, memory = eventually(
-        "it has looked twice", lambda: c.kubectl("top", "pod", "busy", "--no-headers"), seconds=90, pause=1
-    ).split()
+    name, cpu, memory = eventually("it has looked twice", lambda: c.kubectl("top", "pod", "busy", "--no-headers"), seconds=90, pause=1).split()
     equal((name, memory), ("busy", "100Mi"))
     equal(240 <= int(cpu.removesuffix("m")) <= 260, True, cpu)
-    equal(
-        [line.split()[0] for line in c.kubectl("top", "nodes", "--no-headers").splitlines()],
-        ["hollow-node-0", "hollow-node-1"],
-    )
+    equal([line.split()[0] for line in c.kubectl("top", "nodes", "--no-headers").splitlines()], ["hollow-node-0", "hollow-node-1"])
 
 
 def those_who_may_view_may_see_it():
@@ -62,11 +46,9 @@ def those_who_may_view_may_see_it():
 running = []
 apart(lambda: (program(), module(MODULE, VERSION)))
 c = Cluster("--members", "1", "--hollow-nodes", "2")
-main(
-    [
-        its_manifests_are_applied,
-        it_runs_with_their_rights,
-        top_tells_what_pods_use,
-        those_who_may_view_may_see_it,
-    ]
-)
+main([
+    its_manifests_are_applied,
+    it_runs_with_their_rights,
+    top_tells_what_pods_use,
+    those_who_may_view_may_see_it,
+])

@@ -1,5 +1,4 @@
 """What the tests of operators share: their programs, built from Go modules under .cache/operators/, and how they run beside a cluster as if they were in it."""
-
 import atexit
 import json
 import os
@@ -30,17 +29,7 @@ def apart(prepare):
         return
     prepare()
     as_root = [] if os.geteuid() == 0 else ["--map-root-user"]
-    command = [
-        "unshare",
-        "--net",
-        *as_root,
-        "sh",
-        "-c",
-        'ip link set lo up && exec "$@"',
-        "sh",
-        sys.executable,
-        *sys.argv,
-    ]
+    command = ["unshare", "--net", *as_root, "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, *sys.argv]
     os.execvpe(command[0], command, {**os.environ, "OPERATORS_APART": "yes", "GOPROXY": "off"})
 
 
@@ -74,27 +63,12 @@ def envtest_assets():
 def as_account(cluster, namespace, name):
     """A kubeconfig with the rights of a service account, as a pod of it has them."""
     status = cluster.status()
-    token = eventually(
-        "the account is there", lambda: cluster.kubectl("create", "token", name, "-n", namespace, "--duration=2h")
-    ).strip()
+    token = eventually("the account is there", lambda: cluster.kubectl("create", "token", name, "-n", namespace, "--duration=2h")).strip()
     path = pathlib.Path(scratch()) / f"{namespace}-{name}.kubeconfig"
-    path.write_text(
-        json.dumps(
-            {
-                "apiVersion": "v1",
-                "kind": "Config",
-                "current-context": "c",
-                "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u", "namespace": namespace}}],
-                "clusters": [
-                    {
-                        "name": "c",
-                        "cluster": {"server": status["members"][0]["api"], "certificate-authority": status["ca"]},
-                    }
-                ],
-                "users": [{"name": "u", "user": {"token": token}}],
-            }
-        )
-    )
+    path.write_text(json.dumps({
+        "apiVersion": "v1", "kind": "Config", "current-context": "c", "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u", "namespace": namespace}}],
+        "clusters": [{"name": "c", "cluster": {"server": status["members"][0]["api"], "certificate-authority": status["ca"]}}],
+        "users": [{"name": "u", "user": {"token": token}}]}))
     return path
 
 
@@ -104,12 +78,7 @@ class Program:
     def __init__(self, *command, **env):
         self.log = pathlib.Path(scratch()) / f"{pathlib.Path(command[0]).name}-{free_port()}.log"
         with open(self.log, "w") as log:
-            self.process = subprocess.Popen(
-                [str(c) for c in command],
-                env={**os.environ, **{k: str(v) for k, v in env.items()}},
-                stdout=log,
-                stderr=log,
-            )
+            self.process = subprocess.Popen([str(c) for c in command], env={**os.environ, **{k: str(v) for k, v in env.items()}}, stdout=log, stderr=log)
         atexit.register(self.stop)
 
     def stop(self):
@@ -130,27 +99,10 @@ class Ended(Exception):
 
 def lead_here(cluster, namespace, service, port, bundle=None, host="localhost"):
     """Webhooks, conversions and APIServices that name a service get to a port of this host, and believe `bundle` there. The service's own pods are hollow."""
-    cluster.kubectl(
-        "patch",
-        "service",
-        service,
-        "-n",
-        namespace,
-        "-p",
-        json.dumps({"spec": {"type": "ExternalName", "externalName": host}}),
-    )
-    for kind in (
-        "mutatingwebhookconfigurations",
-        "validatingwebhookconfigurations",
-        "customresourcedefinitions",
-        "apiservices",
-    ):
+    cluster.kubectl("patch", "service", service, "-n", namespace, "-p", json.dumps({"spec": {"type": "ExternalName", "externalName": host}}))
+    for kind in ("mutatingwebhookconfigurations", "validatingwebhookconfigurations", "customresourcedefinitions", "apiservices"):
         for thing in cluster.kubectl_json("get", kind)["items"]:
-            if changes := list(
-                changes_of(
-                    thing.get("spec", thing), "/spec" if "spec" in thing else "", (namespace, service), port, bundle
-                )
-            ):
+            if changes := list(changes_of(thing.get("spec", thing), "/spec" if "spec" in thing else "", (namespace, service), port, bundle)):
                 cluster.kubectl("patch", kind, thing["metadata"]["name"], "--type=json", "-p", json.dumps(changes))
 
 
