@@ -135,8 +135,11 @@ def results(build, files):
 def main(first, *names):
     files = [pathlib.Path(name).resolve() for name in names] or linted_files()
     if first == "--format":
-        output = complaints(CLANG_FORMAT, "-i", *(file for file in files if file.suffix in CPP))
-        output += complaints(RUFF, "format", "--no-cache", *(file for file in files if file.suffix in PYTHON))
+        output = ""
+        for command, suffixes in ((CLANG_FORMAT, "-i"), CPP), ((RUFF, "format", "--no-cache"), PYTHON):
+            # Without files, ruff would format the whole tree.
+            if own := [file for file in files if file.suffix in suffixes]:
+                output += complaints(*command, *own)
         return output or 0
     print(f"1..{1 + 2 * len(LINTERS)}")
     failed = False
