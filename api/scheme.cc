@@ -8,6 +8,7 @@
 #include <map>
 
 #include "api/codec/types.h"
+#include "api/release.h"
 #include "base/check.h"
 
 namespace api {
@@ -54,9 +55,15 @@ const google::protobuf::Message* prototype_of(std::string_view full_name) {
 }  // namespace
 
 const std::vector<ResourceInfo>& all_resources() {
-    static const auto* rows = new std::vector<ResourceInfo>{
+    static const auto* rows = [] {
+        auto* all = new std::vector<ResourceInfo>{
 #include "api/resources.inc"
-    };
+        };
+        for (ResourceInfo& r : *all)
+            if (is_served(r))
+                std::erase_if(r.subresources, [&](const auto& s) { return !is_served(r, s.name); });
+        return all;
+    }();
     return *rows;
 }
 

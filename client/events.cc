@@ -13,6 +13,13 @@
 namespace api {
 namespace {
 
+// By reason. Upstream sets an action only in the scheduler's Events.
+constexpr std::pair<std::string_view, const char*> kActions[] = {
+    {"Scheduled", "Binding"},
+    {"FailedScheduling", "Scheduling"},
+    {"BindingConditionsPending", "Scheduling"},
+    {"Preempted", "Preempting"}};
+
 // A message may quote any part of an object.
 constexpr std::size_t kMaxMessageBytes = 4 << 10;
 
@@ -126,6 +133,8 @@ void EventRecorder::record(const Message& about, const ResourceInfo* resource,
     event->set_message(std::move(message));
     event->mutable_source()->set_component(options_.component);
     if (!options_.host.empty()) event->mutable_source()->set_host(options_.host);
+    for (const auto& [its_reason, action] : kActions)
+        if (its_reason == reason) event->set_action(action);
     event->set_reportingcomponent(options_.component);
     event->set_reportinginstance(options_.host);
     *event->mutable_firsttimestamp() = to_time(now);

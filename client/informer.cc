@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/release.h"
 #include "api/status.h"
 #include "base/abandon.h"
 #include "base/activity.h"
@@ -81,6 +82,11 @@ void Informer::on_change(Handler handler) {
 void Informer::start() {
     if (started_) return;
     started_ = true;
+    // The emulated release has no such objects.
+    if (!is_served(resource_)) {
+        synced_ = true;
+        return;
+    }
     if (options_.max_decoded > 0) pack_timer_.every(kPackPeriod, [this] { cache_->pack_idle(); });
     tasks_.spawn("informer of " + resource_.qualified(), run());
 }

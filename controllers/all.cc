@@ -1,5 +1,6 @@
 #include "controllers/all.h"
 
+#include "api/release.h"
 #include "controllers/auth/bootstrap_tokens.h"
 #include "controllers/auth/cluster_role_aggregation.h"
 #include "controllers/auth/legacy_tokens.h"
@@ -37,6 +38,9 @@ constexpr base::Millis kNodeQuarantine{40 * 1000};
 
 auto plain(auto make, auto... more) {
     return [=](const Parts& p) { return make(p.loop, p.client, p.informers, more...); };
+}
+auto gated(api::FeatureGate gate, auto make) {
+    return [=](const Parts& p) { return api::is_enabled(gate) ? make(p) : nullptr; };
 }
 auto with_clock(auto make) {
     return [=](const Parts& p) { return make(p.loop, p.client, p.informers, p.clock); };
@@ -127,8 +131,10 @@ std::vector<Row> all() {
         {"resource_claims", "resource-claim-controller",
          with_events(make_resource_claims, "resource_claim")},
         {"device_eviction", "device-taint-eviction-controller",
-         with_events(make_device_eviction, "device-taint-eviction-controller")},
-        {"storage_migration", "storage-version-migrator-controller", plain(make_storage_migration)},
+         gated("DRADeviceTaints",
+               with_events(make_device_eviction, "device-taint-eviction-controller"))},
+        {"storage_migration", "storage-version-migrator-controller",
+         gated("StorageVersionMigrator", plain(make_storage_migration))},
         {"legacy_tokens", "legacy-service-account-token-cleaner", with_clock(make_legacy_tokens)},
         {"certificates", "certificate-controller",
          [](const Parts& p) {
@@ -145,9 +151,12 @@ std::vector<Row> all() {
                  p.runs("bootstrap_signer"));
          }},
         {"pod_certificate_cleaner", "podcertificaterequestcleaner",
-         with_clock(make_pod_certificate_cleaner)},
+         gated("PodCertificateRequest", with_clock(make_pod_certificate_cleaner))},
         {"trust_bundle_publisher", "kube-apiserver-serving-clustertrustbundle-publisher",
-         [](const Parts& p) { return make_trust_bundle_publisher(p.loop, p.client, p.authority); }},
+         gated("ClusterTrustBundle",
+               [](const Parts& p) {
+                   return make_trust_bundle_publisher(p.loop, p.client, p.authority);
+               })},
         {"service_account", "service-account-controller", plain(make_service_account)},
         {"service_ranges", "service-cidrs-controller",
          [](const Parts& p) { return make_service_ranges(p.loop, p.client, p.informers); }},

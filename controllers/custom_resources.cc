@@ -2,6 +2,8 @@
 
 #include <set>
 
+#include "api/release.h"
+
 namespace controllers {
 
 void follow(api::Informer& definitions, api::CustomResources* table) {
@@ -16,7 +18,7 @@ void follow(api::Informer& definitions, api::CustomResources* table) {
 std::vector<const api::ResourceInfo*> built_in_kinds() {
     std::vector<const api::ResourceInfo*> out;
     std::set<std::string_view> stored;
-    for (const auto& resource : api::all_resources()) {
+    for (const api::ResourceInfo& resource : api::served_resources()) {
         const bool fits = resource.has_verb("list") && resource.has_verb("watch") &&
                           resource.has_verb("delete") && !resource.storage_prefix.empty() &&
                           resource.plural != "events";

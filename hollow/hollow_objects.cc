@@ -6,6 +6,7 @@
 
 #include "api/hollow.h"
 #include "api/object.h"
+#include "api/release.h"
 #include "api/scheme.h"
 
 namespace tools {
@@ -100,8 +101,8 @@ void set_node_status(Node* node, int index, WallTime now) {
     info->set_kernelversion("6.1.0-hollow");
     info->set_osimage("Coxswain hollow node");
     info->set_containerruntimeversion("hollow://1.0.0");
-    info->set_kubeletversion(api::kKubernetesVersion);
-    info->set_kubeproxyversion(api::kKubernetesVersion);
+    info->set_kubeletversion(api::emulated_release().first_version());
+    info->set_kubeproxyversion(api::emulated_release().first_version());
     info->set_operatingsystem("linux");
     info->set_architecture("amd64");
 }

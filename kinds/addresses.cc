@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "api/release.h"
+#include "kinds/shared.h"
+
 namespace kinds {
 
 bool is_ipv6(std::string_view text) {
@@ -16,6 +19,19 @@ std::string bad_cidr(std::string_view text) {
     if (network->address != network->address.network(network->length))
         return "must not have bits set beyond the prefix length";
     return {};
+}
+
+std::string bad_legacy_ip(std::string_view text) {
+    return !api::is_enabled("StrictIPCIDRValidation") && read_ip(text) ? "" : bad_ip(text);
+}
+
+std::string bad_legacy_cidr(std::string_view text) {
+    return !api::is_enabled("StrictIPCIDRValidation") && read_cidr(text) ? "" : bad_cidr(text);
+}
+
+std::string bad_service_name(std::string_view text) {
+    return api::is_enabled("RelaxedServiceNameValidation") ? api::bad_dns1123_label(text)
+                                                           : api::bad_dns1035_label(text);
 }
 
 std::string bad_endpoint_ip(std::string_view text) {

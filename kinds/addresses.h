@@ -18,6 +18,11 @@ using api::WrittenNetwork;
 bool is_ipv6(std::string_view text);
 // As the rules of api/names.h. Addresses alone: bad_ip() in kinds/shared.h.
 std::string bad_cidr(std::string_view text);
+// For the fields that predate those rules, which accept any readable form in earlier releases.
+std::string bad_legacy_ip(std::string_view text);
+std::string bad_legacy_cidr(std::string_view text);
+// A Service's name, which is part of its DNS address.
+std::string bad_service_name(std::string_view text);
 // An address that traffic can be sent to.
 std::string bad_endpoint_ip(std::string_view text);
 

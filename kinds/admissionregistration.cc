@@ -10,6 +10,7 @@
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/admissionregistration_v1.pb.h"
+#include "api/release.h"
 #include "kinds/admission_policies.h"
 #include "kinds/admission_rules.h"
 #include "kinds/cells.h"
@@ -98,6 +99,7 @@ void check_webhooks(const Configuration& configuration, const Place& root) {
 }
 
 void check_unreserved_name(const api::Message& object, const Place& at) {
+    if (!api::is_enabled("ManifestBasedAdmissionControlConfig")) return;
     if (const std::string& name = api::meta_of(object).name(); name.ends_with(".static.k8s.io"))
         (at / "metadata" / "name")
             .invalid(name,
@@ -112,6 +114,7 @@ Cells webhook_cells(const Configuration& object, const CellContext& c) {
 
 template <class Configuration>
 Warnings warn_of_exempt_resources(const Configuration& now, const Configuration* /*old*/) {
+    if (!api::is_enabled("ExcludeAdmissionWebhookVirtualResources")) return {};
     Warnings out;
     const auto names = [](const auto& list, std::string_view word) {
         return std::ranges::count(list, word) > 0 && std::ranges::count(list, "*") == 0;

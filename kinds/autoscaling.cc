@@ -4,6 +4,7 @@
 #include "api/names.h"
 #include "api/proto/autoscaling_v2.pb.h"
 #include "api/quantity.h"
+#include "api/release.h"
 #include "kinds/groups.h"
 #include "kinds/metrics.h"
 #include "kinds/shared.h"
@@ -52,7 +53,10 @@ void check_autoscaler(const HorizontalPodAutoscaler& scaler, const Place& root) 
     const Place at = root / "spec";
     const Place most = at / "maxReplicas";
     const char* above_zero = "must be greater than or equal to 1";
-    (at / "minReplicas").is_not_negative(spec.minreplicas());
+    if (api::is_enabled("HPAScaleToZero"))
+        (at / "minReplicas").is_not_negative(spec.minreplicas());
+    else if (spec.minreplicas() < 1)
+        (at / "minReplicas").invalid_number(spec.minreplicas(), above_zero);
     if (spec.maxreplicas() == 0)
         most.required();
     else if (spec.maxreplicas() < 0)
@@ -197,7 +201,7 @@ void complete_autoscaler(api::autoscalingv2::HorizontalPodAutoscalerSpec* spec) 
 
 Rows autoscaling_kinds() {
     return {{"horizontalpodautoscalers",
-             {.facts = {.generation = true},
+             {.facts = {.generation = api::is_enabled("HPAGeneration")},
               .check = typed<check_autoscaler>,
               .check_status = typed<check_autoscaler_status>,
               .defaults = {.constants =

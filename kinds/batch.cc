@@ -12,6 +12,7 @@
 #include "api/human_duration.h"
 #include "api/names.h"
 #include "api/proto/batch_v1.pb.h"
+#include "api/release.h"
 #include "api/selector.h"
 #include "api/util.h"
 #include "base/ascii.h"
@@ -234,12 +235,15 @@ void clear_directives(api::core::PodTemplateSpec* t) {
     pod->clear_nodeselector();
     pod->clear_tolerations();
     pod->clear_schedulinggates();
+    if (!api::is_enabled("MutablePodResourcesForSuspendedJobs")) return;
     for (auto* containers : {pod->mutable_containers(), pod->mutable_initcontainers()})
         for (auto& container : *containers)
             container.clear_resources();
 }
 
 bool may_direct(const Job& job) {
+    if (!api::is_enabled("MutableSchedulingDirectivesForSuspendedJobs"))
+        return job.spec().suspend() && !job.status().has_starttime();
     const auto& conditions = job.status().conditions();
     const bool suspended = std::any_of(conditions.begin(), conditions.end(), [](const auto& c) {
         return c.type() == "Suspended" && c.status() == "True";
@@ -353,7 +357,10 @@ void check_job_update(const Job& job, const Job& old, const Place& root) {
     if (!may_direct(old)) return stands(after, before, at / "template");
     clear_directives(&after);
     clear_directives(&before);
-    if (!api::equivalent(after, before))
+    if (api::equivalent(after, before)) return;
+    if (!api::is_enabled("MutablePodResourcesForSuspendedJobs"))
+        stands(now.template_(), was.template_(), at / "template");
+    else
         (at / "template" / "spec")
             .invalid_json(go_json(now.template_().spec()), "field is immutable");
 }

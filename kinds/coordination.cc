@@ -10,16 +10,6 @@ namespace {
 
 using api::coordination::Lease;
 
-// Those of a strategy that is not on: who writes them is told nothing.
-void drop_strategy(Lease* lease) {
-    lease->mutable_spec()->clear_strategy();
-    lease->mutable_spec()->clear_preferredholder();
-}
-
-void prepare_lease_update(Lease* now, const Lease& old, std::string_view /*subresource*/) {
-    if (!old.spec().has_strategy() && !old.spec().has_preferredholder()) drop_strategy(now);
-}
-
 void check_lease(const Lease& lease, const Place& root) {
     const auto& spec = lease.spec();
     const Place at = root / "spec";
@@ -40,8 +30,6 @@ Rows coordination_kinds() {
              {.facts = {.create_on_update = true,
                         .unconditional_update = false,
                         .is_heartbeat = true},
-              .prepare = typed<drop_strategy>,
-              .prepare_update = typed<prepare_lease_update>,
               .check = typed<check_lease>,
               .cells = typed<lease_cells>}}};
 }

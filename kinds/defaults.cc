@@ -9,6 +9,7 @@
 #include "api/quantity.h"
 #include "api/v1.h"
 #include "base/check.h"
+#include "kinds/gated.h"
 #include "kinds/groups.h"
 
 namespace kinds {
@@ -75,7 +76,8 @@ std::unique_ptr<const Plan> make_plan(const codec::Descriptor* d) {
             for (const auto& c : row.rules.defaults.completions)
                 if (c.type == type) plan->completions.push_back(c.complete);
             for (const auto& c : row.rules.defaults.constants)
-                if (c.type == type) plan->constants.push_back(constant(info, c));
+                if (c.type == type && !is_gated_off(field_named(info, c.field).field->full_name()))
+                    plan->constants.push_back(constant(info, c));
         }
     }
     // Schemas hold themselves, and have no defaults.

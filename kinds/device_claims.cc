@@ -9,6 +9,7 @@
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/resource_v1.pb.h"
+#include "api/release.h"
 #include "kinds/devices.h"
 #include "kinds/expressions.h"
 #include "kinds/storage.h"
@@ -108,7 +109,10 @@ void check_constraint(const devices::DeviceConstraint& constraint,
     if (constraint.has_distinctattribute())
         check_full_name(constraint.distinctattribute(), at / "distinctAttribute");
     // Whatever the text says, both may be set: then matchAttribute counts.
-    if (!constraint.has_matchattribute() && !constraint.has_distinctattribute())
+    if (constraint.has_matchattribute() || constraint.has_distinctattribute()) return;
+    if (!api::is_enabled("DRAConsumableCapacity"))
+        (at / "matchAttribute").required();
+    else
         at.required(
             "exactly one of \"matchAttribute\" or \"distinctAttribute\" is required, but multiple "
             "fields are set");

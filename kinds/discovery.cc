@@ -45,7 +45,7 @@ void check_address(const std::string& address, const EndpointSlice& slice, const
         list[i].obeys(address, bad_full_name);
         return;
     }
-    if (!list[i].obeys(address, type == "IPv6" ? bad_canonical_ip : bad_ip)) return;
+    if (!list[i].obeys(address, type == "IPv6" ? bad_canonical_ip : bad_legacy_ip)) return;
     if (!is_of_masters(slice)) list[i].obeys(address, bad_endpoint_ip);
     if (is_ipv6(address) != (type == "IPv6"))
         list.invalid(address, "must be an " + type + " address");

@@ -1,12 +1,16 @@
 #pragma once
-// Fields whose feature gate is off in Kubernetes by default. A write loses them there without a
-// word, and nothing here acts on them. Pure; any thread.
+// Fields whose feature gate is off in the emulated release. Upstream drops them from a write
+// silently, and Coxswain with a warning. Any thread.
 
 #include "kinds/kind_rules.h"
 
 namespace kinds {
 
-// Takes them out of `object`, and says which. Those that `old` (null: it is new) has stay.
+// Removes them from `object`, and says which. The fields of a feature that `old` (null: the object
+// is new) already uses stay.
 Warnings drop_gated(api::Message* object, const api::Message* old);
+
+// `field` is a full protobuf name.
+bool is_gated_off(std::string_view field);
 
 }  // namespace kinds

@@ -5,6 +5,7 @@
 #include "api/names.h"
 #include "api/proto/networking_v1.pb.h"
 #include "api/util.h"
+#include "kinds/addresses.h"
 #include "kinds/cells.h"
 #include "kinds/hosts.h"
 #include "kinds/networking.h"
@@ -31,7 +32,7 @@ void check_backend(const IngressBackend& backend, const Place& at) {
     if (!backend.has_service()) return at.invalid("", "resource or service backend is required");
     const Place service = at / "service";
     const auto& port = backend.service().port();
-    (service / "name").needs(backend.service().name(), api::bad_dns1123_label);
+    (service / "name").needs(backend.service().name(), bad_service_name);
     if (!port.name().empty() && port.number() != 0)
         at.invalid("", "cannot set both port name & port number");
     else if (!port.name().empty())
@@ -112,7 +113,7 @@ void check_ingress_status(const Ingress& now, const Ingress& /*old*/, const Plac
     for (int i = 0; i < balancers.size(); ++i) {
         const Place one = (at / "status" / "loadBalancer" / "ingress")[i];
         const std::string& host = balancers[i].hostname();
-        if (!balancers[i].ip().empty()) (one / "ip").obeys(balancers[i].ip(), bad_ip);
+        if (!balancers[i].ip().empty()) (one / "ip").obeys(balancers[i].ip(), bad_legacy_ip);
         if (host.empty()) continue;
         (one / "hostname").obeys(host, api::bad_dns1123_subdomain);
         if (is_ip(host)) (one / "hostname").invalid(host, "must be a DNS name, not an IP address");
@@ -120,7 +121,14 @@ void check_ingress_status(const Ingress& now, const Ingress& /*old*/, const Plac
 }
 
 Warnings ingress_warnings(const Ingress& ingress, const Ingress* old) {
-    if (old != nullptr || ingress.spec().has_ingressclassname() ||
+    if (old != nullptr) {
+        Warnings out;
+        if (api::same(ingress.status(), old->status())) return out;
+        for (int i = 0; const auto& one : ingress.status().loadbalancer().ingress())
+            warn_of_ip(one.ip(), fmt::format("status.loadBalancer.ingress[{}]", i++), &out);
+        return out;
+    }
+    if (ingress.spec().has_ingressclassname() ||
         !ingress.metadata().annotations().contains(kClass))
         return {};
     return {

@@ -35,10 +35,10 @@ void check_policy_port(const NetworkPolicyPort& port, const Place& at) {
 }
 
 void check_block(const api::networking::IPBlock& block, const Place& at) {
-    const bool is_right = (at / "cidr").needs(block.cidr(), bad_cidr);
+    const bool is_right = (at / "cidr").needs(block.cidr(), bad_legacy_cidr);
     for (int i = 0; i < block.except_size(); ++i) {
         const Place one = (at / "except")[i];
-        if (one.obeys(block.except(i), bad_cidr) && is_right &&
+        if (one.obeys(block.except(i), bad_legacy_cidr) && is_right &&
             !is_part_of(block.except(i), block.cidr()))
             one.invalid(block.except(i), "must be a strict subset of `cidr`");
     }

@@ -4,6 +4,7 @@
 
 #include "api/proto/apps_v1.pb.h"
 #include "api/quantity.h"
+#include "api/release.h"
 #include "api/util.h"
 #include "kinds/apps.h"
 #include "kinds/apps_status.h"
@@ -139,7 +140,7 @@ void complete_stateful_set(api::apps::StatefulSetSpec* spec) {
     if (strategy->type() == "RollingUpdate" && strategy->has_rollingupdate()) {
         auto* rolling = strategy->mutable_rollingupdate();
         if (!rolling->has_partition()) rolling->set_partition(0);
-        if (!rolling->has_maxunavailable())
+        if (!rolling->has_maxunavailable() && api::is_enabled("MaxUnavailableStatefulSet"))
             *rolling->mutable_maxunavailable() = api::int_or_string(1);
     }
     spec->mutable_persistentvolumeclaimretentionpolicy();

@@ -13,6 +13,7 @@
 #include "api/proto/core_v1_persistentvolume.pb.h"
 #include "api/proto/storage_v1.pb.h"
 #include "api/quantity.h"
+#include "api/release.h"
 #include "api/util.h"
 #include "base/ascii.h"
 #include "kinds/cells.h"
@@ -106,7 +107,7 @@ void check_csi_node(const CSINode& node, const Place& root) {
 void check_csi_node_update(const CSINode& now, const CSINode& old, const Place& root) {
     // How many volumes fit may change.
     const auto fixed_part = [](CSINodeDriver driver) {
-        driver.clear_allocatable();
+        if (api::is_enabled("MutableCSINodeAllocatableCount")) driver.clear_allocatable();
         return driver;
     };
     std::map<std::string_view, CSINodeDriver> had;
@@ -114,7 +115,7 @@ void check_csi_node_update(const CSINode& now, const CSINode& old, const Place& 
         had.emplace(driver.name(), fixed_part(driver));
     for (const auto& driver : now.spec().drivers())
         if (const auto it = had.find(driver.name());
-            it != had.end() && !api::equivalent(fixed_part(driver), it->second))
+            it != had.end() && go_json(fixed_part(driver)) != go_json(it->second))
             (root / "spec" / "drivers").invalid_json(go_json(driver), kStands);
 }
 
@@ -179,6 +180,7 @@ void prepare_driver_update(CSIDriver* now, const CSIDriver& old, std::string_vie
 }
 
 Warnings driver_warnings(const CSIDriver& driver, const CSIDriver* /*old*/) {
+    if (!api::is_enabled("CSIServiceAccountTokenSecrets")) return {};
     if (driver.spec().tokenrequests().empty() || driver.spec().has_serviceaccounttokeninsecrets())
         return {};
     return {

@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include "api/release.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "base/activity.h"
@@ -318,9 +319,10 @@ class Term {
 
     // Provisioning may take minutes: pods that wait for it must not use up the write slots.
     base::Task<void> wait_nominated(PodInfoPtr pod, std::string node, base::Task<void> wait) {
-        if (const auto told = co_await writer_.nominate(pod->pod, node); !told)
-            LOG_DEBUG("scheduler", "failed to set the nominated node of pod {}: {}", pod->key,
-                      told.error().to_string());
+        if (api::is_enabled("NominatedNodeNameForExpectation"))
+            if (const auto told = co_await writer_.nominate(pod->pod, node); !told)
+                LOG_DEBUG("scheduler", "failed to set the nominated node of pod {}: {}", pod->key,
+                          told.error().to_string());
         write_done();
         auto done = co_await std::move(wait);
         ++writes_;

@@ -232,8 +232,8 @@ def upstream_flags_page() -> str:
         blocks += [f"## {component}", table(["Flag", "In Coxswain", "Notes"], rows)]
     gates = [name for row in read_upstream_table("feature_gates.tsv") if row[0] == "any" for name in row[1].split()]
     rule = (
-        "`--feature-gates` changes nothing. It accepts each gate at its Kubernetes 1.37 default, even one that "
-        "[Features](../features.md) lists as not supported. These gates affect only nodes, and may have any value: "
+        "`--feature-gates` changes nothing. It accepts each gate at its default in the emulated version, even one that "
+        "[Features](../features.md) lists as not supported. These gates may have any value: "
     )
     return "\n\n".join([*blocks, "## Feature gates", paragraph(rule + ", ".join(gates) + ".")]) + "\n"
 

@@ -10,7 +10,7 @@ flags_lib = static_library('flags', joined ? run_command(join, sources, check: t
 sources = files(
   'coxswain/api_role.cc', 'coxswain/certificate_signer.cc', 'coxswain/control_role.cc', 'coxswain/coxswain.cc',
   'coxswain/host_role.cc', 'coxswain/role_listener.cc',
-  'coxswain/simulate_command.cc', 'coxswain/store_role.cc', 'coxswain/check_config.cc')
+  'coxswain/simulate_command.cc', 'coxswain/store_role.cc', 'coxswain/check_config.cc', 'coxswain/validate_objects.cc')
 coxswain_exe = executable('coxswain', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   install: true, link_with: [flags_lib, describe_lib, crash_lib],
   # Aligned, so that the code can be in huge pages (base/huge_pages.h).

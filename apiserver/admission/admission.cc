@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "api/proto/core_v1_service.pb.h"
+#include "api/release.h"
 #include "api/status.h"
 #include "apiserver/admission/admission_metrics.h"
 #include "apiserver/admission/mutating_policies.h"
@@ -15,6 +16,7 @@
 #include "apiserver/admission/webhooks.h"
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/custom/definitions.h"
+#include "apiserver/operations/reviews.h"
 #include "base/clock.h"
 #include "base/log.h"
 
@@ -26,7 +28,13 @@ namespace {
 
 constexpr std::string_view kNeeded = "NamespaceLifecycle";
 // Upstream's that would change nothing here.
-constexpr std::string_view kIdle[] = {"AlwaysAdmit", "NamespaceExists", "PodGroupProtection"};
+constexpr std::string_view kIdle[] = {"AlwaysAdmit", "JobValidation", "NamespaceExists",
+                                      "PodGroupProtection", "PodGroupWorkloadExists"};
+// These do nothing while their gate is off.
+constexpr std::pair<std::string_view, api::FeatureGate> kGatedPlugins[] = {
+    {"MutatingAdmissionPolicy", api::FeatureGate("MutatingAdmissionPolicy")},
+    {"NodeDeclaredFeatureValidator", api::FeatureGate("NodeDeclaredFeatures")},
+    {"PodTopologyLabels", api::FeatureGate("PodTopologyLabelsAdmission")}};
 // Upstream's that are always off here.
 constexpr std::string_view kMissing[] = {
     "AlwaysDeny",
@@ -105,7 +113,8 @@ Admission::Admission(Registry& registry)
         if (resource.group == "admissionregistration.k8s.io")
             configurations_.insert(&registry.caches().of(resource));
     for (const Plugin& plugin : all_plugins()) {
-        if (plugin.is_optional) disabled_.emplace(plugin.name);
+        if (plugin.is_optional || !api::has_admission_plugin(plugin.name))
+            disabled_.emplace(plugin.name);
         latencies_->plugins.emplace_back(
             AdmissionLatency::Of::kController,
             plugin.at_end ? AdmissionPhase::kValidating : AdmissionPhase::kMutating, plugin.name);
@@ -143,6 +152,8 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
                 fmt::format("--enable-admission-plugins: {} is not implemented", name));
         disabled_.erase(name);
     }
+    for (const auto& [name, gate] : kGatedPlugins)
+        if (!api::is_enabled(gate)) disabled_.emplace(name);
     if (config->event_limiter && disabled_.contains("EventRateLimit"))
         LOG_WARN("apiserver",
                  "the limits for EventRateLimit in --admission-control-config-file have no effect: "
@@ -153,7 +164,8 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
 
 const api::ResourceInfo* Admission::find_kind(std::string_view api_version,
                                               std::string_view kind) const {
-    if (const auto* built_in = api::find_kind(api_version, kind)) return built_in;
+    const auto* built_in = api::find_kind(api_version, kind);
+    if (built_in != nullptr && api::is_served(*built_in)) return built_in;
     return definitions == nullptr ? nullptr : definitions->find_kind(api_version, kind);
 }
 
@@ -318,10 +330,11 @@ base::Task<void> Admission::admit_request(AdmittedWrite request, const WriteCont
     CHECK(request.object != nullptr && request.old == nullptr);
     AccessChecks checks(registry_.authorizer());
     const Admitting admitting{registry_, *request.asked, request, context, checks};
-    if (std::string_view(request.operation) == "CREATE")
+    if (std::string_view(request.operation) == "CREATE" && !is_review(*request.asked))
         CO_TRY_VOID(co_await check_namespace(admitting));
     const auto check = [&] { return admit_node_request(registry_, checks, context.user, request); };
-    if (enabled("NodeRestriction")) CO_TRY_VOID(co_await checks.run(check));
+    if (enabled("NodeRestriction") && !is_review(*request.asked))
+        CO_TRY_VOID(co_await checks.run(check));
     Rounds rounds;
     for (bool again = is_configured(); again;) {
         CO_TRY(again, co_await mutate(request, &rounds, context));

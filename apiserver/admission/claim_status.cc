@@ -8,6 +8,7 @@
 #include <set>
 
 #include "api/proto/resource_v1.pb.h"
+#include "api/release.h"
 #include "api/service_account.h"
 #include "api/status.h"
 #include "api/util.h"
@@ -97,6 +98,7 @@ std::vector<api::FieldError> missing_permissions(const Admitting& write, const s
 // The registry handles an update and a patch alike, so it is enough that the user could have made
 // the change with one of the two verbs.
 base::Status check_claim_status_access(const Admitting& write) {
+    if (!api::is_enabled("DRAResourceClaimGranularStatusAuthorization")) return {};
     auto missing = missing_permissions(write, "update");
     const auto may_use = [&](const char* verb) {
         return may_write_claims(write, verb, "status", write.write.namespace_name,

@@ -7,6 +7,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/shared_spec.h"
 #include "apiserver/cache/object_cache.h"
+#include "apiserver/operations/reviews.h"
 #include "kinds/kind_rules.h"
 #include "schema/cel/cost_budget.h"
 
@@ -83,6 +84,7 @@ void AdmittedWrite::replace_object(const api::Message& by) const {
 }
 
 bool is_exempt_from_policies(const AdmittedWrite& write) {
+    if (is_review(*write.asked)) return true;
     return is_exempt_from_webhooks(write) && !write.asked->kind.ends_with("WebhookConfiguration");
 }
 

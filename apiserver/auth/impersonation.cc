@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/names.h"
+#include "api/release.h"
 #include "api/service_account.h"
 #include "api/status.h"
 #include "apiserver/auth/claim_rules.h"
@@ -36,6 +37,7 @@ std::string node_in_username(const std::string& name) {
 
 // The modes of constrained impersonation that could allow it, the narrowest first.
 std::vector<std::string> modes_for(const User& user, const User& wanted) {
+    if (!api::is_enabled("ConstrainedImpersonation")) return {};
     const std::string node = node_in_username(wanted.name);
     if (node.empty() && !api::split_service_account_user(wanted.name)) return {"user-info"};
     if (wanted != User{wanted.name}) return {};

@@ -7,6 +7,7 @@
 #include <map>
 
 #include "api/codec/yaml.h"
+#include "api/release.h"
 #include "api/status.h"
 #include "apiserver/discovery/local_api_services.h"
 #include "apiserver/proxy/api_services.h"
@@ -72,7 +73,7 @@ GroupVersions group_versions(Worker& server) {
         if (r->custom == nullptr || it->resources.empty() || it->resources[0]->custom != nullptr)
             it->resources.push_back(r);
     };
-    for (const auto& r : api::all_resources())
+    for (const api::ResourceInfo& r : api::served_resources())
         add(&r);
     for (const auto* r : definitions.all())
         add(r);

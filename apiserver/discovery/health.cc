@@ -7,6 +7,7 @@
 #include <boost/json.hpp>
 #include <set>
 
+#include "api/release.h"
 #include "apiserver/discovery/metrics_page.h"
 #include "apiserver/discovery/store_probe.h"
 #include "apiserver/encryption/encrypting_store.h"
@@ -190,9 +191,9 @@ base::Awaitable<bool> serve_health(Worker& server, std::shared_ptr<RequestContex
         respond_json(context, 200, std::move(text), api::kMetricsContentType);
     } else if (path == "/metrics/slis") {
         respond_page(context, api::slis_page(health_slis()));
-    } else if (path == "/statusz") {
+    } else if (path == "/statusz" && api::is_enabled("ComponentStatusz")) {
         respond_page(context, api::statusz_page("kube-apiserver", accept));
-    } else if (path == "/flagz") {
+    } else if (path == "/flagz" && api::is_enabled("ComponentFlagz")) {
         respond_page(context, api::flagz_page("kube-apiserver", accept));
     } else if (path == "/version" || path == "/version/") {
         const auto info = boost::json::value_from(api::build_info(server.options().version));

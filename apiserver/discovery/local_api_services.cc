@@ -4,6 +4,7 @@
 
 #include <map>
 
+#include "api/release.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/custom/definitions.h"
@@ -40,7 +41,7 @@ std::map<std::string, APIService> wanted_api_services(const ObjectCache& crds) {
         spec->set_versionpriority(is_crd ? kCrdVersionPriority
                                          : built_in_version_priority(group, version));
     };
-    for (const auto& resource : api::all_resources())
+    for (const api::ResourceInfo& resource : api::served_resources())
         if (resource.kind != "APIService") add(resource.group, resource.version, false);
     for (const auto& [key, cached] : crds.objects()) {
         const auto crd = api::as<CustomResourceDefinition>(cached->object());

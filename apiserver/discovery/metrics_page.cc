@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "api/release.h"
 #include "apiserver/proxy/availability.h"
 #include "apiserver/worker.h"
 #include "base/metrics.h"
@@ -27,7 +28,7 @@ CacheCensus take_census(Worker& server) {
     CacheCensus out;
     CacheSet& caches = server.caches();
     auto resources = server.definitions().all();
-    for (const auto& resource : api::all_resources())
+    for (const api::ResourceInfo& resource : api::served_resources())
         resources.push_back(&resource);
     for (const auto* resource : resources) {
         // Upstream has a local APIService for each of these.

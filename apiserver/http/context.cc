@@ -9,6 +9,7 @@
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
+#include "api/release.h"
 #include "api/status.h"
 #include "apiserver/flow/phase.h"
 #include "apiserver/flow/ticket.h"
@@ -328,6 +329,9 @@ base::Result<api::DeleteOptions> decode_delete_options(RequestContext& context,
         out.propagation_policy != "Background" && out.propagation_policy != "Foreground")
         errors.push_back(api::FieldError::not_supported(
             kPolicy, out.propagation_policy, {"Foreground", "Background", "Orphan", "nil"}));
+    if (!api::is_enabled("AllowUnsafeMalformedObjectDeletion"))
+        std::erase_if(context.info.query,
+                      [](const auto& one) { return one.first == kUnsafeDelete; });
     if (context.info.flag(kUnsafeDelete) &&
         (context.info.verb != Verb::kDelete || !out.propagation_policy.empty() ||
          out.grace_period_seconds || !out.uid.empty() || !out.resource_version.empty()))

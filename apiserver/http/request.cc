@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/release.h"
 #include "api/status.h"
 #include "apiserver/audit/log.h"
 #include "apiserver/audit/trail.h"
@@ -227,7 +228,7 @@ base::Task<void> Worker::Request::apply_impersonation() {
 const api::ResourceInfo* Worker::Request::resource_named(const RequestInfo& info) {
     if (!info.is_resource) return nullptr;
     const auto* built_in = api::find_resource(info.api_group, info.api_version, info.resource);
-    if (built_in != nullptr) return built_in;
+    if (built_in != nullptr && api::is_served(*built_in)) return built_in;
     return worker_.definitions_.find(info.api_group, info.api_version, info.resource);
 }
 

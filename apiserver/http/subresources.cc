@@ -1,5 +1,6 @@
 // What is POSTed and is no object to store: bindings, evictions, token requests, reviews.
 
+#include "api/release.h"
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/http/handlers.h"
@@ -98,6 +99,19 @@ base::Task<void> handle_review(Worker& server, std::shared_ptr<RequestContext> c
     CO_TRY_VOID(match_namespace(resource, context->info.namespace_,
                                 api::mutable_meta(decoded.object.get())));
     own_created(resource, context->write_context(), decoded.object.get());
+    if (!api::is_enabled("ExcludeAdmissionWebhookVirtualResources")) {
+        const AdmittedWrite request{&resource,
+                                    "",
+                                    "CREATE",
+                                    api::meta_of(*decoded.object).name(),
+                                    context->info.namespace_,
+                                    std::move(decoded.object),
+                                    nullptr};
+        const WriteContext writer = context->write_context();
+        CO_TRY_VOID(co_await server.registry().admission().admit_request(request, writer));
+        CO_TRY_VOID(co_await server.registry().admission().confirm_request(request, writer));
+        decoded.object = api::clone(*request.object);
+    }
     Waiter waiter = Waiter::of_user(context->user.name, context->exchange->request());
     waiter.bytes += body.size();
     Authenticate authenticate = [&server, waiter](std::string token,

@@ -4,6 +4,7 @@
 
 #include "api/conditions.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/release.h"
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/registry/identity.h"
@@ -48,8 +49,10 @@ base::Result<std::unique_ptr<api::Message>> bound(const api::Message& current,
     auto* pod = static_cast<core::Pod*>(out.get());
     pod->mutable_spec()->set_nodename(binding.target().name());
     merge(binding.metadata().annotations(), pod->mutable_metadata()->mutable_annotations());
-    merge(binding.metadata().labels(), pod->mutable_metadata()->mutable_labels());
-    pod->mutable_status()->clear_nominatednodename();
+    if (api::is_enabled("PodTopologyLabelsAdmission"))
+        merge(binding.metadata().labels(), pod->mutable_metadata()->mutable_labels());
+    if (api::is_enabled("ClearingNominatedNodeNameAfterBinding"))
+        pod->mutable_status()->clear_nominatednodename();
     api::set_condition(pod->mutable_status()->mutable_conditions(), "PodScheduled", "True", "", "",
                        base::system_now());
     pod->mutable_metadata()->clear_resourceversion();

@@ -6,6 +6,7 @@
 #include <boost/asio/detached.hpp>
 #include <charconv>
 
+#include "api/release.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/http/handlers.h"
@@ -203,7 +204,8 @@ base::Task<void> handle_pod_stream(Worker& server, std::shared_ptr<RequestContex
         wanted_container = info.param("container");
     } else {
         // GET opens the same stream as POST, with any upgrade protocol.
-        CO_TRY_VOID(co_await authorize_creation(server, *context));
+        if (api::is_enabled("AuthorizePodWebsocketUpgradeCreatePermission"))
+            CO_TRY_VOID(co_await authorize_creation(server, *context));
         CO_TRY(const auto options, co_await admit_connection(server, context));
         query = stream_query(options);
         if (const auto* name = options.if_contains("container"))

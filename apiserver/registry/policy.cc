@@ -6,6 +6,7 @@
 #include <string>
 
 #include "api/proto/rbac_v1.pb.h"
+#include "api/release.h"
 #include "api/util.h"
 #include "base/check.h"
 
@@ -22,6 +23,7 @@ struct Row {
     std::string_view groups;
     std::string_view resources;  // or paths
     std::string_view names;
+    api::ReleaseRange releases;
 };
 constexpr Row kRows[] = {
 #include "apiserver/registry/policy.inc"
@@ -136,6 +138,7 @@ std::vector<std::shared_ptr<api::Message>> bootstrap_policy() {
     ClusterRoles cluster_roles;
     std::map<std::string, std::shared_ptr<rbac::Role>> roles;
     for (const auto& row : kRows) {
+        if (!row.releases.contains(api::emulated_release())) continue;
         const std::string path(row.role);
         if (row.role.find('/') != row.role.npos) {
             auto& role = roles[path];
@@ -183,7 +186,7 @@ std::vector<std::shared_ptr<api::Message>> bootstrap_policy() {
         const auto subjects = {b.subjects[0], b.subjects[1]};
         if (b.role.find('/') != b.role.npos)
             out.push_back(bind<rbac::RoleBinding>(b.role, "Role", subjects));
-        else
+        else if (cluster_roles.contains(std::string(b.role)))
             out.push_back(bind<rbac::ClusterRoleBinding>(b.role, "ClusterRole", subjects));
     }
     return out;
@@ -193,7 +196,8 @@ const std::vector<rbac::PolicyRule>& node_rules() {
     static const auto* rules = [] {
         auto* out = new std::vector<rbac::PolicyRule>();
         for (const auto& row : kRows)
-            if (row.role == "system:node") out->push_back(rule_of(row));
+            if (row.role == "system:node" && row.releases.contains(api::emulated_release()))
+                out->push_back(rule_of(row));
         return out;
     }();
     return *rules;

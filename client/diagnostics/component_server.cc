@@ -4,6 +4,7 @@
 #include <boost/json.hpp>
 
 #include "api/codec/json.h"
+#include "api/release.h"
 #include "api/status.h"
 #include "base/log.h"
 #include "net/pki.h"
@@ -121,9 +122,9 @@ base::Task<DiagnosticPage> ComponentServer::page_for(std::shared_ptr<net::Exchan
         page.body = metrics_.render();
     } else if (path == "/metrics/slis") {
         page = slis_page(slis_);
-    } else if (path == "/statusz") {
+    } else if (path == "/statusz" && api::is_enabled("ComponentStatusz")) {
         page = statusz_page(component_, exchange->header("accept"));
-    } else if (path == "/flagz") {
+    } else if (path == "/flagz" && api::is_enabled("ComponentFlagz")) {
         page = flagz_page(component_, exchange->header("accept"));
     } else if (path == "/version") {
         page.body = boost::json::serialize(boost::json::value_from(build_info(kKubernetesVersion)));

@@ -1,5 +1,6 @@
 #include "client/diagnostics/pages.h"
 
+#include <boost/predef/architecture/arm.h>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -9,6 +10,7 @@
 #include <boost/json.hpp>
 
 #include "api/codec/yaml.h"
+#include "api/release.h"
 #include "api/scheme.h"
 #include "base/clock.h"
 #include "base/log_format.h"
@@ -123,13 +125,18 @@ std::map<std::string, std::string> build_info(const std::string& version) {
     const auto dot = version.find('.');
     return {{"major", version.substr(1, dot - 1)},
             {"minor", version.substr(dot + 1, version.find('.', dot + 1) - dot - 1)},
+            {"emulationMajor", "1"},
+            {"emulationMinor", std::to_string(emulated_release().minor)},
+            {"minCompatibilityMajor", "1"},
+            {"minCompatibilityMinor",
+             std::to_string(std::max(emulated_release().minor - 1, kOldestRelease.minor))},
             {"gitVersion", version + "+coxswain"},
             {"gitCommit", std::string(base::kVersion.commit)},
             {"gitTreeState", base::kVersion.text.ends_with(".dirty") ? "dirty" : "clean"},
             {"buildDate", std::string(base::kVersion.time)},
             {"goVersion", "none"},
             {"compiler", kCompilerName},
-            {"platform", "linux/amd64"}};
+            {"platform", BOOST_ARCH_ARM ? "linux/arm64" : "linux/amd64"}};
 }
 
 void add_build_info(const std::string& version, base::Registry* registry) {
@@ -161,7 +168,7 @@ DiagnosticPage statusz_page(std::string_view component, std::string_view accept)
     const std::string started = fmt::format("{:%FT%TZ}", fmt::gmtime(start));
     auto info = build_info(kKubernetesVersion);
     const std::string binary = info["gitVersion"].substr(1);
-    const std::string emulated = info["major"] + "." + info["minor"];
+    const std::string emulated = emulated_release().text();
     const std::vector<std::string> paths{"/flagz",  "/healthz", "/livez",  "/metrics",
                                          "/readyz", "/statusz", "/version"};
     return negotiate_z_page(

@@ -9,6 +9,7 @@
 #include "api/conditions.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/release.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "base/log.h"
@@ -136,7 +137,7 @@ class Namespaces final : public api::Controller {
         auto resources = aggregated_.resources();
         for (const auto* resource : custom_.preferred())
             resources.push_back(resource);
-        for (const auto& resource : api::all_resources())
+        for (const api::ResourceInfo& resource : api::served_resources())
             if (!resource.storage_prefix.empty()) resources.push_back(&resource);
         for (const auto* resource : resources) {
             if (!resource->namespaced || !resource->has_verb("delete")) continue;

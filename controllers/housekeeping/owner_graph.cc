@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/release.h"
 #include "api/status.h"
 #include "base/planted_cluster.h"
 #include "client/object_cache.h"
@@ -110,7 +111,7 @@ void OwnerGraph::update_informers() {
     for (const auto* resource : custom_.preferred())
         candidates.push_back(resource);
     std::set<std::string> taken;
-    for (const auto& resource : api::all_resources())
+    for (const api::ResourceInfo& resource : api::served_resources())
         taken.insert(resource.qualified());
     std::vector<const api::ResourceInfo*> wanted;
     for (const auto* resource : candidates)

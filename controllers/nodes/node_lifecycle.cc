@@ -4,6 +4,7 @@
 #include <map>
 
 #include "api/proto/coordination_v1.pb.h"
+#include "api/release.h"
 #include "api/standing_lease.h"
 #include "api/status.h"
 #include "api/util.h"
@@ -177,6 +178,8 @@ class NodeLifecycle final : public api::Controller {
         if (!health.has_standing_lease || ready_status(*node) != "True")
             queue().add_after(key, time_to_next_check(*node, health));
         if (silent && ready_status(*node) != "Unknown") {
+            if (!api::is_enabled("NodeControllerLeaseCircuitBreaker"))
+                co_return co_await mark_unknown(node);
             // Our cache of Leases may be what has stalled.
             const auto live = co_await client_->get<Lease>(std::string(kNodeLeases), key);
             if (!live && !api::is_not_found(live.error())) co_return live.error();

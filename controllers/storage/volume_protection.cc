@@ -7,6 +7,7 @@
 #include "api/conditions.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/storage_v1.pb.h"
+#include "api/release.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "api/volume_binding.h"
@@ -157,6 +158,7 @@ class VolumeProtection final : public api::Controller {
         });
     }
     bool says_its_use(const Claim& claim) const {
+        if (!api::is_enabled("PersistentVolumeClaimUnusedSinceTime")) return true;
         if (claim.status().phase() != "Bound") return true;  // only bound PVCs have the condition
         const char* wanted = has_user(claim) ? "False" : "True";
         const auto& all = claim.status().conditions();

@@ -5,6 +5,7 @@
 
 #include "api/conditions.h"
 #include "api/quantity.h"
+#include "api/release.h"
 #include "api/selector.h"
 #include "api/util.h"
 #include "base/log.h"
@@ -289,9 +290,10 @@ class Autoscalers final : public api::Controller {
                    fmt::format("the HPA controller was able to update the target scale to {}",
                                decision.replicas));
         const bool zeroed = decision.replicas == 0 && has_object_or_external(scaler.spec());
-        round->say(kZeroed, zeroed, zeroed ? "ScaledToZero" : "NotScaledToZero",
-                   zeroed ? "the HPA controller scaled the workload to zero"
-                          : "the HPA controller did not scale the workload to zero");
+        if (api::is_enabled("HPAScaleToZero"))
+            round->say(kZeroed, zeroed, zeroed ? "ScaledToZero" : "NotScaledToZero",
+                       zeroed ? "the HPA controller scaled the workload to zero"
+                              : "the HPA controller did not scale the workload to zero");
         note_change(decision.replicas - round->current, round->now, &histories_[round->key]);
         round->say_numbers(decision.replicas);
         *round->next->mutable_status()->mutable_lastscaletime() = api::to_time(round->now);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <limits>
 
+#include "api/release.h"
+
 namespace controllers {
 
 using api::apps::Deployment;
@@ -144,7 +146,8 @@ DeploymentStatus deployment_status(const Deployment& d, const ReplicaSets& all,
     int terminating = 0;
     for (const auto& rs : all)
         terminating += rs->status().terminatingreplicas();
-    out.set_terminatingreplicas(terminating);
+    if (api::is_enabled("DeploymentReplicaSetTerminatingReplicas"))
+        out.set_terminatingreplicas(terminating);
     if (available(all) >= wanted(d) - max_unavailable(d))
         set_condition(&out, "Available", "True", "MinimumReplicasAvailable",
                       "Deployment has minimum availability.", now);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "api/release.h"
+
 namespace controllers {
 namespace {
 
@@ -83,7 +85,8 @@ std::string say_suspended(const Job& job, WallTime now, JobStatus* status) {
         if (!set_condition("Suspended", "True", "JobSuspended", "Job suspended", now, status))
             return {};
         // The deadline counts from the resumption.
-        status->clear_starttime();
+        if (api::is_enabled("MutableSchedulingDirectivesForSuspendedJobs"))
+            status->clear_starttime();
         return "Suspended";
     }
     if (!is_true(*status, "Suspended")) return {};

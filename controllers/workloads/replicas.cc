@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "api/release.h"
 #include "api/util.h"
 #include "base/clock.h"
 #include "client/write_barrier.h"
@@ -147,7 +148,8 @@ base::Task<void> ReplicaController::report(std::string key, api::ObjectPtr owner
                                            Claimed mine, Failure failure) {
     ReplicaStatus status;
     const auto now = api::wall_now();
-    status.terminating = mine.terminating;
+    if (api::is_enabled("DeploymentReplicaSetTerminatingReplicas"))
+        status.terminating = mine.terminating;
     for (const auto& pod : mine.pods) {
         ++status.replicas;
         if (has_labels(*pod, wish.pod_template->metadata().labels())) ++status.fully_labeled;

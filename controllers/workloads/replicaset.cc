@@ -2,6 +2,7 @@
 
 #include "api/proto/apps_v1.pb.h"
 #include "api/proto/core_v1_replicationcontroller.pb.h"
+#include "api/release.h"
 #include "api/util.h"
 
 namespace controllers {
@@ -78,7 +79,8 @@ class ReplicaSets final : public ReplicaController {
                                               const ReplicaStatus& status) const override {
         auto out = api::copy(api::as<ReplicaSet>(owner));
         fill(status, out->mutable_status());
-        out->mutable_status()->set_terminatingreplicas(status.terminating);
+        if (api::is_enabled("DeploymentReplicaSetTerminatingReplicas"))
+            out->mutable_status()->set_terminatingreplicas(status.terminating);
         return out;
     }
     std::vector<api::ObjectPtr> siblings(const api::ObjectPtr& owner) const override {

@@ -154,9 +154,8 @@ base::Task<RevisionPtr> Revisions::create(RevisionWish wish, std::int64_t number
         m->set_namespace_(owner.namespace_());
         m->set_name(owner.name() + "-" + hash);
         *m->mutable_labels() = wish.pod_template->metadata().labels();
-        (*m->mutable_labels())[kRevisionHash] = hash;
-        if (resource_.kind == "StatefulSet")
-            (*m->mutable_labels())["controller.kubernetes.io/hash"] = hash;
+        const bool is_stateful = resource_.kind == "StatefulSet";
+        (*m->mutable_labels())[is_stateful ? "controller.kubernetes.io/hash" : kRevisionHash] = hash;
         *m->mutable_annotations() = owner.annotations();
         *m->add_ownerreferences() = api::controller_ref(*wish.owner);
         revision->mutable_data()->set_raw(data);

@@ -10,6 +10,7 @@
 
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
+#include "api/release.h"
 #include "api/scheme.h"
 #include "base/ascii.h"
 
@@ -277,7 +278,8 @@ constexpr Function kFunctions[] = {
     {"YAML", 1, 2, yaml},
     {"Now", 0, 0, [](A, S s) -> Answer { return value(s.now()); }},
     {"StartTime", 0, 0, [](A, S s) -> Answer { return value(s.start_time()); }},
-    {"Version", 0, 0, [](A, S) -> Answer { return value(api::kKubernetesVersion); }},
+    {"Version", 0, 0,
+     [](A, S) -> Answer { return value(api::emulated_release().first_version()); }},
     {"NodeConditions", 0, 0, node_conditions},
     {"NodeName", 0, 0, [](A, S s) -> Answer { return value(s.node_name()); }},
     {"NodePort", 0, 0, [](A, S s) -> Answer { return s.node_port(); }},

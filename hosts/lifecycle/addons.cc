@@ -7,7 +7,6 @@
 #include "api/address_range.h"
 #include "api/codec/quote.h"
 #include "api/codec/yaml.h"
-#include "api/scheme.h"
 #include "base/ascii.h"
 #include "hosts/lifecycle/addon_manifests.h"
 #include "hosts/lifecycle/host_api.h"
@@ -33,7 +32,10 @@ struct Addon {
     }
 };
 
-base::Result<std::vector<Addon>> chosen_addons(const AddonOptions& options) {
+base::Result<std::vector<Addon>> chosen_addons(const MasterHost& host,
+                                               const AddonOptions& options) {
+    TRY(const Spec settings, host.settings());
+    TRY(const api::Release release, release_of(settings));
     if (!options.image.empty() && options.names.size() != 1)
         return base::invalid_argument("--image needs the name of one add-on");
     const std::string given = options.image + options.repository;
@@ -44,7 +46,7 @@ base::Result<std::vector<Addon>> chosen_addons(const AddonOptions& options) {
     std::vector<Addon> out;
     for (const auto& name : options.names) {
         if (name == "kube-proxy")
-            out.push_back({name, "daemonsets", name, api::kKubernetesVersion, kKubeProxyManifests});
+            out.push_back({name, "daemonsets", name, release.first_version(), kKubeProxyManifests});
         else if (name == "coredns")
             out.push_back(
                 {name, "deployments", "coredns/coredns", kCoreDnsVersion, kCoreDnsManifests});
@@ -158,7 +160,7 @@ base::Status change_image(const MasterHost& host, const ImageChange& change,
 
 base::Status install_addons(const MasterHost& host, const AddonOptions& options) {
     TRY_VOID(host.check_not_standby());
-    TRY(const auto addons, chosen_addons(options));
+    TRY(const auto addons, chosen_addons(host, options));
     if (options.image.empty() == options.repository.empty())
         return base::invalid_argument("pass either --image-repository or --image");
     TRY(auto values, addon_values(host));
@@ -193,7 +195,7 @@ base::Status install_addons(const MasterHost& host, const AddonOptions& options)
 
 base::Status upgrade_addons(const MasterHost& host, const AddonOptions& options) {
     TRY_VOID(host.check_not_standby());
-    TRY(const auto addons, chosen_addons(options));
+    TRY(const auto addons, chosen_addons(host, options));
     std::vector<ImageChange> changes;
     for (const Addon& addon : addons) {
         const auto image = exchange_image(host, addon, "");

@@ -258,6 +258,8 @@ base::Status Cluster::make_configurations() const {
     }
     if (options_.hollow_nodes > 0) {
         std::string text = fmt::format("name: hollow-nodes\ncount: {}\n", options_.hollow_nodes);
+        for (const std::string& line : options_.extra_flags)
+            if (line.starts_with("emulated-version:")) text += line + "\n";
         if (options_.insecure)
             text += "insecure: true\n";
         else

@@ -12,6 +12,7 @@
 #include "base/seal.h"
 #include "hosts/lifecycle/shell.h"
 #include "hosts/lifecycle/temporary_directory.h"
+#include "hosts/upstream_flags/table.h"
 
 namespace tools {
 
@@ -22,7 +23,9 @@ std::string server_program() {
 
 namespace {
 
-base::Status run_check(const char* kind, const std::string& file, const std::string& data) {
+// The output, which is the message of InvalidArgument if the server exits with an error.
+base::Result<std::string> ask_server(const char* kind, const std::string& file,
+                                     const std::string& data) {
     const std::string command = fmt::format("exec {} {} {} {}", shell_word(server_program()), kind,
                                             shell_word(file), shell_word(data));
     // NOLINTNEXTLINE(bugprone-command-processor): every word is quoted.
@@ -32,9 +35,16 @@ base::Status run_check(const char* kind, const std::string& file, const std::str
     std::array<char, 4096> buffer{};
     while (const std::size_t size = std::fread(buffer.data(), 1, buffer.size(), output))
         reason.append(buffer.data(), size);
-    if (::pclose(output) == 0) return {};
+    if (::pclose(output) == 0) return reason;
     if (reason.empty()) return base::unavailable(command + " failed");
-    return base::invalid_argument("coxswain rejects the configuration: " + reason);
+    return base::invalid_argument(reason);
+}
+
+base::Status run_check(const char* kind, const std::string& file, const std::string& data) {
+    const auto output = ask_server(kind, file, data);
+    if (output) return {};
+    if (output.error().code != base::Code::kInvalidArgument) return output.error();
+    return output.error().with_context("coxswain rejects the configuration");
 }
 
 }  // namespace
@@ -45,6 +55,14 @@ base::Status check_config(const std::string& file, const std::string& data) {
 
 base::Status inspect_config(const std::string& file, const std::string& data) {
     return run_check("__inspect-config", file, data);
+}
+
+base::Result<std::set<std::string>> validation_errors(const MasterHost& host,
+                                                      api::Release release) {
+    const auto output = ask_server("__validate-objects", host.files().directory(), release.text());
+    if (!output) return output.error().with_context("cannot check the stored objects");
+    const auto lines = hosts::upstream_flags::split_fields(*output, '\n');
+    return std::set<std::string>(lines.begin(), lines.end());
 }
 
 base::Status check_adopted_config(HostOptions options, const AdoptedSettings& settings,

@@ -2,6 +2,7 @@
 // Asks the server whether it would start with a configuration, so that no second parser can
 // disagree with it. The server's warnings go to standard error. Blocking; main thread.
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -24,6 +25,10 @@ base::Status check_config(const std::string& file, const std::string& data = "")
 // The same beside a running server. It leaves the certificates as they are instead of reissuing
 // them for `file`, and fails if it cannot read `data`. Any thread.
 base::Status inspect_config(const std::string& file, const std::string& data);
+
+// A line for each error that `release` would report if a stored object were created again. It asks
+// this node's API server, and fails if an object is unreadable.
+base::Result<std::set<std::string>> validation_errors(const MasterHost& host, api::Release release);
 
 struct AdoptedSettings {
     std::vector<std::string> shared;  // Keyring::settings

@@ -3,7 +3,6 @@
 #include <boost/json.hpp>
 
 #include "api/codec/yaml.h"
-#include "api/scheme.h"
 #include "hosts/lifecycle/host_api.h"
 
 namespace tools {
@@ -42,11 +41,12 @@ base::Status edit_kubeadm_config(const ApiEndpoint& api,
 
 base::Status update_kubeadm_config(const MasterHost& host) {
     TRY(const Spec settings, host.settings());
+    TRY(const api::Release release, release_of(settings));
     return edit_kubeadm_config({host.api_url(), host.api_tls()}, [&](json::object& config,
                                                                      json::value& original) {
         if (original.is_null()) original = string_at(config, "/kubernetesVersion");
-        const std::string_view version = api::kKubernetesVersion;
-        config["kubernetesVersion"] = version.substr(0, version.find('+'));
+        if (api::release_of_version(string_at(config, "/kubernetesVersion")) != release)
+            config["kubernetesVersion"] = release.first_version();
         json::object networking = object_at(config, "/networking");
         for (const auto& [field, key] : {std::pair("podSubnet", "cluster-cidr"),
                                          std::pair("serviceSubnet", "service-cluster-ip-range")})

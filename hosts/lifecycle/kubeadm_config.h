@@ -7,7 +7,7 @@
 
 namespace tools {
 
-// Sets kubernetesVersion to this release's, and the subnets to those that config.yaml sets. Other
+// Sets kubernetesVersion to the emulated one, and the subnets to those that config.yaml sets. Other
 // fields stay. Does nothing without the ConfigMap. InvalidArgument if it is malformed.
 base::Status update_kubeadm_config(const MasterHost& host);
 

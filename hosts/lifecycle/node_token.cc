@@ -90,12 +90,12 @@ subjects: [{3}]
                        namespace_name, name, object, subjects);
 }
 
-std::string manifests(const std::string& address, const api::AddressRange& services) {
-    const std::string_view version = api::kKubernetesVersion;
+std::string manifests(const std::string& address, const api::AddressRange& services,
+                      api::Release release) {
     const std::string requests = "system:certificates.k8s.io:certificatesigningrequests:";
     const std::string nodes = fmt::format(
         R"({{kind: Group, name: "{}"}}, {{kind: Group, name: "system:nodes"}})", kGroup);
-    return fmt::format(kObjects, fmt::arg("version", version.substr(0, version.find('+'))),
+    return fmt::format(kObjects, fmt::arg("version", release.first_version()),
                        fmt::arg("address", address), fmt::arg("services", services.to_string()),
                        fmt::arg("dns", default_dns_address(services))) +
            grant("get-nodes", "kubeadm:get-nodes", kGroup) +
@@ -126,6 +126,7 @@ struct Invitation {
     std::string address;      // host:port
     std::string authorities;  // PEM
     api::BootstrapToken token;
+    api::Release release;
 };
 
 std::string cluster_info_patch(const Invitation& invitation) {
@@ -145,7 +146,8 @@ clusters:
 base::Task<void> publish(std::shared_ptr<api::Client> client, Invitation invitation) {
     CO_TRY(const auto range, co_await client->get<api::networking::ServiceCIDR>("", "kubernetes"));
     CO_TRY(const auto services, api::parse_range(range->spec().cidrs(0)));
-    CO_TRY_VOID(co_await create_missing(client, manifests(invitation.address, services)));
+    CO_TRY_VOID(co_await create_missing(
+        client, manifests(invitation.address, services, invitation.release)));
     CO_TRY_VOID(co_await client->patch(api::resource_of<api::core::ConfigMap>(), "kube-public",
                                        "cluster-info", api::PatchType::kMerge,
                                        cluster_info_patch(invitation), ""));
@@ -162,8 +164,10 @@ std::string default_dns_address(const api::AddressRange& services) {
 base::Result<std::string> make_node_join_line(const MasterHost& host, std::chrono::seconds life) {
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
     TRY(const auto api, net::Endpoint::parse(host.identity(keyring).api_url));
+    TRY(const Spec settings, host.settings());
+    TRY(const api::Release release, release_of(settings));
     const Invitation invitation{api.to_string(), hosts::believed(keyring.api_cas()),
-                                api::make_bootstrap_token(api::wall_now() + life, kGroup)};
+                                api::make_bootstrap_token(api::wall_now() + life, kGroup), release};
     net::ClientOptions options;
     TRY(options.endpoint, net::Endpoint::parse(host.api_url()));
     options.tls = host.api_tls();

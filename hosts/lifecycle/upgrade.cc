@@ -75,6 +75,14 @@ struct Upgrade {
 
 }  // namespace
 
+base::Status save_upgrade_snapshot(const MasterHost& host) {
+    const std::string saved = safety_snapshot_path(host, "upgrade");
+    TRY(const Target store, host_target(host));
+    TRY_VOID(save_snapshot(store, saved));
+    say("saved {}", saved);
+    return {};
+}
+
 base::Status upgrade_cluster(const MasterHost& host, const UpgradeOptions& options) {
     TRY_VOID(host.check_not_standby());
     if (options.version.empty() || std::isdigit(std::uint8_t(options.version[0])) == 0)
@@ -101,12 +109,7 @@ base::Status upgrade_cluster(const MasterHost& host, const UpgradeOptions& optio
     for (const auto& [node, version] : nodes)
         say("{}: {} -> {}", node.name, version, options.version);
     if (options.dry_run) return {};
-    if (!nodes.empty()) {
-        const std::string saved = safety_snapshot_path(host, "upgrade");
-        TRY(const Target store, host_target(host));
-        TRY_VOID(save_snapshot(store, saved));
-        say("saved {}", saved);
-    }
+    if (!nodes.empty()) TRY_VOID(save_upgrade_snapshot(host));
     TRY_VOID(Upgrade{host, options, gate}.run(nodes, *lock));
     say("all members run {}", options.version);
     return {};

@@ -49,7 +49,7 @@ void add_flag(Component component, const std::string& flag, const std::vector<st
     std::string key;
     TranslatedSetting setting;
     for (const auto& value : values) {
-        const auto one = translate(component, flag, value);
+        const auto one = translate(component, flag, value, out->release);
         if (!one) {
             out->blockers.push_back(fmt::format("{} {}", program, one.error().message));
         } else if (one->key.empty()) {
@@ -72,10 +72,11 @@ void add_flag(Component component, const std::string& flag, const std::vector<st
 }  // namespace
 
 TranslatedControlPlane translate_control_plane(
-    const std::map<Component, std::vector<std::string>>& command_lines) {
-    TranslatedControlPlane out;
+    const std::map<Component, std::vector<std::string>>& command_lines, api::Release release) {
+    TranslatedControlPlane out{.release = release};
     for (const auto& [component, arguments] : command_lines) {
         Values flags = parse_flags(component, arguments, &out.blockers);
+        out.release = release_in(flags, out.release);
         if (component == Component::kApiServer)
             out.settings["listen-api"].values = {take_listen_address(&flags)};
         for (const auto& [flag, values] : flags)
@@ -99,7 +100,7 @@ base::Result<std::string> config_from_command_lines(std::span<const std::string>
                 "FLAGS] [-- kube-scheduler FLAGS]");
         words = {end == words.end() ? end : end + 1, words.end()};
     } while (!words.empty());
-    const auto translated = translate_control_plane(command_lines);
+    const auto translated = translate_control_plane(command_lines, api::kDefaultRelease);
     if (!translated.blockers.empty())
         return base::invalid_argument(fmt::format("{}", fmt::join(translated.blockers, "\n")));
     // fmt's debug format of a string is also a YAML scalar on one line.
@@ -131,7 +132,12 @@ base::Result<Translation> FlagAdapter::adapt(const std::string& flag, const std:
     if (const std::string own(info.argument);
         info.support == Support::kSeparate && !own.empty() && !value.empty() && is_defined_(own))
         return Translation{.key = own, .value = value};
-    TRY(auto out, translate(component, flag, value));
+    auto translated = translate(component, flag, value, api::kDefaultRelease);
+    for (auto other = api::kOldestRelease; !translated && other <= api::kNewestRelease;
+         ++other.minor)
+        if (auto there = translate(component, flag, value, other)) translated = std::move(there);
+    TRY(auto out, std::move(translated));
+    deferred_.emplace_back(flag, value);
     if (out.key == "listen-api")
         return base::invalid_argument(fmt::format("--{}: use --listen-api HOST:PORT", flag));
     if (!out.key.empty() && !is_defined_(out.key))
@@ -140,6 +146,12 @@ base::Result<Translation> FlagAdapter::adapt(const std::string& flag, const std:
     if (out.key.empty() && info.support != Support::kFixed)
         notes_.push_back(fmt::format("--{} has no effect. {}", flag, out.note));
     return out;
+}
+
+base::Status FlagAdapter::check_deferred(api::Release release) const {
+    for (const auto& [flag, value] : deferred_)
+        TRY_VOID(translate(*component_of(flag), flag, value, release));
+    return {};
 }
 
 base::Result<std::vector<std::string>> FlagAdapter::adapt(std::span<const std::string> arguments) {

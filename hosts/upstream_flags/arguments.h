@@ -27,6 +27,8 @@ class FlagAdapter {
     // Renames or removes such flags, and leaves all other arguments as they are.
     base::Result<std::vector<std::string>> adapt(std::span<const std::string> arguments);
 
+    // Checks the values that depend on the release, which is known only after all flags.
+    base::Status check_deferred(api::Release release) const;
     // A line for each flag so far that has no effect.
     const std::vector<std::string>& notes() const { return notes_; }
 
@@ -36,6 +38,7 @@ class FlagAdapter {
     std::vector<Component> components_;
     std::function<bool(const std::string&)> is_defined_;
     std::vector<std::string> notes_;
+    std::vector<std::pair<std::string, std::string>> deferred_;  // flag and value
 };
 
 // `coxswain translate-flags`: the text of a config.yaml for `coxswain server`, from upstream

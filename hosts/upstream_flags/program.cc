@@ -77,9 +77,9 @@ Values program_defaults(Component component, const Values& flags) {
 }
 
 base::Status add_argument(const Invocation& invocation, const std::string& flag,
-                          const std::string& value, ProgramArguments* out) {
+                          const std::string& value, api::Release release, ProgramArguments* out) {
     const FlagInfo& info = *find_flag(invocation.component, flag);
-    auto one = translate(invocation.component, flag, value);
+    auto one = translate(invocation.component, flag, value, release);
     // A command that runs the component alone has flags that `coxswain server` lacks.
     const bool is_separate = info.support == Support::kSeparate && !info.argument.empty();
     const std::string own = is_separate ? std::string(info.argument) : flag;
@@ -122,9 +122,10 @@ base::Result<ProgramArguments> translate_program(const Invocation& invocation) {
     flags.merge(program_defaults(component, flags));
     if (component == Component::kApiServer)
         out.arguments.push_back("--listen-api=" + take_listen_address(&flags));
+    const api::Release release = release_in(flags, api::kDefaultRelease);
     for (const auto& [flag, values] : flags)
         for (const std::string& value : values)
-            TRY_VOID(add_argument(invocation, flag, value, &out));
+            TRY_VOID(add_argument(invocation, flag, value, release, &out));
     return out;
 }
 

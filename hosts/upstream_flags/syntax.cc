@@ -46,4 +46,10 @@ void add_value(ValueType type, std::string value, std::vector<std::string>* valu
         values->back() += "," + value;
 }
 
+api::Release release_in(const Values& flags, api::Release fallback) {
+    const auto it = flags.find("emulated-version");
+    if (it == flags.end() || it->second.back().empty()) return fallback;
+    return api::parse_release(it->second.back()).value_or(fallback);
+}
+
 }  // namespace hosts::upstream_flags

@@ -25,4 +25,7 @@ void add_value(ValueType type, std::string value, std::vector<std::string>* valu
 // Removes --bind-address and --secure-port from `flags`, and returns them as host:port.
 std::string take_listen_address(Values* flags);
 
+// The release that --emulated-version names. `fallback` if the flag is absent or invalid.
+api::Release release_in(const Values& flags, api::Release fallback);
+
 }  // namespace hosts::upstream_flags

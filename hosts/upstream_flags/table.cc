@@ -68,10 +68,12 @@ const FlagInfo* find_flag(Component component, std::string_view name) {
     return it == flags.end() ? nullptr : &it->second;
 }
 
-std::string_view feature_gate_value(std::string_view name) {
+std::string_view feature_gate_value(std::string_view name, api::Release release) {
     for (const Fields& row : rows_of(kFeatureGatesTsv, 2))
         if (std::ranges::count(split_fields(row[1], ' '), name) > 0) return row[0];
-    return {};
+    const auto* gate = std::ranges::find(api::kFeatureGates, name, &api::ReleaseFact::name);
+    if (gate == std::end(api::kFeatureGates)) return {};
+    return gate->releases.contains(release) ? "true" : "false";
 }
 
 }  // namespace hosts::upstream_flags

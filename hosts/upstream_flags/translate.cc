@@ -41,7 +41,10 @@ std::string_view api_version_value(std::string_view key) {
 }
 
 // Whether an item of a kChecked flag describes what Coxswain does.
-bool is_in_effect(std::string_view flag, std::string_view item) {
+bool is_in_effect(std::string_view flag, std::string_view item, api::Release release) {
+    if (flag == "min-compatibility-version")
+        return item.substr(item.starts_with("kube=") ? 5 : 0) ==
+               std::max(api::Release{release.minor - 1}, api::kOldestRelease).text();
     if (flag == "etcd-servers-overrides") return item.starts_with("/events#");
     const bool is_gate = flag == "feature-gates";
     if (is_gate && item.starts_with("kube:")) item.remove_prefix(5);
@@ -49,11 +52,14 @@ bool is_in_effect(std::string_view flag, std::string_view item) {
     if (!is_gate && parts.size() == 1) parts.emplace_back("true");
     if (parts.size() != 2) return false;
     const auto value = canonical(ValueType::kBool, parts[1]);
-    const auto accepted = is_gate ? feature_gate_value(parts[0]) : api_version_value(parts[0]);
+    const auto accepted =
+        is_gate ? feature_gate_value(parts[0], release) : api_version_value(parts[0]);
     return value && (accepted == "any" || accepted == *value);
 }
 
-base::Status check_value(std::string_view flag, const FlagInfo& info, const std::string& value) {
+base::Status check_value(std::string_view flag, const FlagInfo& info, const std::string& value,
+                         api::Release release) {
+    if (flag == "emulated-version") TRY_VOID(api::parse_release(value));
     if (info.support == Support::kRejected) return base::invalid_argument(std::string(info.note));
     if (info.support == Support::kFixed) {
         const auto accepted = split_fields(info.argument, ' ');
@@ -65,14 +71,15 @@ base::Status check_value(std::string_view flag, const FlagInfo& info, const std:
     for (const auto item : split_fields(value, ',')) {
         if (info.support == Support::kSame && has_word(info.argument, item))
             return base::invalid_argument(fmt::format("{} is not supported", item));
-        if (info.support == Support::kChecked && !item.empty() && !is_in_effect(flag, item))
+        if (info.support == Support::kChecked && !item.empty() &&
+            !is_in_effect(flag, item, release))
             return base::invalid_argument(fmt::format("{} is not supported. {}", item, info.note));
     }
     return {};
 }
 
 base::Result<Translation> translate_value(Component component, std::string_view flag,
-                                          std::string_view text) {
+                                          std::string_view text, api::Release release) {
     const FlagInfo* info = find_flag(component, flag);
     if (info == nullptr)
         return base::invalid_argument(
@@ -82,7 +89,7 @@ base::Result<Translation> translate_value(Component component, std::string_view 
     if (value.empty() &&
         !has_word("authorization-always-allow-paths controllers etcd-prefix", flag))
         return Translation{.note = "The value is empty."};
-    TRY_VOID(check_value(flag, *info, value));
+    TRY_VOID(check_value(flag, *info, value, release));
     if (info->support != Support::kSame && info->support != Support::kRenamed)
         return Translation{.note = std::string(info->note)};
     return Translation{
@@ -100,8 +107,8 @@ std::string_view component_name(Component component) {
 }
 
 base::Result<Translation> translate(Component component, std::string_view flag,
-                                    std::string_view value) {
-    auto out = translate_value(component, flag, value);
+                                    std::string_view value, api::Release release) {
+    auto out = translate_value(component, flag, value, release);
     if (!out) return out.error().with_context(fmt::format("--{}={}", flag, value));
     return out;
 }

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/release.h"
 #include "base/result.h"
 
 namespace hosts::upstream_flags {
@@ -26,10 +27,11 @@ struct Translation {
 };
 
 // `flag` has no dashes. InvalidArgument, as "--flag=value: reason", if the flag is unknown or
-// rejected, or if the value asks for behavior that Coxswain does not have. kube-apiserver's
+// rejected, or if the value asks for behavior that Coxswain does not have in `release`.
+// kube-apiserver's
 // --bind-address and --secure-port both return the key "listen-api", with their part of it.
 base::Result<Translation> translate(Component component, std::string_view flag,
-                                    std::string_view value);
+                                    std::string_view value, api::Release release);
 
 struct TranslatedSetting {
     std::vector<std::string> values;  // several only for flags that can be repeated
@@ -37,6 +39,7 @@ struct TranslatedSetting {
 };
 
 struct TranslatedControlPlane {
+    api::Release release;
     // By config.yaml key. "listen-api" is present if kube-apiserver is. The key "store"
     // (--etcd-servers) applies only to `coxswain apiserver`.
     std::map<std::string, TranslatedSetting> settings;
@@ -47,8 +50,9 @@ struct TranslatedControlPlane {
 
 // Each command line is a component's arguments without the program name, in any form that upstream
 // accepts. It also covers omitted flags whose upstream default differs from Coxswain's, and reports
-// components that disagree about a setting which they share in Coxswain.
+// components that disagree about a setting which they share in Coxswain. `release` applies
+// unless a component names another.
 TranslatedControlPlane translate_control_plane(
-    const std::map<Component, std::vector<std::string>>& command_lines);
+    const std::map<Component, std::vector<std::string>>& command_lines, api::Release release);
 
 }  // namespace hosts::upstream_flags

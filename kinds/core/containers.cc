@@ -6,6 +6,7 @@
 
 #include "api/names.h"
 #include "api/proto/core_v1_podspec.pb.h"
+#include "api/release.h"
 #include "kinds/core/environment.h"
 #include "kinds/core/probes.h"
 #include "kinds/core/resources.h"
@@ -154,7 +155,10 @@ void check_restarts(const core::Container& c, const Place& at) {
     if (count > kMostRules) rules.too_many(count, kMostRules);
     for (int i = 0; i < c.restartpolicyrules_size(); ++i) {
         const auto& rule = c.restartpolicyrules(i);
-        (rules[i] / "action").is_one_of(rule.action(), {"Restart", "RestartAllContainers"});
+        if (api::is_enabled("RestartAllContainersOnContainerExits"))
+            (rules[i] / "action").is_one_of(rule.action(), {"Restart", "RestartAllContainers"});
+        else
+            (rules[i] / "action").is_one_of(rule.action(), {"Restart"});
         const Place codes = rules[i] / "exitCodes";
         if (!rule.has_exitcodes()) {
             codes.required("must be specified");
@@ -206,6 +210,12 @@ void check_container(const Container& c, const Place& at, const CheckedPod& pod,
 
 // They come and go before the others: nobody asks them, unless they stay.
 void check_init_container(const core::Container& c, const Place& at, const CheckedPod& pod) {
+    if (c.restartpolicy() == "Always" && !c.restartpolicyrules().empty() &&
+        !api::is_enabled("RestartAllContainersOnContainerExits"))
+        (at / "restartPolicyRules")
+            .forbidden(
+                "restartPolicyRules are not allowed for init containers with restart policy "
+                "Always");
     if (c.restartpolicy() == "Always") return check_life(c, at, pod.spec);
     const auto refuse = [&](bool is_set, const char* field) {
         if (is_set)

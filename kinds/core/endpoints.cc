@@ -29,7 +29,7 @@ template <class Addresses>
 void check_addresses(const Addresses& addresses, bool anywhere, const Place& at) {
     for (int i = 0; i < addresses.size(); ++i) {
         const auto& address = addresses[i];
-        (at[i] / "ip").obeys(address.ip(), bad_ip);
+        (at[i] / "ip").obeys(address.ip(), bad_legacy_ip);
         if (!anywhere) (at[i] / "ip").obeys(address.ip(), bad_endpoint_ip);
         if (!address.hostname().empty())
             (at[i] / "hostname").obeys(address.hostname(), api::bad_dns1123_label);

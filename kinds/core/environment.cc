@@ -7,6 +7,7 @@
 #include "api/names.h"
 #include "api/proto/core_v1_podspec.pb.h"
 #include "api/quantity.h"
+#include "api/release.h"
 #include "base/ascii.h"
 #include "kinds/shared.h"
 
@@ -51,8 +52,9 @@ void check_source(const core::EnvVarSource& source, const Place& at, const Check
     }
     if (sources == 0)
         at.invalid("",
-                   "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, "
-                   "`secretKeyRef` or `fileKeyRef`");
+                   "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`" +
+                       std::string(api::is_enabled("EnvFiles") ? ", `secretKeyRef` or `fileKeyRef`"
+                                                               : " or `secretKeyRef`"));
     if (sources > 1) at.invalid("", "may not have more than one field specified at a time");
 }
 

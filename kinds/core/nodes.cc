@@ -92,7 +92,7 @@ void check_status(const core::NodeStatus& status, const Place& at) {
 void check_networks(const core::NodeSpec& spec, const Place& at) {
     const auto& all = spec.podcidrs();
     for (int i = 0; i < all.size(); ++i)
-        at[i].obeys(all[i], bad_cidr);
+        at[i].obeys(all[i], bad_legacy_cidr);
     const auto of_v6 = std::ranges::count_if(all, is_ipv6);
     if (of_v6 > 1 || all.size() - of_v6 > 1)
         at.invalid_json(api::json_text(api::to_value(spec).at("podCIDRs")),

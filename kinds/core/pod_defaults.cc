@@ -5,6 +5,7 @@
 #include "api/pod.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/quantity.h"
+#include "api/release.h"
 #include "kinds/built_in.h"
 
 namespace kinds {
@@ -60,7 +61,8 @@ void complete_addresses(core::PodStatus* status) {
 void complete_volume(core::Volume* v) {
     auto* source = v->mutable_volumesource();
     if (source->ByteSizeLong() == 0) source->mutable_emptydir();
-    if (source->has_image() && source->image().pullpolicy().empty())
+    if (source->has_image() && source->image().pullpolicy().empty() &&
+        api::is_enabled("ImageVolume"))
         source->mutable_image()->set_pullpolicy(pull_policy(source->image().reference()));
 }
 
@@ -87,6 +89,7 @@ void complete_pod(core::Pod* object) {
     auto* spec = object->mutable_spec();
     limits_are_requests(spec->mutable_containers());
     limits_are_requests(spec->mutable_initcontainers());
+    if (!api::is_enabled("PodLevelResourcesFixDefaulting")) complete_pod_level_resources(spec);
     if (!spec->has_enableservicelinks()) spec->set_enableservicelinks(true);
     if (spec->hostnetwork()) {
         host_ports(spec->mutable_containers());
@@ -105,10 +108,13 @@ void complete_pod_level_resources(core::PodSpec* spec) {
     for (const auto& [name, amount] : container_limits)
         if (name.starts_with("hugepages-") && !requests.contains(name))
             limits.insert({name, amount.to_message()});
+    const bool is_fixed = api::is_enabled("PodLevelResourcesFixDefaulting");
+    if (!is_fixed && limits.empty()) return;
     for (const auto& [name, amount] : api::container_requests(*spec))
         if (name == "cpu" || name == "memory") requests.insert({name, amount.to_message()});
     for (const auto& [name, amount] : limits)
         if (is_pod_level(name)) requests.insert({name, amount});
+    if (!is_fixed) return;
     for (const auto& [name, amount] : container_limits) {
         if (!is_pod_level(name) || !requests.contains(name)) continue;
         const auto has_limit = [&](const auto& c) { return c.resources().limits().contains(name); };

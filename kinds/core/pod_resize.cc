@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/release.h"
 #include "api/util.h"
 #include "kinds/core/annotations.h"
 #include "kinds/core/pod_updates.h"
@@ -104,6 +105,14 @@ void check_pod_resize(const core::Pod& pod, const core::Pod& old, const Place& a
     const Place spec = at / "spec";
     const auto& now = pod.spec();
     const auto& before = old.spec();
+    const auto is_sized = [](const core::ResourceRequirements& resources) {
+        return !resources.requests().empty() || !resources.limits().empty();
+    };
+    if ((is_sized(now.resources()) || is_sized(before.resources())) &&
+        !api::is_enabled("InPlacePodLevelResourcesVerticalScaling"))
+        return none.forbidden(
+            "resize of pods with pod-level resources is forbidden when "
+            "InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled");
     if (qos_class(now) != qos_class(before))
         spec.invalid(pod.status().qosclass(),
                      "Pod QOS Class may not change as a result of resizing");
@@ -119,8 +128,12 @@ void check_pod_resize(const core::Pod& pod, const core::Pod& old, const Place& a
     }
     if (more) spec.forbidden("only cpu and memory resources are mutable");
     for (int i = 0; i < now.initcontainers_size(); ++i)
-        check_init_container(now.initcontainers(i), before.initcontainers(i),
-                             (spec / "initContainers")[i]);
+        if (now.initcontainers(i).restartpolicy() == "Always" ||
+            api::is_enabled("InPlacePodVerticalScalingInitContainers"))
+            check_init_container(now.initcontainers(i), before.initcontainers(i),
+                                 (spec / "initContainers")[i]);
+        else if (!api::equivalent(now.initcontainers(i), before.initcontainers(i)))
+            spec.forbidden("resources for non-sidecar init containers are immutable");
 }
 
 }  // namespace kinds

@@ -8,6 +8,7 @@
 #include <functional>
 #include <set>
 
+#include "api/release.h"
 #include "kinds/core/annotations.h"
 #include "kinds/core/each_container.h"
 
@@ -470,11 +471,11 @@ std::vector<SecurityViolation> security_violations(const SecurityStandard& stand
                                                    const core::PodSpec& pod) {
     Found out;
     if (standard.level == Level::kPrivileged) return out;
-    const Seen seen{annotations, pod, standard.minor};
+    const Seen seen{annotations, pod, std::min(standard.minor, api::emulated_release().minor)};
     const bool strictly = standard.level == Level::kRestricted;
     const auto applies = [&](const Check& check) {
-        return standard.minor >= check.since && standard.minor < check.until &&
-               !(strictly && standard.minor >= check.replaced_since);
+        return seen.minor >= check.since && seen.minor < check.until &&
+               !(strictly && seen.minor >= check.replaced_since);
     };
     for (const Check& check : kBaseline)
         if (applies(check)) check.run(seen, &out);

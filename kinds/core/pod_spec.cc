@@ -6,6 +6,7 @@
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "kinds/addresses.h"
 #include "kinds/core/annotations.h"
 #include "kinds/core/containers.h"
 #include "kinds/core/placement.h"
@@ -57,7 +58,7 @@ void check_dns(const core::PodSpec& spec, const Place& at) {
         (config / "nameservers")
             .invalid_json(shown(dns.nameservers()), "must not have more than 3 nameservers");
     for (int i = 0; i < dns.nameservers_size(); ++i)
-        (config / "nameservers")[i].obeys(dns.nameservers(i), bad_ip);
+        (config / "nameservers")[i].obeys(dns.nameservers(i), bad_legacy_ip);
     if (count(dns.searches()) > kSearches)
         (config / "searches")
             .invalid_json(shown(dns.searches()), "must not have more than 32 search paths");
@@ -92,7 +93,7 @@ void check_override(const core::PodSpec& spec, const Place& at) {
 void check_aliases(const core::PodSpec& spec, const Place& at) {
     for (int i = 0; i < spec.hostaliases_size(); ++i) {
         const auto& alias = spec.hostaliases(i);
-        (at[i] / "ip").obeys(alias.ip(), bad_ip);
+        (at[i] / "ip").obeys(alias.ip(), bad_legacy_ip);
         for (int k = 0; k < alias.hostnames_size(); ++k)
             (at[i] / "hostnames")[k].obeys(alias.hostnames(k), api::bad_dns1123_subdomain);
     }

@@ -5,6 +5,8 @@
 
 #include "api/names.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/release.h"
+#include "kinds/addresses.h"
 #include "kinds/core/annotations.h"
 #include "kinds/core/container_status.h"
 #include "kinds/shared.h"
@@ -27,7 +29,7 @@ void check_addresses(const Addresses& now, const Addresses& old, const std::stri
     int families[2] = {0, 0};
     for (int i = 0; i < now.size(); ++i) {
         const std::string& ip = now[i].ip();
-        if (!known.contains(ip)) at[i].obeys(ip, bad_ip);
+        if (!known.contains(ip)) at[i].obeys(ip, bad_legacy_ip);
         ++families[ip.find(':') == ip.npos ? 0 : 1];
         shown += (i == 0 ? "{\"IP\":\"" : ",{\"IP\":\"") + ip + "\"}";
     }
@@ -51,7 +53,7 @@ void check_nominated_node(const core::Pod& pod, const core::Pod& old, const Plac
     const std::string& name = pod.status().nominatednodename();
     if (name.empty() || name == old.status().nominatednodename()) return;
     at.obeys(name, api::bad_dns1123_subdomain);
-    if (!pod.spec().nodename().empty())
+    if (!pod.spec().nodename().empty() && api::is_enabled("ClearingNominatedNodeNameAfterBinding"))
         at.forbidden("may not be set on pods that are already bound to a node");
 }
 

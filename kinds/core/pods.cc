@@ -4,6 +4,7 @@
 #include <set>
 
 #include "api/proto/core_v1_pod.pb.h"
+#include "api/release.h"
 #include "api/util.h"
 #include "kinds/core/annotations.h"
 #include "kinds/core/core.h"
@@ -127,7 +128,8 @@ void prepare_pod_update(core::Pod* pod, const core::Pod& before, std::string_vie
         complete_pod_status(pod->mutable_status(), before.status());
         return;
     }
-    if (!pod->spec().has_resources() && before.spec().has_resources())
+    if (!pod->spec().has_resources() && before.spec().has_resources() &&
+        api::is_enabled("PodLevelResourcesFixDefaulting"))
         *pod->mutable_spec()->mutable_resources() = before.spec().resources();
     // These write their own part of the spec only.
     if (subresource != "ephemeralcontainers" && subresource != "resize") return;
@@ -135,7 +137,9 @@ void prepare_pod_update(core::Pod* pod, const core::Pod& before, std::string_vie
     if (subresource == "resize") {
         take_resources(spec.mutable_containers(), pod->spec().containers());
         take_resources(spec.mutable_initcontainers(), pod->spec().initcontainers());
-        if (pod->spec().has_resources()) *spec.mutable_resources() = pod->spec().resources();
+        if (pod->spec().has_resources() &&
+            api::is_enabled("InPlacePodLevelResourcesVerticalScaling"))
+            *spec.mutable_resources() = pod->spec().resources();
         complete_pod_level_resources(&spec);
     } else {
         *spec.mutable_ephemeralcontainers() = pod->spec().ephemeralcontainers();

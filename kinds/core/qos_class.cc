@@ -4,6 +4,7 @@
 
 #include "api/proto/core_v1_podspec.pb.h"
 #include "api/quantity.h"
+#include "api/release.h"
 
 namespace kinds {
 
@@ -39,7 +40,8 @@ std::string qos_class(const core::PodSpec& pod) {
         add(asked, &requests);
         all_limited = add(resources.limits(), &limits) == 2 && all_limited;
     };
-    if (!pod.resources().requests().empty() || !pod.resources().limits().empty()) {
+    if (!pod.resources().requests().empty() || !pod.resources().limits().empty() ||
+        (pod.has_resources() && !api::is_enabled("PodLevelResourcesFixKubeletQOSClass"))) {
         look(pod.resources());
     } else {
         for (const auto& c : pod.containers())

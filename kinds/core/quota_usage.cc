@@ -14,6 +14,7 @@
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/proto/core_v1_service.pb.h"
 #include "api/proto/resource_v1.pb.h"
+#include "api/release.h"
 #include "api/storage_class.h"
 #include "api/util.h"
 #include "base/later.h"
@@ -175,6 +176,7 @@ api::Ptr<core::Pod> pod_backed_by(const dra::ResourceClaim& claim, const ObjectL
 // Adds the devices in `out` as extended resources, minus what the claim's pod is charged for.
 void add_extended_resources(const dra::ResourceClaim& claim, const ObjectLookup& find,
                             std::chrono::system_clock::time_point now, QuotaAmounts* out) {
+    if (!api::is_enabled("DRAExtendedResource")) return;
     QuotaAmounts extended, of_pod;
     for (const auto& [name, count] : *out) {
         if (!name.ends_with(kDevices) || name == kDevices) continue;

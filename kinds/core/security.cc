@@ -8,6 +8,7 @@
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/core_v1_podspec.pb.h"
+#include "api/release.h"
 #include "kinds/core/each_container.h"
 #include "kinds/core/windows.h"
 #include "kinds/go_json.h"
@@ -138,7 +139,9 @@ void check_pod_security(const core::PodSpec& pod, const Place& spec) {
     if (context.has_supplementalgroupspolicy())
         (at / "supplementalGroupsPolicy")
             .is_one_of(context.supplementalgroupspolicy(), {"Merge", "Strict"});
-    if (context.has_selinuxchangepolicy())
+    if (context.has_selinuxchangepolicy() && !api::is_enabled("SELinuxMount"))
+        (at / "seLinuxChangePolicy").is_one_of(context.selinuxchangepolicy(), {"Recursive"});
+    else if (context.has_selinuxchangepolicy())
         (at / "seLinuxChangePolicy")
             .is_one_of(context.selinuxchangepolicy(), {"MountOption", "Recursive"});
 }

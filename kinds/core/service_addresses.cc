@@ -73,7 +73,7 @@ bool are_addresses(const List& ips, const Place& at) {
             right = false;
             at.invalid_json(shown_or_null(ips), "'None' must be the first and only value");
         } else {
-            right = at[i].obeys(ips[i], bad_ip) && right;
+            right = at[i].obeys(ips[i], bad_legacy_ip) && right;
         }
     }
     return right;

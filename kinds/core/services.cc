@@ -173,7 +173,7 @@ void check_annotated_sources(const Service& service, const Place& at) {
     std::string_view left = base::trim(it->second);
     while (!left.empty()) {
         const auto comma = std::min(left.find(','), left.size());
-        at.obeys(base::trim(left.substr(0, comma)), bad_cidr);
+        at.obeys(base::trim(left.substr(0, comma)), bad_legacy_cidr);
         left.remove_prefix(std::min(comma + 1, left.size()));
     }
 }
@@ -188,7 +188,7 @@ void check_balancer(const Service& service, const Place& root) {
     else if (!is_balanced)
         sources.forbidden(kOnlyBalanced);
     for (int i = 0; i < spec.loadbalancersourceranges_size(); ++i)
-        sources[i].obeys(base::trim(spec.loadbalancersourceranges(i)), bad_cidr);
+        sources[i].obeys(base::trim(spec.loadbalancersourceranges(i)), bad_legacy_cidr);
     if (spec.has_allocateloadbalancernodeports() && !is_balanced)
         (at / "allocateLoadBalancerNodePorts").forbidden(kOnlyBalanced);
     if (!spec.has_loadbalancerclass()) return;
@@ -255,7 +255,7 @@ void check_service(const Service& service, const Place& root) {
     check_affinity(spec, at);
     if (!is_elsewhere) check_service_addresses(spec, at);
     for (int i = 0; i < spec.externalips_size(); ++i)
-        if ((at / "externalIPs")[i].obeys(spec.externalips(i), bad_ip))
+        if ((at / "externalIPs")[i].obeys(spec.externalips(i), bad_legacy_ip))
             (at / "externalIPs")[i].obeys(spec.externalips(i), bad_endpoint_ip);
     (at / "type")
         .needs_one_of(spec.type(), {"ClusterIP", "ExternalName", "LoadBalancer", "NodePort"});
@@ -289,7 +289,7 @@ void check_service_status(const Service& service, const Service& /*old*/, const 
     for (int i = 0; i < ingress.size(); ++i) {
         const auto& one = ingress[i];
         const Place mode = at[i] / "ipMode";
-        if (!one.ip().empty()) (at[i] / "ip").obeys(one.ip(), bad_ip);
+        if (!one.ip().empty()) (at[i] / "ip").obeys(one.ip(), bad_legacy_ip);
         if (!one.ip().empty() && !one.has_ipmode())
             mode.required("must be specified when `ip` is set");
         else if (one.ip().empty() && one.has_ipmode())
@@ -387,7 +387,7 @@ void complete_service(api::core::Service* object) {
 BuiltIn service_rules() {
     return {.facts = {.create_on_update = true,
                       .returns_deleted = true,
-                      .bad_name = api::bad_dns1123_label},
+                      .bad_name = bad_service_name},
             .complete_stored = typed<complete_stored_service>,
             .prepare = typed<prepare_service>,
             .prepare_update = typed<prepare_service_update>,

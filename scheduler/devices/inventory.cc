@@ -5,6 +5,7 @@
 
 #include "api/device_taints.h"
 #include "api/node_affinity.h"
+#include "api/release.h"
 
 namespace scheduler {
 namespace {
@@ -148,6 +149,7 @@ void Inventory::index_classes() {
         return one->metadata().creationtimestamp().seconds();
     };
     class_by_resource_.clear();
+    if (!api::is_enabled("DRAExtendedResource")) return;
     for (const auto& [name, one] : classes_) {
         class_by_resource_["deviceclass.resource.kubernetes.io/" + name] = one.get();
         if (!one->spec().has_extendedresourcename()) continue;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "api/release.h"
 #include "scheduler/plugins/plugins.h"
 
 namespace scheduler {
@@ -41,7 +42,7 @@ class NodeDeclaredFeatures final : public FilterPlugin {
 
     FilterSetup set_up(const PodInfo& pod, const Cluster&) const override {
         auto features = features_needed_by(pod.pod->spec());
-        if (features.empty()) return {};
+        if (features.empty() || !api::is_enabled("NodeDeclaredFeatures")) return {};
         return filter_by([needed = std::move(features)](const NodeInfo& node) {
             return declares_all(node, needed)
                        ? Verdict()

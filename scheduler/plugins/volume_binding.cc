@@ -6,6 +6,7 @@
 #include <cmath>
 #include <map>
 
+#include "api/release.h"
 #include "api/storage_class.h"
 #include "api/volume_binding.h"
 #include "scheduler/plugins/claims.h"
@@ -107,6 +108,7 @@ class VolumeBinding final : public FilterPlugin, public ScorePlugin {
 
     std::unique_ptr<NodeScorer> scorer(const PodInfo& pod, const Cluster& cluster,
                                        const Nodes&) const override {
+        if (!api::is_enabled("StorageCapacityScoring")) return nullptr;
         auto unbound = claims_of(pod, cluster.objects());
         std::erase_if(unbound, [](const auto& claim) { return api::is_fully_bound(*claim); });
         // A profile may have the score without the filter.

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "api/release.h"
 #include "base/bytes.h"
 #include "schema/custom_resource.h"
 #include "schema/openapi/schema.h"
@@ -273,14 +274,14 @@ std::string digest(std::string_view bytes) {
 
 template <class F>
 void for_all(const ResourceList& custom, F f) {
-    for (const auto& r : all_resources())
+    for (const ResourceInfo& r : served_resources())
         f(r);
     for (const auto* r : custom)
         f(*r);
 }
 
 json::object info() {
-    return {{"title", "Kubernetes"}, {"version", kKubernetesVersion}};
+    return {{"title", "Kubernetes"}, {"version", emulated_release().first_version()}};
 }
 
 json::object v2_document(const ResourceList& custom, const ForeignApis& others) {
@@ -329,7 +330,7 @@ std::string openapi_v3_index(const ResourceList& custom) {
     // definitions.
     json::object paths;
     for (const auto& path : openapi_v3_paths(custom)) {
-        std::string from = path + kKubernetesVersion;
+        std::string from = path + emulated_release().first_version();
         for (const auto* r : custom) {
             const auto& m = r->custom->definition().metadata();
             if (path_of(*r) == path) from += m.uid() + std::to_string(m.generation());

@@ -4,6 +4,7 @@
 import contextlib
 import io
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -187,6 +188,19 @@ def test_committed_tables_are_consistent(_: pathlib.Path) -> None:
             assert len(set(keys)) == len(keys) > 0, (name, release)
     assert {row[0] for row in tables.read(update.FACTS / "overrides.tsv")[1:]} <= update.READERS.keys()
     assert f'kKubernetesVersion = "v1.{max(releases)}.' in (ROOT / "api/scheme.h").read_text()
+
+
+def test_each_gate_that_differs_is_followed_or_documented(_: pathlib.Path) -> None:
+    releases = tables.read_versions(update.FACTS)
+    ranges = re.findall(r'"(\w+)", \{(\d+), (\d+)', (ROOT / "api/feature_gates.inc").read_text())
+    differing = {gate for gate, since, until in ranges if int(until) - int(since) + 1 != len(releases)}
+    differing.remove("DRADeviceTaintRules")  # it only enables a resource
+    for name in "kinds/gated.inc", "hosts/upstream_flags/feature_gates.tsv", "docs/kubernetes-versions.md":
+        differing -= set(re.findall(r"\w+", (ROOT / name).read_text()))
+    for folder in "apiserver", "client", "controllers", "kinds", "scheduler":
+        for file in (ROOT / folder).rglob("*.cc"):
+            differing -= set(re.findall(r'(?:is_enabled|gated|FeatureGate)\("(\w+)"', file.read_text()))
+    assert not differing, differing
 
 
 def test_generated_files_are_current(scratch: pathlib.Path) -> None:

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Executes docs/migration.md under load, on kubeadm's manifests with the real kube-apiserver and etcd, and hollow
 nodes. One node's commands are killed at each step. The first argument is the number of control-plane nodes. With the
-second, --chain, the CA is an intermediate, and ca.crt also holds its root."""
+second, --chain, the CA is an intermediate, and ca.crt also holds its root. With --raise, the cluster is then upgraded
+to the newest Kubernetes version instead of rolled back."""
 
 import contextlib
 import re
@@ -103,6 +104,14 @@ def nothing_is_lost():
     cluster.check_token(state.token)
 
 
+def check_version(minor):
+    for node in nodes:
+        contains(
+            kubectl("get", "--raw=/version", f"--server=https://{node.address}:6443"), f'"emulationMinor":"{minor}"'
+        )
+    contains(kubectl("get", *KUBEADM_CONFIG, "-o=yaml"), f"kubernetesVersion: v1.{minor}.")
+
+
 def a_stock_cluster_runs():
     nodes.extend(cluster.Host(f"cp{i}", 10 + i, disk_mb=2048) for i in range(1, COUNT + 1))
     for node in nodes:
@@ -113,7 +122,8 @@ def a_stock_cluster_runs():
         eventually("ready", lambda a=address: kubectl("get", "--raw=/readyz", f"--server=https://{a}:6443"), 180, 1)
     state.load = cluster.Load()
     tls = ("--ca-file", file_of(nodes[0], PKI + "/ca.crt"), "--cert-file", state.load.pem, "--key-file", state.load.pem)
-    subprocess.Popen(["coxswain", "hollow-nodes", "--count=2", "--log-level=off", f"--server=https://{OWN}:6443", *tls])
+    flags = ("--count=2", "--log-level=off", "--emulated-version=1.34", f"--server=https://{OWN}:6443")
+    subprocess.Popen(["coxswain", "hollow-nodes", *flags, *tls])
     kubectl("create", *KUBEADM_CONFIG, "--from-literal=ClusterConfiguration=kubernetesVersion: v1.34.3")
     kubectl("create", "secret", "generic", "password", "--from-literal=a=b")
     kubectl("create", "deployment", "web", "--image=web", "--replicas=3")
@@ -216,7 +226,7 @@ def the_migration_survives_kills():
     on_each(nodes, migrate)
     nothing_is_lost()
     cluster.check_controllers("migrated", "web")
-    eventually("kubeadm-config follows", lambda: "Version: v1.37" in kubectl("get", *KUBEADM_CONFIG, "-o=yaml"))
+    check_version(34)
     if "--chain" in sys.argv:
         nodes[0].run("curl", "-sf", "--cacert", nodes[0].disk / "root.crt", f"https://{nodes[0].address}:6443/livez")
     contains(nodes[0].run("coxctl", "certs", "status"), "front-proxy-client.pem")
@@ -234,6 +244,19 @@ def only_the_new_ca_opens_the_datastore():
     for pem, opens in (("/etc/coxswain/master.pem", True), (state.load.pem, False)):
         curl = ("curl", "-sf", "--cacert", "/etc/coxswain/ca.crt", "--cert", pem, "-d", '{"key":"eA=="}')
         equal(nodes[0].run(*curl, f"https://{nodes[0].address}:2479/v3/kv/range", check=False)[0] == 0, opens, pem)
+
+
+def the_version_rises_one_release_at_a_time():
+    for minor in 35, 36, 37:
+        command = f"coxctl upgrade --kubernetes 1.{minor}"
+        if minor == 36:
+            execute(nodes[0], command, kill_at="(2 of")
+        eventually("a killed command's lock expires", lambda c=command: execute(nodes[0], c), 200, 5)
+        check_version(minor)
+        nothing_is_lost()
+        cluster.check_controllers(f"raised-{minor}", "web")
+    eventually("the new controllers run", lambda: kubectl("get", "clustertrustbundles", "-o=name"))
+    eventually("doctor finds nothing", lambda: nodes[0].run("coxctl", "doctor", "--timeout=20s"), pause=1)
 
 
 def the_rollback_survives_kills():
@@ -262,7 +285,7 @@ def the_offline_form_gives_a_whole_cluster():
     execute(first, save)
     on_each(nodes, lambda node: execute(node, stop_etcd))
     with edited(MANIFEST.replace("manifests", "manifests-before-coxswain"), ":v1.34.3", ":v1.30.0"):
-        is_rejected(init, "Coxswain needs 1.34")
+        is_rejected(init, "from 1.34 to")
     with edited("/etc/encryption/config.yaml", "key1", "key2"):
         code, output = first.run("bash", "-c", init.strip() + " --dry-run", check=False)
         equal((code, "/registry/secrets/default/password is encrypted" in output), (1, True), output)
@@ -294,4 +317,6 @@ TESTS = [
     the_rollback_survives_kills,
     *([the_offline_form_gives_a_whole_cluster] if COUNT > 1 else []),
 ]
+if "--raise" in sys.argv:
+    TESTS = [a_stock_cluster_runs, the_migration_survives_kills, the_version_rises_one_release_at_a_time]
 main(cluster.stop_at_failure(TESTS, nodes))

@@ -12,6 +12,7 @@ ALLOWED = {
     "raft": {"raft", "base", "net"},
     "kvstore": {"kvstore", "raft", "net", "base"},
     "hosts": {"hosts", "kvstore", "net", "base"},
+    "hosts/upstream_flags": {"hosts", "api", "base"},
     "hosts/lifecycle": {"hosts", "client", "api", "kvstore", "net", "base"},
     "api": {"api", "base"},
     "schema": {"schema", "api", "base"},

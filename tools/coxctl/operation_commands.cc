@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "hosts/lifecycle/addons.h"
 #include "hosts/lifecycle/doctor/doctor.h"
+#include "hosts/lifecycle/kubernetes_upgrade.h"
 #include "hosts/lifecycle/spec/rollout.h"
 #include "hosts/lifecycle/upgrade.h"
 #include "hosts/lifecycle/vip.h"
@@ -56,21 +57,32 @@ void add_upgrade_command(CLI::App& app, int* exit_code, OperationFlags& given) {
     UpgradeOptions& options = given.upgrade;
     auto* sub = host_command(
         app, exit_code, "upgrade",
-        "Take all control-plane nodes to another release, one at a time, with coxctl doctor "
-        "between them.",
-        on_host(given, [&](const auto& host) { return upgrade_cluster(host, options); }),
+        "Take all control-plane nodes to another Coxswain release, or to the next Kubernetes "
+        "version, one at a time, with coxctl doctor between them.",
+        on_host(given,
+                [&](const auto& host) -> base::Status {
+                    if (!options.kubernetes.empty()) return upgrade_kubernetes(host, options);
+                    if (options.install.empty())
+                        return base::invalid_argument("pass --to and --install, or --kubernetes");
+                    return upgrade_cluster(host, options);
+                }),
         &given.directory);
-    sub->add_option("--to", options.version, "Version that the nodes must run afterwards.")
-        ->required();
+    auto* to = sub->add_option("--to", options.version,
+                               "Coxswain version that the nodes must run afterwards.");
     sub->add_option("--install", options.install,
                     "Shell command that installs that release on $NODE_NAME at $NODE_ADDRESS, and "
                     "restarts it.")
-        ->required();
+        ->needs(to);
     sub->add_option(
-        "--rollback", options.rollback,
-        "The same for the current release. Default: stop at a failure without rolling back.");
+           "--rollback", options.rollback,
+           "The same for the current release. Default: stop at a failure without rolling back.")
+        ->needs(to);
+    sub->add_option("--kubernetes", options.kubernetes,
+                    "Raise the cluster's Kubernetes version by one minor release, to this one.")
+        ->excludes(to);
     sub->add_flag("--force", options.force,
-                  "Continue a partial upgrade although coxctl doctor finds errors.");
+                  "Continue a partial upgrade although coxctl doctor finds errors. With "
+                  "--kubernetes, continue despite old kubelets or invalid objects.");
     sub->add_flag("--dry-run", options.dry_run,
                   "Print the planned steps without changing anything.");
     add_timeout_option(sub, &options.timeout, "Time for each node to become healthy.");

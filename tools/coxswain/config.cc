@@ -76,6 +76,10 @@ base::Result<hosts::Lifetimes> lifetimes(const Config& c) {
 }
 
 base::Status complete(Config* c, FlagGroups groups) {
+    const auto release = api::parse_release(c->emulated_version);
+    if (!release) return release.error().with_context("--emulated-version");
+    api::emulate(*release);
+    TRY_VOID(c->upstream_flags->check_deferred(*release));
     use_host_files(c);
     c->store_prefix = std::filesystem::path("/./" + c->store_prefix).lexically_normal();
     if (c->store_prefix.ends_with('/')) c->store_prefix.pop_back();

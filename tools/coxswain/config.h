@@ -23,6 +23,7 @@ struct Config {
     std::string name = "default";
     std::string log_level = "info";
     std::string logging_format = "text";
+    std::string emulated_version = api::kDefaultRelease.text();
     bool insecure = false;
     net::TlsFiles tls;
     std::string tls_min_version = "TLS1.2";

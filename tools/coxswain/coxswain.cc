@@ -31,6 +31,7 @@
 #include "tools/coxswain/simulate_command.h"
 #include "tools/coxswain/store_role.h"
 #include "tools/coxswain/upstream_program.h"
+#include "tools/coxswain/validate_objects.h"
 #include "tools/describe.h"
 
 // So that it does not pull glibc's allocator into a static program.
@@ -299,6 +300,8 @@ int run_command(const Command& command, Config& config, const sigset_t& signals)
     if (auto ready = tools::HostRole::prepare(config); !ready) return fail(ready.error());
     if (auto valid = tools::validate(config, command.groups); !valid) return fail(valid.error());
     LOG_INFO("main", "starting {}", version_line());
+    if (api::emulated_release() != api::kNewestRelease)
+        LOG_INFO("main", "emulating Kubernetes {}", api::emulated_release().text());
     base::metrics()
         .gauge("coxswain_build_info", "Always 1. The labels identify the release.",
                {{"commit", std::string(base::kVersion.commit)},
@@ -357,6 +360,11 @@ int main(int argc, char** argv) {
         std::signal(SIGPIPE, SIG_IGN);
         const auto valid = tools::check_server_config(argv[2], argv[3], inspects);
         return valid ? 0 : (fmt::print("{}", valid.error().message), 1);
+    }
+    if (first == "__validate-objects" && argc == 4) {
+        const auto release = api::parse_release(argv[3]);
+        const auto errors = release ? tools::validate_objects(argv[2], *release) : release.error();
+        return fmt::print("{}", errors ? *errors : errors.error().message), errors ? 0 : 1;
     }
     if (first == "simulate") return tools::run_simulate(argc - 1, argv + 1);
     if (first == "translate-flags") {

@@ -112,6 +112,17 @@ base::Status complete_kube_scheduler(Config* c) {
     return {};
 }
 
+// An envtest archive names its release in a file beside the program, because tests pass no such
+// flag.
+base::Result<std::vector<std::string>> bundled_arguments() {
+    std::error_code ec;
+    const auto directory = std::filesystem::read_symlink("/proc/self/exe", ec).parent_path();
+    if (ec || !std::filesystem::exists(directory / "emulated-version", ec))
+        return std::vector<std::string>();
+    TRY(const std::string text, base::read_file(directory / "emulated-version"));
+    return std::vector{"--emulated-version=" + text.substr(0, text.find('\n'))};
+}
+
 void print_help(const UpstreamProgram& program) {
     fmt::print(
         "Coxswain, as a replacement for {}. It also accepts the flags of `coxswain {}`, whose "
@@ -136,9 +147,11 @@ base::Result<bool> UpstreamProgram::configure(std::span<const std::string> argum
     // Its identity in the leader election.
     if (!is_etcd && !is_api)
         config->name = boost::asio::ip::host_name() + "_" + base::random_uuid();
+    TRY(auto words, is_api ? bundled_arguments() : std::vector<std::string>());
+    words.insert(words.end(), arguments.begin(), arguments.end());
     const hosts::upstream_flags::Invocation invocation{
         .component = component,
-        .arguments = {arguments.begin(), arguments.end()},
+        .arguments = std::move(words),
         .getenv = ::getenv,
         .is_defined = [&app](const std::string& name) {
             return !name.empty() && app.get_option_no_throw("--" + name) != nullptr;

@@ -6,7 +6,6 @@
 #include <cmath>
 #include <set>
 
-#include "api/scheme.h"
 #include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/member_warning.h"
@@ -22,7 +21,6 @@ constexpr bool kError = true, kWarning = false;
 constexpr double kMiB = 1 << 20, kDay = 86'400;
 constexpr double kMaxLagEntries = 10'000;
 constexpr double kMaxClockOffsetSeconds = 2;
-constexpr int kMaxKubeletSkew = 3;
 
 // Member names, by a value that should be the same on all.
 using Groups = std::map<std::string, std::vector<std::string>>;
@@ -44,10 +42,6 @@ bool is_known(const json::value& fact) {
 
 std::string read_log(const std::string& name, std::string_view word) {
     return fmt::format("Run journalctl -u coxswain -g {} on {}.", word, name);
-}
-
-int minor_of(const std::string& version) {
-    return version.starts_with("v1.") ? int(std::strtol(&version[3], nullptr, 10)) : -1;
 }
 
 class Diagnosis {
@@ -358,17 +352,19 @@ class Diagnosis {
 
     void check_kubelets() {
         if (!has(value_at(facts_, "/kubelets"), "the kubelets")) return;
-        const int ours = minor_of(api::kKubernetesVersion);
+        const auto release = api::parse_release(string_at(facts_, "/kubernetes"));
+        if (!release) return;  // the check of config.yaml reports it
+        const int ours = release->minor;
         for (const auto& [version, nodes] : object_at(facts_, "/kubelets"))
-            if (const int minor = minor_of(version);
-                minor >= 0 && (minor > ours || minor < ours - kMaxKubeletSkew))
+            if (const int minor = api::release_of_version(version).value_or(api::Release()).minor;
+                minor > 0 && (minor > ours || minor < ours - api::kMaxKubeletSkew))
                 add(kWarning, "kubelet", version,
                     fmt::format("The unsupported kubelet {:?} runs on {} of the Nodes, such as {}",
                                 std::string(version), array_at(nodes, "").size(),
                                 string_at(nodes, "/0")),
                     fmt::format("Install a kubelet from 1.{} to 1.{}; kubectl get nodes shows the "
                                 "versions.",
-                                ours - kMaxKubeletSkew, ours));
+                                ours - api::kMaxKubeletSkew, ours));
     }
 
     void check_issuers() {

@@ -61,6 +61,7 @@ class Gatherer {
                                  {"peer", node.peer_url},
                                  {"learner", node.is_learner},
                                  {"started", !node.client_url.empty()}}});
+        facts_["kubernetes"] = setting_of(host_.settings().value_or(Spec()), kReleaseKey);
         look_at_members();
         if (!options_.is_quick) look_deeper();
         json::array list;

@@ -7,7 +7,6 @@
 #include <set>
 
 #include "api/codec/quote.h"
-#include "api/scheme.h"
 #include "base/file.h"
 #include "base/jws.h"
 #include "client/kubeconfig.h"
@@ -24,9 +23,6 @@ namespace tools {
 namespace fs = std::filesystem;
 
 namespace {
-
-// Kubernetes supports kubelets that are this many minor versions older than the API server.
-constexpr int kMaxVersionSkew = 3;
 
 base::Result<std::string> read_flag_file(const StaticPod& pod, const std::string& flag) {
     if (pod.value(flag).empty())
@@ -173,9 +169,16 @@ void add_setting(const std::string& key, const hosts::upstream_flags::Translated
         node->keyring.settings.push_back(line);
 }
 
-// -1 for text that is not a version of Kubernetes.
-int minor_version(const std::string& version) {
-    return version.starts_with("v1.") ? int(std::strtol(&version[3], nullptr, 10)) : -1;
+// From the manifest, because the API server does not run in every step of a migration.
+base::Result<api::Release> source_release(const StaticPod& api) {
+    if (const std::string flag = api.value(kReleaseKey); !flag.empty())
+        return api::parse_release(flag);
+    const std::string image = api.image.substr(0, api.image.find('@'));
+    if (const auto release = api::release_of_version(image.substr(image.rfind(':') + 1)))
+        return api::parse_release(release->text());
+    return base::invalid_argument(
+        "its image has no version tag; add --emulated-version with its minor version to its "
+        "manifest");
 }
 
 }  // namespace
@@ -206,12 +209,18 @@ base::Result<KubeadmNode> KubeadmNode::read(const StaticPods& pods, const std::s
     TRY(out.keyring.names, api_names(pods, all[0]));
     for (const auto& warning : hosts::expiring_adopted_cas(out.keyring, {}, hosts::Clock::now()))
         out.notes.push_back(warning);
+    const auto release = source_release(all[0]);
+    out.release = release.value_or(api::kDefaultRelease);
     auto translated = hosts::upstream_flags::translate_control_plane(
         {{Component::kApiServer, all[0].arguments},
          {Component::kControllerManager, all[1].arguments},
-         {Component::kScheduler, all[2].arguments}});
+         {Component::kScheduler, all[2].arguments}},
+        out.release);
     translated.settings["listen-api"].values = {out.listens[0].to_string()};
+    translated.settings[kReleaseKey].values = {out.release.text()};
     out.blockers = translated.blockers;
+    if (!release)
+        out.blockers.push_back("the version of kube-apiserver: " + release.error().message);
     out.notes.insert(out.notes.end(), translated.notes.begin(), translated.notes.end());
     for (const auto& [key, setting] : translated.settings)
         if (!is_managed(key)) add_setting(key, setting, &out);
@@ -222,18 +231,22 @@ base::Result<KubeadmNode> KubeadmNode::read(const StaticPods& pods, const std::s
     return out;
 }
 
-void KubeadmNode::check_version(const std::string& version) {
-    const int ours = minor_version(api::kKubernetesVersion), theirs = minor_version(version);
-    if (theirs < ours - kMaxVersionSkew || theirs > ours)
+void KubeadmNode::check_version(const boost::json::value& running) {
+    const auto program = api::release_of_version(string_at(running, "/gitVersion"));
+    const std::string emulated = "1." + string_at(running, "/emulationMinor");
+    if (!program || *program > api::kNewestRelease || emulated != release.text())
         blockers.push_back(
-            fmt::format("kube-apiserver has the version {}; Coxswain needs 1.{} to 1.{}", version,
-                        ours - kMaxVersionSkew, ours));
+            fmt::format("kube-apiserver {} provides Kubernetes {}; expected {} from its manifest, "
+                        "and no program newer than {}",
+                        string_at(running, "/gitVersion"), emulated, release.text(),
+                        api::kNewestRelease.text()));
 }
 
 void KubeadmNode::check_kubelets() {
-    const int oldest = minor_version(api::kKubernetesVersion) - kMaxVersionSkew;
+    const int oldest = release.minor - api::kMaxKubeletSkew;
     for (const auto& [version, node] : kubelets)
-        if (const int minor = minor_version(version); minor >= 0 && minor < oldest)
+        if (const auto kubelet = api::release_of_version(version);
+            kubelet && kubelet->minor < oldest)
             blockers.push_back(fmt::format(
                 "the kubelet of Node {} has the version {:?}; upgrade it to 1.{} or later", node,
                 version, oldest));

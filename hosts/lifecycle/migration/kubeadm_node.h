@@ -14,6 +14,7 @@ namespace tools {
 
 struct KubeadmNode {
     StaticPod api_server;
+    api::Release release;  // which the migration keeps
     // With kubeadm's CAs, keys, names and settings, and a new CA for the datastore.
     hosts::Keyring keyring;
     std::string own_settings;            // lines of config.yaml that only this node may have
@@ -28,7 +29,7 @@ struct KubeadmNode {
     static base::Result<KubeadmNode> read(const StaticPods& pods, const std::string& pki = {});
 
     // Each of these adds to `blockers`.
-    void check_version(const std::string& version);
+    void check_version(const boost::json::value& running);  // the response of /version
     // Whether the objects belong to this CA, and those in plaintext can be decoded.
     base::Status check_objects(ImportSource& source);
     // The versions of the Nodes that check_objects() has seen.

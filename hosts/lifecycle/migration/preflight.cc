@@ -68,7 +68,7 @@ base::Status MigratingNode::check_cluster() {
     };
     if (const auto version = kubeadm.get("/version"); require(version)) {
         boost::system::error_code ignored;
-        kubeadm.check_version(string_at(json::parse(*version, ignored), "/gitVersion"));
+        kubeadm.check_version(json::parse(*version, ignored));
     }
     const auto status = member_status(*session);
     if (!status) return status.error().with_context("etcd");
@@ -140,8 +140,6 @@ base::Result<hosts::Keyring> adopt_offline(const std::string& snapshot, const st
     if (!node && node.error().code == base::Code::kNotFound)
         return node.error().with_context("--pki must be in a complete copy of /etc/kubernetes");
     if (!node) return node.error();
-    const std::string image = node->api_server.image.substr(0, node->api_server.image.find('@'));
-    node->check_version(image.substr(image.rfind(':') + 1));
     TRY(const auto source, open_snapshot_source(snapshot, "/registry/"));
     TRY(const auto own_keys, open_snapshot_source(snapshot, std::string(hosts::kKeyringKey)));
     TRY(const auto keyrings, own_keys->next());

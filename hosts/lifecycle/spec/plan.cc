@@ -51,6 +51,12 @@ base::Result<NodePlan> plan_node(const MasterHost& host, const ClusterNode& node
     if (!merged) return merged.error().with_context(node.name);
     out.after = *merged;
     TRY(const Spec after, parse_spec(out.after, node.name + ": config.yaml"));
+    TRY(const api::Release release, release_of(after));
+    if (options.release && release != options.release)
+        return base::invalid_argument(
+            fmt::format("{} has Kubernetes {} in its config.yaml; continue the upgrade to that "
+                        "version, or run coxctl config apply --reset-overrides",
+                        node.name, release.text()));
     const json::array edited = array_at(report, "/edited");
     if (std::ranges::count(edited, json::value(kEncryptionKey)) > 0 ||
         setting_of(own, kEncryptionKey) != setting_of(after, kEncryptionKey) ||
@@ -63,6 +69,25 @@ base::Result<NodePlan> plan_node(const MasterHost& host, const ClusterNode& node
     out.needs_restart =
         options.restarts_all || out.after != out.before || !edited.empty() || out.is_on_trial;
     return out;
+}
+
+base::Status plan_release(const RolloutOptions& options, RolloutPlan* plan) {
+    TRY(const api::Release current, release_of(plan->from));
+    // A file without the key must not take the cluster to the default version.
+    if (const auto it = plan->from.find(kReleaseKey); it != plan->from.end()) plan->to.insert(*it);
+    TRY(const api::Release specified, release_of(plan->to));
+    if (specified != current)
+        return base::invalid_argument(
+            fmt::format("{} must stay {}; only coxctl upgrade --kubernetes changes it", kReleaseKey,
+                        current.text()));
+    const api::Release wanted = options.release.value_or(current), next{current.minor + 1};
+    if (wanted < current || wanted > next)
+        return base::invalid_argument(
+            fmt::format("--kubernetes: the cluster is at {}, {}", current.text(),
+                        wanted < current ? "and its version cannot be lowered"
+                                         : "so upgrade it to " + next.text() + " first"));
+    if (wanted == next) plan->to[kReleaseKey] = {next.text()};
+    return {};
 }
 
 json::array changes_between(const Spec& from, const Spec& to) {
@@ -81,6 +106,7 @@ base::Result<RolloutPlan> plan_rollout(const MasterHost& host, const RolloutOpti
     TRY(const hosts::Keyring keyring, stored_keyring(host));
     TRY(plan.from, spec_from_lines(keyring.settings));
     TRY(plan.to, options.file.empty() ? plan.from : read_spec(options.file));
+    TRY_VOID(plan_release(options, &plan));
     TRY(const auto nodes, list_nodes(host, host.client_url(), base::Millis(5000)));
     for (const auto& node : nodes) {
         TRY(plan.nodes.emplace_back(), plan_node(host, node, plan, options, keyring.is_adopted));

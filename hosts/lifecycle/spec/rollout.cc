@@ -133,9 +133,10 @@ base::Status roll_out(const MasterHost& host, const RolloutOptions& options) {
     std::unique_ptr<ClusterLock> lock;
     if (!options.dry_run) {
         TRY(const auto nodes, list_nodes(host, host.client_url(), base::Millis(5000)));
-        TRY(lock, ClusterLock::acquire(
-                      host, nodes,
-                      options.restarts_all ? "coxctl restart --all" : "coxctl config apply"));
+        TRY(lock, ClusterLock::acquire(host, nodes,
+                                       options.release        ? "coxctl upgrade"
+                                       : options.restarts_all ? "coxctl restart --all"
+                                                              : "coxctl config apply"));
     }
     const auto plan = plan_rollout(host, options);
     if (!plan) return plan.error().with_context("nothing was changed");

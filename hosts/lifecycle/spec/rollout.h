@@ -8,7 +8,8 @@
 namespace tools {
 
 struct RolloutOptions {
-    std::string file;  // the new specification; empty: the current one
+    std::string file;                     // the new specification; empty: the current one
+    std::optional<api::Release> release;  // raises the Kubernetes version, which `file` cannot
     bool resets_overrides = false;
     bool restarts_all = false;  // also the nodes whose configuration does not change
     bool dry_run = false;

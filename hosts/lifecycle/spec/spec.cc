@@ -177,6 +177,11 @@ std::string setting_of(const Spec& spec, const std::string& key) {
     return spec.contains(key) ? fmt::format("{}", fmt::join(spec.at(key), ",")) : "";
 }
 
+base::Result<api::Release> release_of(const Spec& spec) {
+    const auto release = api::parse_release(setting_of(spec, kReleaseKey));
+    return release ? release : release.error().with_context(kReleaseKey);
+}
+
 std::string show_setting(const Spec& spec, const std::string& key) {
     if (!spec.contains(key)) return "unset";
     const std::string value = setting_of(spec, key);

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "api/release.h"
 #include "base/result.h"
 
 namespace tools {
@@ -41,6 +42,10 @@ std::string setting_of(const Spec& spec, const std::string& key);
 std::string show_setting(const Spec& spec, const std::string& key);
 // The keys that only one has, or whose values differ.
 std::vector<std::string> differing_keys(const Spec& a, const Spec& b);
+
+inline constexpr const char* kReleaseKey = "emulated-version";
+// The Kubernetes version. InvalidArgument names kReleaseKey.
+base::Result<api::Release> release_of(const Spec& spec);
 
 struct NodePaths {
     std::string directory;  // --host-dir

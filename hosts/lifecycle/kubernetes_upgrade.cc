@@ -1,0 +1,78 @@
+#include "hosts/lifecycle/kubernetes_upgrade.h"
+
+#include <algorithm>
+
+#include "hosts/lifecycle/config_check.h"
+#include "hosts/lifecycle/doctor/api_facts.h"
+#include "hosts/lifecycle/kubeadm_config.h"
+#include "hosts/lifecycle/progress.h"
+#include "hosts/lifecycle/retry.h"
+#include "hosts/lifecycle/spec/plan.h"
+
+namespace tools {
+namespace {
+
+using Blockers = std::vector<std::string>;
+
+base::Status check_kubelet_skew(const MasterHost& host, api::Release target, base::Millis timeout,
+                                Blockers* out) {
+    const ApiProber prober{{host.api_url(), host.api_tls()},
+                           std::chrono::steady_clock::now() + timeout};
+    TRY(const auto kubelets, prober.kubelets());
+    const api::Release oldest{target.minor - api::kMaxKubeletSkew};
+    for (const auto& [key, nodes] : kubelets.as_object()) {
+        const std::string version = key;
+        // No kubelet has registered a Node without a version.
+        if (version.empty() || api::release_of_version(version) >= oldest) continue;
+        out->push_back(fmt::format(
+            "the kubelet {:?} runs on {} of the Nodes, such as {}; upgrade it to {} or later",
+            version, nodes.as_array().size(), string_at(nodes, "/0"), oldest.text()));
+    }
+    return {};
+}
+
+// A workload whose template has become invalid could not replace its pods.
+base::Status check_stored_objects(const MasterHost& host, api::Release target, Blockers* out) {
+    TRY(const auto after, validation_errors(host, target));
+    if (after.empty()) return {};
+    TRY(const auto before, validation_errors(host, {target.minor - 1}));
+    std::ranges::set_difference(after, before, std::back_inserter(*out));
+    return {};
+}
+
+base::Status check_cluster(const MasterHost& host, api::Release target,
+                           const UpgradeOptions& options) {
+    say("checking the kubelets and the stored objects for Kubernetes {}", target.text());
+    Blockers blockers;
+    TRY_VOID(check_kubelet_skew(host, target, options.timeout, &blockers));
+    TRY_VOID(check_stored_objects(host, target, &blockers));
+    for (const std::string& blocker : blockers)
+        say("{}", blocker);
+    if (blockers.empty() || options.force) return {};
+    return base::Error(base::Code::kFailedPrecondition,
+                       "nothing was changed: correct the problems above, or add --force");
+}
+
+}  // namespace
+
+base::Status upgrade_kubernetes(const MasterHost& host, const UpgradeOptions& options) {
+    TRY_VOID(host.check_not_standby());
+    const auto target = api::parse_release(options.kubernetes);
+    if (!target) return target.error().with_context("--kubernetes");
+    const RolloutOptions rollout{
+        .release = *target, .dry_run = options.dry_run, .timeout = options.timeout};
+    TRY(const RolloutPlan plan, plan_rollout(host, rollout));
+    if (plan.from != plan.to) {
+        TRY_VOID(check_cluster(host, *target, options));
+        if (!options.dry_run) TRY_VOID(save_upgrade_snapshot(host));
+    }
+    TRY_VOID(roll_out(host, rollout));
+    if (options.dry_run) return {};
+    TRY_VOID(retry_for(base::Millis(10'000), [&] { return update_kubeadm_config(host); }));
+    say("the control plane runs Kubernetes {}; now run coxctl addons upgrade, and upgrade the "
+        "kubelets",
+        target->text());
+    return {};
+}
+
+}  // namespace tools

@@ -1,0 +1,153 @@
+#!/usr/bin/env python3
+"""--emulated-version. With KUBE_APISERVER, the first test runs against upstream's newest server."""
+
+import functools
+import json
+import operator
+import os
+import pathlib
+import shutil
+
+from configured_api import NS, RBAC, ConfiguredApi
+from harness import COXSWAIN, contains, equal, main, scratch
+from host_cluster import ROOT, Node, replaced, start
+
+api = ConfiguredApi("emulation", "--emulated-version=1.34")
+CONTAINER = {"name": "a", "image": "a"}
+LABELS = {"a": "b"}
+OCTAL = {"hostAliases": [{"ip": "010.0.0.1", "hostnames": ["a"]}]}
+
+
+def pod(container=(), **spec):
+    return {"containers": [CONTAINER | dict(container)], **spec}
+
+
+def workload(**spec):
+    return {"selector": {"matchLabels": LABELS}, "template": {"metadata": {"labels": LABELS}, "spec": pod(**spec)}}
+
+
+def creates(path, spec, *field, name="a"):
+    """Whether the server accepts the object, and returns it with that field."""
+    body = {"metadata": {"name": name}, "spec": spec}
+    response = api.ask({"method": "POST", "path": path + "?dryRun=All", "body": body})
+    equal(response["status"] in (201, 422), True, response)
+    if not field:
+        return response["status"] == 201
+    equal(response["status"], 201, response)
+    return field[-1] in functools.reduce(operator.getitem, field[:-1], response["body"])
+
+
+def observe():
+    """By the release in which each becomes true."""
+    pods, first = NS + "/pods", ("spec", "containers", 0)
+    sets, scalers = (
+        "/apis/apps/v1/namespaces/default/statefulsets",
+        "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers",
+    )
+    image = pod(
+        {"volumeMounts": [{"name": "v", "mountPath": "/v"}]}, volumes=[{"name": "v", "image": {"reference": "a"}}]
+    )
+    sidecar = pod(initContainers=[CONTAINER | {"name": "b", "restartPolicy": "Always"}])
+    scaler = {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"}, "maxReplicas": 1}
+    sized = pod({"resources": {"limits": {"cpu": 1}}}, resources={"requests": {"cpu": 1}})
+    return {
+        34: [creates(pods, sidecar, "spec", "initContainers", 0, "restartPolicy")],
+        35: [
+            creates(pods, image, "spec", "volumes"),
+            creates(pods, image, *first, "volumeMounts"),
+            creates(pods, pod({"restartPolicy": "Never"}), *first, "restartPolicy"),
+            creates(pods, pod(hostnameOverride="b"), "spec", "hostnameOverride"),
+        ],
+        36: [
+            api.send("GET", "/statusz", {}, None)[0] == 200,
+            api.answers("/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies"),
+            api.answers(RBAC + "/clusterrolebindings/system:controller:device-taint-eviction-controller"),
+            creates(NS + "/services", {"ports": [{"port": 1}]}, name="1a"),
+            not creates(pods, pod(**OCTAL)),
+        ],
+        37: [
+            api.answers("/apis/storagemigration.k8s.io"),
+            "clustertrustbundles" in str(api.get("/apis/certificates.k8s.io/v1")),
+            "clustertrustbundles" in str(api.get("/openapi/v3/apis/certificates.k8s.io/v1")),
+            creates(sets, workload(), "spec", "updateStrategy", "rollingUpdate", "maxUnavailable"),
+            creates("/apis/storage.k8s.io/v1/csidrivers", {}, "spec", "preventPodSchedulingIfMissing"),
+            creates(scalers, scaler, "metadata", "generation"),
+            creates(pods, pod(securityContext={"seLinuxChangePolicy": "MountOption"})),
+            creates(pods, sized, "spec", "resources", "limits"),
+        ],
+    }
+
+
+def each_feature_appears_in_its_release():
+    for minor in range(34, 38):
+        api.configure(f"--emulated-version=kube=1.{minor}")
+        version = api.expect(200, "GET", "/version")
+        equal(
+            [int(version[key]) for key in ("minor", "emulationMinor", "minCompatibilityMinor")],
+            [37, minor, max(34, minor - 1)],
+        )
+        for since, seen in observe().items():
+            equal(seen, [since <= minor] * len(seen), f"the features of 1.{since} in 1.{minor}")
+
+
+def an_earlier_release_keeps_what_a_later_one_stored():
+    path = "/apis/resource.k8s.io/v1/devicetaintrules"
+    api.expect(201, "POST", path, {"metadata": {"name": "a"}, "spec": {"taint": {"key": "a", "effect": "None"}}})
+    spec = pod({"restartPolicy": "Never"}, hostnameOverride="b", volumes=[{"name": "v", "image": {"reference": "a"}}])
+    stored = api.expect(201, "POST", NS + "/pods", {"metadata": {"name": "a"}, "spec": spec})
+    api.configure("--emulated-version=1.34")
+    api.expect(404, "GET", path)
+    equal(api.expect(200, "PATCH", NS + "/pods/a", {"metadata": {"labels": LABELS}})["spec"], stored["spec"])
+    api.configure()
+    api.expect(200, "GET", path + "/a")
+
+
+def flags_are_checked_against_the_release():
+    for version in "1.33", "1.38", "1.34.1", "other=1.34":
+        api.rejects("from 1.34 to 1.37", "--emulated-version=" + version)
+    api.rejects("ImageVolume=true is not supported", "--feature-gates=ImageVolume=true", "--emulated-version=1.34")
+    api.configure("--feature-gates=ImageVolume=false", "--min-compatibility-version=1.34", "--emulated-version=1.34")
+
+
+def an_envtest_archive_names_its_release():
+    program = pathlib.Path(scratch(), "bundled")
+    shutil.copy(COXSWAIN, program)
+    program.with_name("emulated-version").write_text("1.35\n")
+    for minor, flags in ("35", []), ("36", ["--emulated-version=1.36"]):
+        equal(ConfiguredApi(minor, *flags, program=program).expect(200, "GET", "/version")["emulationMinor"], minor)
+
+
+def only_coxctl_upgrade_changes_the_version_of_a_cluster():
+    node, file = Node("a", 11), ROOT / "spec.yaml"
+    start([node], "--set=emulated-version: 1.35")
+    old_node = {"apiVersion": "v1", "kind": "Node", "status": {"nodeInfo": {"kubeletVersion": "v1.32.9"}}}
+    for one in old_node, {"apiVersion": "apps/v1", "kind": "Deployment", "spec": workload(**OCTAL)}:
+        node.kubectl("create", "--validate=false", "-f-", stdin=json.dumps(one | {"metadata": {"name": "old"}}))
+    before = node.config.read_text()
+    file.write_text("emulated-version: 1.36\n")
+    node.fails("config", "apply", file, reason="only coxctl upgrade")
+    file.write_text("event-ttl: 2h\n")
+    equal("emulated-version" in node.coxctl("config", "apply", "--dry-run", file), False)
+    for version, reason in ("1.34", "cannot be lowered"), ("1.37", "to 1.36 first"), ("1.38", "from 1.34 to 1.37"):
+        node.fails("upgrade", "--kubernetes", version, reason=reason)
+    upgrade = "upgrade", "--kubernetes=1.36"
+    with replaced(node.config, before.replace("1.35", "1.34")):
+        node.fails(*upgrade, reason="a has Kubernetes 1.34")
+    output = node.fails(*upgrade, reason="upgrade it to 1.33 or later")
+    contains(output, "Deployment default/old: spec.template.spec.hostAliases[0].ip")
+    contains(node.coxctl(*upgrade, "--force", "--dry-run"), "emulated-version: 1.35 -> 1.36")
+    equal(node.config.read_text(), before)
+    node.kubectl("delete", "node/old", "deployment/old", "--cascade=foreground")
+    for _ in range(2):
+        node.coxctl(*upgrade)
+    equal((node.flag("emulated-version"), len(list(node.state.glob("before-upgrade-*")))), ("1.36", 1))
+    contains(node.coxctl("config", "get"), "1.36")
+
+
+OURS = [
+    an_earlier_release_keeps_what_a_later_one_stored,
+    flags_are_checked_against_the_release,
+    an_envtest_archive_names_its_release,
+    only_coxctl_upgrade_changes_the_version_of_a_cluster,
+]
+main([each_feature_appears_in_its_release, *([] if "KUBE_APISERVER" in os.environ else OURS)])

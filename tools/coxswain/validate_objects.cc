@@ -1,0 +1,63 @@
+#include "tools/coxswain/validate_objects.h"
+
+#include <fmt/format.h>
+
+#include "api/status.h"
+#include "api/util.h"
+#include "base/blocking.h"
+#include "client/http_client.h"
+#include "hosts/lifecycle/master_host.h"
+#include "kinds/kind.h"
+#include "schema/conversion/conversion.h"
+
+namespace tools {
+namespace {
+
+void append_errors(const api::ResourceInfo& resource, const api::Message& stored,
+                   std::string* out) {
+    const auto object = api::clone(stored);
+    kinds::set_defaults(resource, object.get());
+    for (const auto& error : kinds::validate_create(resource, *object)) {
+        std::string line =
+            fmt::format("{} {}: {}", resource.kind, api::key_of(stored), kinds::text_of({error}));
+        std::ranges::replace_if(
+            line, [](unsigned char c) { return c < ' '; }, ' ');
+        *out += line + "\n";
+    }
+}
+
+base::Task<std::string> validate_all(std::shared_ptr<api::Client> client) {
+    std::string out;
+    for (const api::ResourceInfo& resource : api::served_resources()) {
+        if (resource.storage_prefix.empty() || !api::is_stored_as_served(resource) ||
+            resource.kind == "Pod" || resource.kind == "Event")
+            continue;
+        api::ListOptions options;
+        options.limit = 50;  // each may have megabytes
+        do {
+            const auto page = co_await client->list(resource, "", options);
+            // The running release does not serve it yet.
+            if (!page && api::is_not_found(page.error())) break;
+            if (!page) co_return page.error().with_context(resource.qualified());
+            for (const auto& object : page->items)
+                append_errors(resource, *object, &out);
+            options.continue_token = page->continue_token;
+        } while (!options.continue_token.empty());
+    }
+    co_return out;
+}
+
+}  // namespace
+
+base::Result<std::string> validate_objects(const std::string& host_directory,
+                                           api::Release release) {
+    api::emulate(release);
+    TRY(const MasterHost host, MasterHost::open(host_directory));
+    net::ClientOptions options;
+    TRY(options.endpoint, net::Endpoint::parse(host.api_url()));
+    options.tls = host.api_tls();
+    return base::run_blocking<std::string>(
+        [&](base::Loop& loop) { return validate_all(api::make_http_client(loop, options)); });
+}
+
+}  // namespace tools
