@@ -142,7 +142,8 @@ def write_artifacts(build: pathlib.Path, kubectl: str, url: str, architecture: s
     document = spdx_document(libraries(build, architecture), stem, version, created)
     (out / f"{stem}.spdx.json").write_text(json.dumps(document, indent=2) + "\n")
     output(HERE / "make_envtest", build, work / "envtest", kubectl, url)
-    shutil.copy(next(work.glob("envtest/*.tar.gz")), out)
+    for archive in work.glob("envtest/*.tar.gz"):
+        shutil.copy(archive, out)
     return (work / "envtest/index.yaml").read_text().splitlines(keepends=True)
 
 
@@ -150,12 +151,15 @@ def main(build: pathlib.Path, kubectl: str, url: str, *foreign: str) -> None:
     require_security_updates(build)
     out = build / "release"
     shutil.rmtree(out, ignore_errors=True)
-    index: list[str] = []
+    index: dict[str, list[str]] = {}  # the lines below each version
     for architecture in (host_architecture(), *foreign):
         with tempfile.TemporaryDirectory() as work:
-            # The indexes differ only in their archive's lines, which are last.
-            index += write_artifacts(build, kubectl, url, architecture, pathlib.Path(work))
-    (out / "index.yaml").write_text("".join(dict.fromkeys(index)))
+            for line in write_artifacts(build, kubectl, url, architecture, pathlib.Path(work)):
+                if not line.startswith("    "):
+                    section = index.setdefault(line, [])
+                else:
+                    section.append(line)
+    (out / "index.yaml").write_text("".join(head + "".join(lines) for head, lines in index.items()))
     shutil.copy(HERE / "install.sh", out)
     sums = "".join(f"{sha256(path.read_bytes())}  {path.name}\n" for path in sorted(out.iterdir()))
     (out / "SHA256SUMS").write_text(sums)

@@ -29,8 +29,9 @@ def is_arm64(program):
 def every_artifact_has_arm64_programs():
     root = new_root()
     run("dpkg-deb", "-x", artifact("*_arm64.deb"), root)
-    run("tar", "-xzf", artifact("envtest-*-arm64.tar.gz"), "-C", root)
-    programs = [*root.glob("usr/bin/*"), *root.glob("controller-tools/envtest/*"), *unpack("arm64").glob("cox*")]
+    run("tar", "-xzf", artifact("envtest-v1.37.0-*-arm64.tar.gz"), "-C", root)
+    programs = [*root.glob("usr/bin/*"), *unpack("arm64").glob("cox*")]
+    programs += [root / "controller-tools/envtest" / name for name in ("etcd", "kube-apiserver")]
     equal([is_arm64(program) for program in programs], [True] * 6)
     equal(run("dpkg-deb", "--field", artifact("*_arm64.deb"), "Architecture"), "arm64\n")
     contains(run("rpm", "-qp", "--queryformat=[%{FILECLASS}]", artifact("*.aarch64.rpm")), "aarch64")

@@ -3,10 +3,11 @@
 import base64
 import pathlib
 import shutil
+import sys
 
 from cert_manager_parts import MODULE as CERT_MANAGER, VERSION as CERT_MANAGER_VERSION
 from programs import CACHE, LONG_S, Program, apart, as_account, envtest_assets, go, installed, lead_here, module
-from harness import KUBECTL, Cluster, contains, equal, eventually, free_port, main, run, scratch
+from harness import BUILD, KUBECTL, Cluster, contains, equal, eventually, free_port, main, run, scratch
 
 VERSION = "v4.16.0"
 NAMESPACE = "garden-system"
@@ -35,6 +36,7 @@ def make_project():
     make("manifests")
     make("generate")
     make("kustomize")
+    make("envtest")
     go("build", "-o", "bin/manager", "./cmd", cwd=PROJECT)
     go("test", "-run=^$", "./internal/...", cwd=PROJECT)
     (PROJECT / "made").touch()
@@ -46,6 +48,16 @@ def its_own_tests_pass():
     out = go("test", "-count=1", "./internal/...", cwd=PROJECT, env={"KUBEBUILDER_ASSETS": str(envtest_assets())})
     for suite in ("internal/controller", "internal/webhook/v1"):
         contains(out, f"ok  \texample.com/garden/{suite}")
+
+
+def make_test_passes_with_the_archives():
+    """The Makefile takes ENVTEST_K8S_VERSION from go.mod, and uses an archive that setup-envtest has already installed."""
+    Program(sys.executable, "-m", "http.server", 8000, "--bind", "127.0.0.1", "-d", BUILD / "envtest")
+    run(PROJECT / "bin/setup-envtest", "cleanup", "--bin-dir", PROJECT / "bin", "<2.0")
+    for minor in ("1.34", "1.37"):
+        use = (PROJECT / "bin/setup-envtest", "use", minor, "--bin-dir", PROJECT / "bin", "--index", "http://127.0.0.1:8000/index.yaml", "-p", "path")
+        equal(pathlib.Path(eventually("the index is served", lambda: run(*use)), "emulated-version").read_text(), minor + "\n")
+        contains(make("test", ENVTEST_K8S_VERSION=minor), "ok  \texample.com/garden/internal/controller")
 
 
 def its_manifests_are_applied():
@@ -90,6 +102,7 @@ apart(lambda: (make_project(), module(CERT_MANAGER, CERT_MANAGER_VERSION)))
 c = Cluster("--members", "1", "--hollow-nodes", "1")
 main([
     its_own_tests_pass,
+    make_test_passes_with_the_archives,
     its_manifests_are_applied,
     its_manager_runs_with_their_rights,
     its_objects_go_through_its_webhooks,
