@@ -126,7 +126,7 @@ def crd(plural, kind, scope):
 class Server:
     """An API server with the identities, their roles, and objects named x in the namespaces `mine` and `other`."""
 
-    def __init__(self, name, program):
+    def __init__(self, name, program, *flags):
         groups = {"node": "system:nodes", "root": "system:masters"}
         tokens = pathlib.Path(scratch()) / "tokens.csv"
         tokens.write_text(
@@ -141,6 +141,7 @@ class Server:
             f"--token-auth-file={tokens}",
             "--authorization-mode=Node",
             "--enable-admission-plugins=NodeRestriction",
+            *flags,
         )
         self.create_objects()
         self.grant_roles()
@@ -394,12 +395,12 @@ def requests_with_headers():
         yield from (("GET", path, header_set) for path in (MINE + "/secrets/x", "/api/v1/secrets"))
 
 
-def record(program):
-    server = Server("upstream", program)
+def record(program, file=RECORDED, *flags):
+    server = Server(file.stem, program, *flags)
     plain = (*plain_requests(server.resources()), *odd_paths(), *odd_requests())
     requests = dict.fromkeys((*((*request, "") for request in plain), *requests_with_headers()))
     lines = ["\t".join((*request, server.outcomes(*request))) + "\n" for request in requests]
-    RECORDED.write_bytes(lzma.compress("".join(lines).encode()))
+    file.write_bytes(lzma.compress("".join(lines).encode()))
 
 
 def is_intended(method, path, upstreams, ours):
@@ -407,10 +408,10 @@ def is_intended(method, path, upstreams, ours):
     return all(got == wanted or got in allowed for wanted, got in zip(upstreams, ours, strict=True))
 
 
-def compare():
+def compare(file=RECORDED, *flags):
     """The number of requests sent, and a line for each recorded request whose outcomes differ."""
-    server, differences, sent = Server("ours", COXSWAIN), [], 0
-    for line in lzma.decompress(RECORDED.read_bytes()).decode().splitlines():
+    server, differences, sent = Server("ours", COXSWAIN, *flags), [], 0
+    for line in lzma.decompress(file.read_bytes()).decode().splitlines():
         method, path, header_set, wanted = line.split("\t")
         got = server.outcomes(method, path, header_set)
         sent += len(got)

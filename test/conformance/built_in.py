@@ -19,8 +19,8 @@ OPEN = SOURCE / "test/data/built_in_open.tsv"
 RESTLESS = ("/customresourcedefinitions", "/apiservices", "/flowschemas")
 
 
-def started(name, program):
-    api = LoneApi(name, program)
+def started(name, program, *flags):
+    api = LoneApi(name, program, *flags)
     api.ask({"method": "POST", "path": "/api/v1/namespaces", "body": {"metadata": {"name": NAMESPACE}}})
     return api
 
@@ -60,9 +60,13 @@ def as_text(kind):
     return "\t".join(kind).replace("\n", " ")
 
 
-def drop_open(differences):
+def accept(differences, file=OPEN):
+    file.write_text("".join(f"{len(found)}\t{as_text(kind)}\n" for kind, found in sorted(differences.kinds.items())))
+
+
+def drop_open(differences, file=OPEN):
     """Leaves those that are new, or more than they were."""
-    known = {kind: int(count) for count, kind in (line.split("\t", 1) for line in OPEN.read_text().splitlines())}
+    known = {kind: int(count) for count, kind in (line.split("\t", 1) for line in file.read_text().splitlines())}
     differences.kinds = {kind: found for kind, found in differences.kinds.items() if len(found) > known.get(as_text(kind), 0)}
 
 
@@ -76,7 +80,7 @@ def main():
     asked, differences = compare()
     differences.report(asked)
     if options.accept:
-        OPEN.write_text("".join(f"{len(found)}\t{as_text(kind)}\n" for kind, found in sorted(differences.kinds.items())))
+        accept(differences)
     drop_open(differences)
     sys.exit(bool(differences.kinds))
 

@@ -8,7 +8,12 @@ import shutil
 import subprocess
 import sys
 
-VERSION = "v1.37.3"
+# "1.37": "v1.37.3", oldest first.
+RELEASES = {v.rpartition(".")[0]: "v" + v for v in (pathlib.Path(__file__).resolve().parents[2] / "api/facts/releases.tsv").read_text().split()[1:]}
+NEWEST = list(RELEASES)[-1]
+# The release that the suites compare with, and that Coxswain emulates in them.
+MINOR = os.environ.get("KUBERNETES_VERSION", NEWEST)
+VERSION = RELEASES.get(MINOR) or sys.exit(f"KUBERNETES_VERSION: expected one of {', '.join(RELEASES)}")
 LIBRARIES = "v0" + VERSION[2:]  # the version of k8s.io/api and its like
 DIRECTORY = pathlib.Path(__file__).resolve().parents[2] / ".cache/upstream" / VERSION
 PACKAGES = {
@@ -51,6 +56,11 @@ def program(name):
         how = ("test", "-c", "-vet=off") if name.endswith(".test") else ("build",)
         go(*how, f"-ldflags=-s -w -X k8s.io/component-base/version.gitVersion={VERSION}", "-o", path, PACKAGES[name])
     return path
+
+
+def newest_program(name):
+    env = {**os.environ, "KUBERNETES_VERSION": NEWEST}
+    return pathlib.Path(subprocess.check_output([sys.executable, __file__, name], env=env, text=True).strip())
 
 
 if __name__ == "__main__":

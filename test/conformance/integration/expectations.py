@@ -23,8 +23,16 @@ def covers(pattern, name):
 
 
 class Expectations:
-    def __init__(self, text):
+    def __init__(self, text, earlier_text=None):
+        """With `earlier_text`, the list of an earlier release, the tests in `text` need not exist or fail."""
         self.patterns = {kind: [] for kind in KINDS}
+        self.add(text)
+        self.optional = set()
+        if earlier_text is not None:
+            self.optional = {pattern for _, pattern, _ in self.listed()}
+            self.add(earlier_text)
+
+    def add(self, text):
         kind = None
         for line in text.splitlines():
             if line.startswith(" "):
@@ -38,6 +46,10 @@ class Expectations:
         """`name` is a package or a function."""
         return any(covers(p, name) or covers(p, name.split(":")[0]) for p in self.patterns["excluded"])
 
+    def inherited_verdict(self, name):
+        """For a function that is listed whole for the newest release. It is not run again for an earlier one."""
+        return next((VERDICTS[kind] for _, p, kind in self.listed() if p in self.optional and covers(p, name)), None)
+
     def ignores_gates(self, name):
         return any(covers(pattern, name) for pattern in self.patterns["any gates"])
 
@@ -46,7 +58,11 @@ class Expectations:
         return [(re.match(r"[^:]*:?[^/]*", p)[0], p, kind) for kind in VERDICTS for p in self.patterns[kind]]
 
     def unknown(self, names):
-        return [pattern for function, pattern, _ in self.listed() if not fnmatch.filter(names, function)]
+        return [
+            pattern
+            for function, pattern, _ in self.listed()
+            if pattern not in self.optional and not fnmatch.filter(names, function)
+        ]
 
     def judge(self, name, output, is_control=False):
         """Returns the verdict, and what was unexpected."""
@@ -60,12 +76,13 @@ class Expectations:
             results = {name: "SKIP"}
         listed = {p: kind for function, p, kind in self.listed() if covers(function, name) and not is_control}
         bad = [test for test, result in results.items() if result == "FAIL" or (test, result) == (name, "SKIP")]
+        listed = {p: kind for p, kind in listed.items() if p not in self.optional or any(covers(p, t) for t in bad)}
         details = re.findall(r"shim: crashed.*", output)
         details += [f"{results[test]} {test}" for test in bad if not any(covers(p, test) for p in listed)]
         details += [f"listed, but did not fail: {p}" for p in listed if not any(covers(p, test) for test in bad)]
         # A pattern for subtests must not cover one that passes.
         passed = [test for test, result in results.items() if result == "PASS"]
-        parts = [p for p in listed if not covers(p, name) and listed[p] != "differs"]
+        parts = [p for p in listed if not covers(p, name) and listed[p] != "differs" and p not in self.optional]
         details += [f"listed, but passed: {test}" for test in passed if any(covers(p, test) for p in parts)]
         if not bad:
             details += re.findall(r"shim: exited (?!kube-apiserver).*", output)

@@ -36,8 +36,8 @@ CONTROLLERS = {
 class Patcher:
     """Edits `files`, a mapping from paths to texts. Insertions keep the line numbers."""
 
-    def __init__(self, files):
-        self.files = files
+    def __init__(self, files, minor):
+        self.files, self.minor = files, minor
 
     def replace(self, path, pattern, replacement):
         text, count = re.subn(pattern, replacement, self.files[path], flags=re.M)
@@ -167,9 +167,9 @@ def patch_tests(p):
         p.before(f"test/integration/apiserver/{file}_test.go", "stream, err := os.OpenFile(", "time.Sleep(time.Second)")
     unset = "if len(oidcServer.jwksHandler.ExpectedCalls) == 0 { writer.WriteHeader(503); return }"
     p.before("test/utils/oidc/testserver.go", "keySet := oidcServer.jwksHandler", unset)
-    p.before(
-        "test/integration/auth/auth_test.go", "assertImpersonationAuditEventsNoLatency(t, ", "time.Sleep(time.Second)"
-    )
+    if p.minor >= 36:
+        anchor = "assertImpersonationAuditEventsNoLatency(t, "
+        p.before("test/integration/auth/auth_test.go", anchor, "time.Sleep(time.Second)")
     # The datastore does not listen on Unix sockets.
     path = "test/integration/framework/etcd.go"
     p.replace(path, r'"unix://" \+ etcdSocketPath', '"http://127.0.0.1:2479"; _ = etcdSocketPath')
@@ -178,10 +178,11 @@ def patch_tests(p):
     path = "test/integration/scheduler/preemption/preemption_test.go"
     for gate, default in ("asyncPreemption", "true"), ("asyncAPICalls", "false"), ("clearingNominated", "true"):
         p.replace(path, rf"({gate}\w+ := range \[\]bool)\{{true, false", rf"\1{{{default}")
-    p.before(path, "// One API server per full", "if fgKey.genericWorkloadEnabled { continue }")
-    # Few cases of TestPreemption use its plugin.
-    plugins = [f"cfg.Profiles[0].Plugins.{point}.Enabled = nil" for point in ("Filter", "PreFilter")]
-    p.before(path, "testsByWASFeatureGates := ", "registry = nil", *plugins)
+    if p.minor >= 37:
+        p.before(path, "// One API server per full", "if fgKey.genericWorkloadEnabled { continue }")
+        # Few cases of TestPreemption use its plugin.
+        plugins = [f"cfg.Profiles[0].Plugins.{point}.Enabled = nil" for point in ("Filter", "PreFilter")]
+        p.before(path, "testsByWASFeatureGates := ", "registry = nil", *plugins)
     path = "test/integration/scheduler/preemption/misc/miscpreemption_test.go"
     p.replace(path, r"(clearingNominated\w+ := range \[\]bool)\{true, false", r"\1{true")
     # Pods are queued in order only once the scheduler has started.
@@ -189,7 +190,8 @@ def patch_tests(p):
     # These checks assume that the test's own graph, and a Deployment's status, have seen the preceding deletions.
     path = "test/integration/garbagecollector/garbage_collector_test.go"
     p.before(path, "// verify there is no node representing", "time.Sleep(time.Second)")
-    p.begin("test/integration/deployment/util.go", "removeRSPods", "defer time.Sleep(time.Second)")
+    if p.minor >= 35:
+        p.begin("test/integration/deployment/util.go", "removeRSPods", "defer time.Sleep(time.Second)")
     # Servers with different ports are in different subsets.
     path = "test/integration/controlplane/kube_apiserver_test.go"
     p.replace(path, r"^package \w+", r'\g<0>; import order "sort"')
@@ -198,6 +200,6 @@ def patch_tests(p):
     p.replace("test/integration/volume/persistent_volumes_test.go", '"kubernetes.io/mock-', '"example.com/mock-')
 
 
-def apply(files):
+def apply(files, minor):
     for patch in patch_servers, patch_controllers, patch_scheduler, patch_tests:
-        patch(Patcher(files))
+        patch(Patcher(files, minor))

@@ -28,7 +28,13 @@ ISOLATED = [
 def run(name, options, programs, ignores_gates):
     """Runs one test function, and returns the path of its log."""
     package, function = name.split(":")
-    log = BUILD / ("integration-control" if options.upstream else "integration") / package / f"{function}.log"
+    log = (
+        BUILD
+        / ("integration-control" if options.upstream else "integration")
+        / suite.MINOR
+        / package
+        / f"{function}.log"
+    )
     log.parent.mkdir(parents=True, exist_ok=True)
     env = os.environ | {
         "PATH": f"{programs}:{os.environ['PATH']}",
@@ -76,7 +82,8 @@ def main():
     parser.add_argument("--jobs", type=int, default=4 * os.cpu_count(), help="concurrent tests; most of them wait")
     parser.add_argument("--timeout", default="10m", help="for each function")
     options = parser.parse_args()
-    expected = Expectations((suite.HERE / "expected.txt").read_text())
+    earlier = None if suite.MINOR == suite.NEWEST else (suite.HERE / f"expected-{suite.MINOR}.txt").read_text()
+    expected = Expectations((suite.HERE / "expected.txt").read_text(), earlier)
     every = suite.build(expected.excludes)
     if stale := expected.unknown(every):
         sys.exit(f"expected.txt lists tests that do not exist: {' '.join(stale)}")
@@ -85,6 +92,8 @@ def main():
     def judge(name):
         if expected.excludes(name):
             return "not applicable"
+        if inherited := expected.inherited_verdict(name):
+            return inherited + " in the newest release"
         began = time.monotonic()
         log = run(name, options, programs, expected.ignores_gates(name))
         verdict, details = expected.judge(name, log.read_text(errors="replace"), is_control=options.upstream)

@@ -11,7 +11,7 @@ import patches
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent))
-from upstream import LIBRARIES, VERSION  # noqa: E402
+from upstream import LIBRARIES, MINOR, NEWEST, VERSION  # noqa: E402, F401
 
 SOURCE = HERE.parents[2]
 DIRECTORY = SOURCE / ".cache/integration" / VERSION
@@ -94,7 +94,7 @@ def make_keys():
 def build(is_excluded):
     """Returns the names of all test functions, including those of the packages that it leaves out."""
     files = read_sources()
-    patches.apply(files)
+    patches.apply(files, int(VERSION.split(".")[1]))
     names = link_tests(files, is_excluded)
     write_tree(files)
     make_keys()

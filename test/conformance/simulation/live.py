@@ -64,7 +64,8 @@ class LiveCluster(contextlib.ExitStack):
             plane = ConfiguredUpstream(options.kubernetes, options.etcd, self.directory)
             plane.scheduler_config = config
         else:
-            plane = Coxswain(BUILD / "tools", self.directory, 1, [f"scheduler-config: {config}"] if config else [])
+            settings = ["emulated-version: 1.34", *([f"scheduler-config: {config}"] if config else [])]
+            plane = Coxswain(BUILD / "tools", self.directory, 1, settings)
         self.callback(plane.close)
         with starting:
             access = plane.start()

@@ -52,7 +52,8 @@ func (c *controllerSet) sync(s *server) {
 }
 
 func (s *server) startComponent(program string, flags ...string) *process {
-	return start(program, append([]string{"--secure-port=0", "--kubeconfig=" + kubeconfigFile(s.admin)}, flags...)...)
+	common := flagValues{"secure-port": {"0"}, "kubeconfig": {kubeconfigFile(s.admin)}, "emulated-version": s.flags["emulated-version"]}
+	return start(program, append(common.arguments(), flags...)...)
 }
 
 func init() {
@@ -87,7 +88,7 @@ func init() {
 		var defaults schedulerv1.KubeSchedulerConfiguration
 		scheme.Scheme.Default(&defaults)
 		versioned.LeaderElection = defaults.LeaderElection
-		versioned.LeaderElection.LeaderElect = new(false)
+		versioned.LeaderElection.LeaderElect = new(bool)
 		for _, profile := range versioned.Profiles {
 			// The profile already lists the default plugins.
 			profile.Plugins.MultiPoint.Disabled = []schedulerv1.Plugin{{Name: "*"}}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	"k8s.io/apiserver/pkg/util/compatibility"
+	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/apiserver/pkg/util/feature"
 	basecompatibility "k8s.io/component-base/compatibility"
 	"k8s.io/component-base/featuregate"
@@ -90,29 +90,37 @@ func serverFlags(o *options.ServerRunOptions) flagValues {
 	return flags
 }
 
-// changedGates returns the feature gates that a test has given another value than this release's default. Tests that
-// enable all alpha or beta gates do so to cover more resources, and also apply without them.
-func changedGates(o *options.ServerRunOptions) (out []string) {
+// oldestRelease is the oldest version that Coxswain emulates.
+var oldestRelease = version.MajorMinor(1, 34)
+
+var originalGates = feature.DefaultMutableFeatureGate.DeepCopy()
+
+// chooseRelease returns the version for Coxswain to emulate, and the feature gates to which the test gives another value
+// than that version does. Many tests emulate a version only to unlock a gate, so they also apply to their own release.
+// Tests that enable all alpha or beta gates do so to cover more resources, and also apply without them.
+func chooseRelease(o *options.ServerRunOptions) (release *version.Version, changed []string) {
 	own := o.GenericServerRunOptions.ComponentGlobalsRegistry.FeatureGateFor(basecompatibility.DefaultKubeComponent)
 	gates := own.(featuregate.MutableVersionedFeatureGate)
-	if os.Getenv("SHIM_IGNORE_GATES") != "" || gates.Enabled("AllAlpha") || gates.Enabled("AllBeta") {
-		return nil
+	release = gates.EmulationVersion()
+	if release.AtLeast(oldestRelease) && changedGates(gates, release) == nil {
+		return release, nil
 	}
-	isCurrent := gates.EmulationVersion().Minor() == compatibility.DefaultBuildEffectiveVersion().BinaryVersion().Minor()
-	for name := range feature.DefaultMutableFeatureGate.GetAllVersioned() {
-		if (isCurrent || gates.ExplicitlySet(name)) && gates.Enabled(name) != defaultGates[name] {
+	release = originalGates.EmulationVersion()
+	if os.Getenv("SHIM_IGNORE_GATES") != "" || gates.Enabled("AllAlpha") || gates.Enabled("AllBeta") {
+		return release, nil
+	}
+	return release, changedGates(gates, release)
+}
+
+func changedGates(gates featuregate.MutableVersionedFeatureGate, release *version.Version) (out []string) {
+	defaults := originalGates.DeepCopy()
+	check(defaults.SetEmulationVersion(release))
+	isEmulated := gates.EmulationVersion().Minor() == release.Minor()
+	for name := range defaults.GetAllVersioned() {
+		if (isEmulated || gates.ExplicitlySet(name)) && gates.Enabled(name) != defaults.Enabled(name) {
 			out = append(out, fmt.Sprintf("%s=%t", name, gates.Enabled(name)))
 		}
 	}
 	slices.Sort(out)
 	return out
-}
-
-var defaultGates = map[featuregate.Feature]bool{}
-
-func init() {
-	gates := feature.DefaultMutableFeatureGate.DeepCopy()
-	for name := range gates.GetAllVersioned() {
-		defaultGates[name] = gates.Enabled(name)
-	}
 }
