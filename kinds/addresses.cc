@@ -8,7 +8,9 @@
 namespace kinds {
 
 bool is_ipv6(std::string_view text) {
-    return text.find(':') != text.npos;
+    if (text.find(':') == text.npos) return false;
+    const auto ip = read_ip(text.substr(0, text.find('/')));
+    return !ip || !ip->is_mapped;
 }
 
 std::string bad_cidr(std::string_view text) {

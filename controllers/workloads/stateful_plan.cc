@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "api/quantity.h"
+#include "api/release.h"
 #include "api/util.h"
 #include "controllers/workloads/revisions.h"
 
@@ -153,7 +154,7 @@ class Planner {
     void update(bool ordered) {
         const auto& rolling = set_.spec().updatestrategy().rollingupdate();
         int budget = 1;
-        if (rolling.has_maxunavailable())
+        if (rolling.has_maxunavailable() && api::is_enabled("MaxUnavailableStatefulSet"))
             budget = api::scaled_value(rolling.maxunavailable(), count_, false).value_or(1);
         budget = std::max(budget, 1);
         for (int i = first_; i < first_ + count_; ++i) {

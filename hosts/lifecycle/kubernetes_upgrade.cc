@@ -62,10 +62,7 @@ base::Status upgrade_kubernetes(const MasterHost& host, const UpgradeOptions& op
     const RolloutOptions rollout{
         .release = *target, .dry_run = options.dry_run, .timeout = options.timeout};
     TRY(const RolloutPlan plan, plan_rollout(host, rollout));
-    if (plan.from != plan.to) {
-        TRY_VOID(check_cluster(host, *target, options));
-        if (!options.dry_run) TRY_VOID(save_upgrade_snapshot(host));
-    }
+    if (plan.from != plan.to) TRY_VOID(check_cluster(host, *target, options));
     TRY_VOID(roll_out(host, rollout));
     if (options.dry_run) return {};
     TRY_VOID(retry_for(base::Millis(10'000), [&] { return update_kubeadm_config(host); }));

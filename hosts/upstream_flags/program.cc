@@ -122,7 +122,10 @@ base::Result<ProgramArguments> translate_program(const Invocation& invocation) {
     flags.merge(program_defaults(component, flags));
     if (component == Component::kApiServer)
         out.arguments.push_back("--listen-api=" + take_listen_address(&flags));
-    const api::Release release = release_in(flags, api::kDefaultRelease);
+    const char* variable = invocation.getenv("COXSWAIN_EMULATED_VERSION");
+    const api::Release release = release_in(
+        flags,
+        api::parse_release(variable != nullptr ? variable : "").value_or(api::kDefaultRelease));
     for (const auto& [flag, values] : flags)
         for (const std::string& value : values)
             TRY_VOID(add_argument(invocation, flag, value, release, &out));

@@ -59,7 +59,6 @@ bool is_in_effect(std::string_view flag, std::string_view item, api::Release rel
 
 base::Status check_value(std::string_view flag, const FlagInfo& info, const std::string& value,
                          api::Release release) {
-    if (flag == "emulated-version") TRY_VOID(api::parse_release(value));
     if (info.support == Support::kRejected) return base::invalid_argument(std::string(info.note));
     if (info.support == Support::kFixed) {
         const auto accepted = split_fields(info.argument, ' ');
@@ -89,6 +88,10 @@ base::Result<Translation> translate_value(Component component, std::string_view 
     if (value.empty() &&
         !has_word("authorization-always-allow-paths controllers etcd-prefix", flag))
         return Translation{.note = "The value is empty."};
+    if (flag == "emulated-version") {
+        TRY(const api::Release named, api::parse_release(value));
+        value = named.text();
+    }
     TRY_VOID(check_value(flag, *info, value, release));
     if (info->support != Support::kSame && info->support != Support::kRenamed)
         return Translation{.note = std::string(info->note)};

@@ -226,6 +226,8 @@ void check_init_container(const core::Container& c, const Place& at, const Check
     refuse(c.has_livenessprobe(), "livenessProbe");
     refuse(c.has_readinessprobe(), "readinessProbe");
     refuse(c.has_startupprobe(), "startupProbe");
+    // Upstream added this rule with the gate, but not behind it. Migrated workloads may break it.
+    if (!api::is_enabled("InPlacePodVerticalScalingInitContainers")) return;
     for (int i = 0; i < c.resizepolicy_size(); ++i)
         if (c.resizepolicy(i).restartpolicy() == "RestartContainer")
             ((at / "resizePolicy")[i] / "restartPolicy")

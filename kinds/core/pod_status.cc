@@ -30,7 +30,7 @@ void check_addresses(const Addresses& now, const Addresses& old, const std::stri
     for (int i = 0; i < now.size(); ++i) {
         const std::string& ip = now[i].ip();
         if (!known.contains(ip)) at[i].obeys(ip, bad_legacy_ip);
-        ++families[ip.find(':') == ip.npos ? 0 : 1];
+        ++families[is_ipv6(ip) ? 1 : 0];
         shown += (i == 0 ? "{\"IP\":\"" : ",{\"IP\":\"") + ip + "\"}";
     }
     if (families[0] > 1 || families[1] > 1)

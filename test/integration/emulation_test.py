@@ -64,6 +64,7 @@ def observe():
             api.answers(RBAC + "/clusterrolebindings/system:controller:device-taint-eviction-controller"),
             creates(NS + "/services", {"ports": [{"port": 1}]}, name="1a"),
             not creates(pods, pod(**OCTAL)),
+            not creates(NS + "/services", {"ports": [{"port": 1}], "clusterIP": "::ffff:10.96.0.9"}),
         ],
         37: [
             api.answers("/apis/storagemigration.k8s.io"),
@@ -102,6 +103,15 @@ def an_earlier_release_keeps_what_a_later_one_stored():
     api.expect(200, "GET", path + "/a")
 
 
+def an_earlier_release_accepts_what_its_clusters_do():
+    api.configure("--emulated-version=1.34")
+    policy = {"name": "b", "resizePolicy": [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}]}
+    equal(creates(NS + "/pods", pod(initContainers=[CONTAINER | policy]), name="b"), True)
+    # Reviews go through admission, which includes NodeRestriction.
+    node = api.whoami({"Impersonate-User": "system:node:a", "Impersonate-Group": "system:nodes"}, api)
+    equal(node["username"], "system:node:a")
+
+
 def flags_are_checked_against_the_release():
     for version in "1.33", "1.38", "1.34.1", "other=1.34":
         api.rejects("from 1.34 to 1.37", "--emulated-version=" + version)
@@ -132,7 +142,8 @@ def only_coxctl_upgrade_changes_the_version_of_a_cluster():
         node.fails("upgrade", "--kubernetes", version, reason=reason)
     upgrade = "upgrade", "--kubernetes=1.36"
     with replaced(node.config, before.replace("1.35", "1.34")):
-        node.fails(*upgrade, reason="a has Kubernetes 1.34")
+        node.fails(*upgrade, "--force", reason="a has Kubernetes 1.34")
+        node.fails("restart", "--all", reason="a has Kubernetes 1.34")
     output = node.fails(*upgrade, reason="upgrade it to 1.33 or later")
     contains(output, "Deployment default/old: spec.template.spec.hostAliases[0].ip")
     contains(node.coxctl(*upgrade, "--force", "--dry-run"), "emulated-version: 1.35 -> 1.36")
@@ -146,6 +157,7 @@ def only_coxctl_upgrade_changes_the_version_of_a_cluster():
 
 OURS = [
     an_earlier_release_keeps_what_a_later_one_stored,
+    an_earlier_release_accepts_what_its_clusters_do,
     flags_are_checked_against_the_release,
     an_envtest_archive_names_its_release,
     only_coxctl_upgrade_changes_the_version_of_a_cluster,

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/proto/apps_v1.pb.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "base/blocking.h"
@@ -15,6 +16,10 @@ namespace {
 
 void append_errors(const api::ResourceInfo& resource, const api::Message& stored,
                    std::string* out) {
+    // A Deployment's history creates no pods.
+    if (resource.kind == "ReplicaSet" && api::controller_of(stored) != nullptr &&
+        api::as<api::apps::ReplicaSet>(stored).spec().replicas() == 0)
+        return;
     const auto object = api::clone(stored);
     kinds::set_defaults(resource, object.get());
     for (const auto& error : kinds::validate_create(resource, *object)) {

@@ -306,6 +306,7 @@ class Diagnosis {
             if (values.size() <= 1) continue;
             const char* cure =
                 "Run coxctl config diff, and then coxctl config apply --reset-overrides.";
+            if (key == kReleaseKey) cure = "Finish the upgrade with coxctl upgrade --kubernetes.";
             if (is_per_host(key)) cure = "Edit config.yaml, and run coxctl restart.";
             if (values.begin()->first.starts_with("a file") && !values.contains("unset"))
                 cure = "Copy the right file to all nodes, and run coxctl restart --all.";

@@ -171,11 +171,13 @@ void add_setting(const std::string& key, const hosts::upstream_flags::Translated
 
 // From the manifest, because the API server does not run in every step of a migration.
 base::Result<api::Release> source_release(const StaticPod& api) {
-    if (const std::string flag = api.value(kReleaseKey); !flag.empty())
-        return api::parse_release(flag);
-    const std::string image = api.image.substr(0, api.image.find('@'));
-    if (const auto release = api::release_of_version(image.substr(image.rfind(':') + 1)))
-        return api::parse_release(release->text());
+    const std::string image = api.image.substr(0, api.image.find('@')),
+                      flag = api.value(kReleaseKey);
+    const auto program = api::release_of_version(image.substr(image.rfind(':') + 1));
+    // A newer program may have stored fields that Coxswain does not know.
+    if (program && (flag.empty() || *program > api::kNewestRelease))
+        return api::parse_release(program->text());
+    if (!flag.empty()) return api::parse_release(flag);
     return base::invalid_argument(
         "its image has no version tag; add --emulated-version with its minor version to its "
         "manifest");

@@ -68,6 +68,13 @@ base::Result<std::string> share_keyring(const MigratingNode& node, const std::st
             return base::invalid_argument(
                 "ca.key or sa.key differs from that of the first migrated node; copy them here");
         TRY(*keyring, hosts::open_keyring(stored[""].value(), *cluster_key));
+        TRY(const Spec first, spec_from_lines(keyring->settings));
+        TRY(const api::Release release, release_of(first));
+        if (release != node.kubeadm.release)
+            return base::invalid_argument(
+                fmt::format("the first migrated node has Kubernetes {}, and this one {}; roll "
+                            "back, and finish kubeadm's upgrade first",
+                            release.text(), node.kubeadm.release.text()));
         for (const auto& one : own.names)
             if (std::ranges::count(keyring->names, one) == 0) keyring->names.push_back(one);
     }

@@ -51,12 +51,6 @@ base::Result<NodePlan> plan_node(const MasterHost& host, const ClusterNode& node
     if (!merged) return merged.error().with_context(node.name);
     out.after = *merged;
     TRY(const Spec after, parse_spec(out.after, node.name + ": config.yaml"));
-    TRY(const api::Release release, release_of(after));
-    if (options.release && release != options.release)
-        return base::invalid_argument(
-            fmt::format("{} has Kubernetes {} in its config.yaml; continue the upgrade to that "
-                        "version, or run coxctl config apply --reset-overrides",
-                        node.name, release.text()));
     const json::array edited = array_at(report, "/edited");
     if (std::ranges::count(edited, json::value(kEncryptionKey)) > 0 ||
         setting_of(own, kEncryptionKey) != setting_of(after, kEncryptionKey) ||

@@ -9,6 +9,7 @@
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/retry.h"
 #include "hosts/lifecycle/spec/plan.h"
+#include "hosts/lifecycle/upgrade.h"
 
 namespace tools {
 
@@ -26,6 +27,8 @@ class Rollout {
 
     // Changes nothing.
     base::Status check() {
+        for (const NodePlan& one : plan_.nodes)
+            TRY_VOID(check_release(one));
         std::erase_if(plan_.nodes, [](const NodePlan& one) { return !one.needs_restart; });
         for (const NodePlan& one : plan_.nodes) {
             say("checking the configuration on {}", one.node.name);
@@ -50,6 +53,7 @@ class Rollout {
     }
 
     base::Status run(const ClusterLock& lock) const {
+        if (begins_upgrade_) TRY_VOID(save_upgrade_snapshot(host_));
         for (std::size_t i = 0; i < plan_.nodes.size(); ++i) {
             const NodePlan& one = plan_.nodes[i];
             TRY_VOID(lock.renew());
@@ -74,6 +78,28 @@ class Rollout {
     }
 
   private:
+    // No override takes a node to another Kubernetes version, and no rollout lowers one.
+    base::Status check_release(const NodePlan& one) {
+        TRY(const api::Release wanted, release_of(plan_.to));
+        TRY(const json::value report, call_node(host_, one.node, "report"));
+        TRY(const auto running,
+            api::parse_release(string_at(report, std::string("/settings/") + kReleaseKey)));
+        if (running > wanted)
+            return base::invalid_argument(fmt::format(
+                "{0} already runs Kubernetes {1}; finish with coxctl upgrade --kubernetes {1}, or "
+                "correct its config.yaml and run coxctl restart there",
+                one.node.name, running.text()));
+        TRY(const Spec after, parse_spec(one.after, one.node.name));
+        TRY(const api::Release next, release_of(after));
+        if (next != wanted)
+            return base::invalid_argument(
+                fmt::format("{} has Kubernetes {} in its config.yaml; run coxctl config apply "
+                            "--reset-overrides",
+                            one.node.name, next.text()));
+        begins_upgrade_ = begins_upgrade_ && running < wanted;
+        return {};
+    }
+
     base::Status restart(const NodePlan& one, const Spec& spec, bool checks_health) const {
         TRY(const json::value before, call_node(host_, one.node, "report"));
         const auto deadline = std::chrono::steady_clock::now() + options_.timeout;
@@ -123,6 +149,7 @@ class Rollout {
     const MasterHost& host_;
     const RolloutOptions& options_;
     RolloutPlan plan_;
+    bool begins_upgrade_ = options_.release.has_value();  // false if it continues one
     base::Result<HealthGate> gate_ = base::internal_error("check() opens it");
 };
 

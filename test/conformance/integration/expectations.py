@@ -23,14 +23,12 @@ def covers(pattern, name):
 
 
 class Expectations:
-    def __init__(self, text, earlier_text=None):
-        """With `earlier_text`, the list of an earlier release, the tests in `text` need not exist or fail."""
+    def __init__(self, *texts):
+        """The last list is of the tested release. The others are of later ones: their tests need not exist or fail."""
         self.patterns = {kind: [] for kind in KINDS}
-        self.add(text)
-        self.optional = set()
-        if earlier_text is not None:
+        for text in texts:
             self.optional = {pattern for _, pattern, _ in self.listed()}
-            self.add(earlier_text)
+            self.add(text)
 
     def add(self, text):
         kind = None
@@ -47,7 +45,7 @@ class Expectations:
         return any(covers(p, name) or covers(p, name.split(":")[0]) for p in self.patterns["excluded"])
 
     def inherited_verdict(self, name):
-        """For a function that is listed whole for the newest release. It is not run again for an earlier one."""
+        """For a function that is listed whole for a later release. It is not run again for an earlier one."""
         return next((VERDICTS[kind] for _, p, kind in self.listed() if p in self.optional and covers(p, name)), None)
 
     def ignores_gates(self, name):

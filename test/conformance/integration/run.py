@@ -15,6 +15,9 @@ import time
 import suite
 from expectations import Expectations
 
+# isort: split
+import upstream
+
 BUILD = pathlib.Path(os.environ.get("COXSWAIN_BUILD", suite.SOURCE / "build")).resolve()
 # Ending the PID namespace ends all that a test has started, and the mount namespace takes its files along.
 ISOLATED = [
@@ -31,7 +34,7 @@ def run(name, options, programs, ignores_gates):
     log = (
         BUILD
         / ("integration-control" if options.upstream else "integration")
-        / suite.MINOR
+        / upstream.MINOR
         / package
         / f"{function}.log"
     )
@@ -82,8 +85,11 @@ def main():
     parser.add_argument("--jobs", type=int, default=4 * os.cpu_count(), help="concurrent tests; most of them wait")
     parser.add_argument("--timeout", default="10m", help="for each function")
     options = parser.parse_args()
-    earlier = None if suite.MINOR == suite.NEWEST else (suite.HERE / f"expected-{suite.MINOR}.txt").read_text()
-    expected = Expectations((suite.HERE / "expected.txt").read_text(), earlier)
+    releases = [minor for minor in reversed(upstream.RELEASES) if upstream.MINOR <= minor < upstream.NEWEST]
+    lists = [suite.HERE / name for name in ("expected.txt", *(f"expected-{minor}.txt" for minor in releases))]
+    if not lists[-1].exists():
+        sys.exit(f"the tests of {upstream.MINOR} have no list of expected results: {lists[-1]}")
+    expected = Expectations(*(file.read_text() for file in lists))
     every = suite.build(expected.excludes)
     if stale := expected.unknown(every):
         sys.exit(f"expected.txt lists tests that do not exist: {' '.join(stale)}")
@@ -93,7 +99,7 @@ def main():
         if expected.excludes(name):
             return "not applicable"
         if inherited := expected.inherited_verdict(name):
-            return inherited + " in the newest release"
+            return inherited + " in a later release"
         began = time.monotonic()
         log = run(name, options, programs, expected.ignores_gates(name))
         verdict, details = expected.judge(name, log.read_text(errors="replace"), is_control=options.upstream)

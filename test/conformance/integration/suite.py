@@ -11,7 +11,7 @@ import patches
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent))
-from upstream import LIBRARIES, MINOR, NEWEST, VERSION  # noqa: E402, F401
+from upstream import LIBRARIES, VERSION  # noqa: E402
 
 SOURCE = HERE.parents[2]
 DIRECTORY = SOURCE / ".cache/integration" / VERSION
