@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "api/release.h"
 #include "api/status.h"
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/flow/phase.h"
@@ -60,6 +61,8 @@ base::Status ObjectCache::check_decodable(std::string_view key) const {
     const base::Error first = undecodable_value(it->first, it->second);
     if (!key.ends_with('/')) return first;
     auto status = api::to_status(first);
+    if (!api::is_enabled("AllowUnsafeMalformedObjectDeletion"))
+        return api::internal("unable to transform key: " + status.details().causes(0).message());
     status.set_reason("StorageReadError");
     status.set_message("failed to read one or more " + resource_.qualified() +
                        " from the storage: " + status.details().causes(0).message());

@@ -251,7 +251,7 @@ def the_version_rises_one_release_at_a_time():
         command = f"coxctl upgrade --kubernetes 1.{minor}"
         if minor == 36:
             execute(nodes[0], command, kill_at="(2 of")
-        eventually("a killed command's lock expires", lambda c=command: execute(nodes[0], c), 200, 5)
+        execute(nodes[0], command)
         check_version(minor)
         nothing_is_lost()
         cluster.check_controllers(f"raised-{minor}", "web")
