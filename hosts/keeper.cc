@@ -76,6 +76,7 @@ Keeper::Keeper(base::Loop& loop, std::shared_ptr<kvstore::Client> store, KeeperO
     : store_(std::move(store)),
       options_(std::move(options)),
       started_at_serial_(serial),
+      meanwhile_(loop),
       tasks_(loop) {}
 
 void Keeper::start() {
@@ -88,7 +89,10 @@ base::Awaitable<void> Keeper::run() {
     const Millis pause = std::clamp(often, Millis(1000), Millis(30'000));
     Clock::time_point next_warning;
     while (!tasks_.stopping()) {
+        // A write of the keyring can wait for a leader for many seconds.
+        meanwhile_.every(pause, [this] { (void)refresh(options_); });
         auto keyring = co_await follow();
+        meanwhile_.cancel();
         if (keyring && Clock::now() >= next_warning) {
             next_warning = Clock::now() + std::chrono::hours(24);
             for (const auto& text : expiring_adopted_cas(*keyring, options_.lifetimes, Clock::now()))
