@@ -208,7 +208,7 @@ bool HttpClient::Impl::may_connect() const {
 
 std::shared_ptr<ConnectAttempt> HttpClient::Impl::dial(std::shared_ptr<TlsContext> context,
                                                        Connected done) {
-    if (!options.proxy)
+    if (!options.proxy || (options.proxy->applies && !options.proxy->applies(options)))
         return net::connect(loop, options.endpoint, std::move(context), options.connect_timeout,
                             std::move(done));
     if (proxy_tls) proxy_tls->reload_if_changed();

@@ -3,6 +3,7 @@
 // connection, TLS with ALPN. Everything is used on the loop's thread, from its coroutines. Each
 // call has a deadline; a dead peer is noticed by PING (HTTP/2) or by the deadline.
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -26,12 +27,17 @@ enum class Protocol {
     kHttp2,  // ALPN h2 over TLS; prior knowledge in clear text
 };
 
+struct ClientOptions;
+
 // A server that opens connections on request.
 struct Proxy {
     Endpoint endpoint;
     std::optional<ClientTls> tls;  // none: plaintext
     std::string unix_socket;       // if set, instead of the above
     bool is_konnectivity = false;  // its gRPC protocol on `unix_socket`, instead of HTTP CONNECT
+    std::string authorization;     // the value of Proxy-Authorization, unless empty
+    // A client for which it returns false connects directly. Empty: all use the proxy.
+    std::function<bool(const ClientOptions&)> applies;
 };
 
 struct ClientOptions {

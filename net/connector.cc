@@ -95,7 +95,7 @@ class Attempt final : public ConnectAttempt,
                        base::Millis timeout) {
         start_timer(timeout);
         auto next = std::bind_front(&Attempt::reached_proxy, shared_from_this(),
-                                    proxy.is_konnectivity ? open_konnectivity_tunnel : open_tunnel);
+                                    proxy.is_konnectivity, proxy.authorization);
         proxy_attempt_ = proxy.unix_socket.empty()
                              ? connect(loop, proxy.endpoint, std::move(tls), timeout, next)
                              : connect_unix(loop, proxy.unix_socket, timeout, next);
@@ -129,18 +129,20 @@ class Attempt final : public ConnectAttempt,
         });
     }
 
-    void reached_proxy(decltype(&open_tunnel) open,
+    void reached_proxy(bool is_konnectivity, const std::string& authorization,
                        base::Result<std::shared_ptr<Transport>> proxy) {
         proxy_attempt_.reset();
         if (!proxy) return fail("egress proxy: " + proxy.error().message);
         proxy_ = *proxy;
-        open(*proxy, socket_.get_executor(), endpoint_,
-             [self = shared_from_this()](base::Result<tcp::socket> tunnel) {
-                 if (!tunnel) return self->fail("egress proxy: " + tunnel.error().message);
-                 self->proxy_.reset();
-                 self->socket_ = std::move(*tunnel);
-                 self->connected({});
-             });
+        auto opened = [self = shared_from_this()](base::Result<tcp::socket> tunnel) {
+            if (!tunnel) return self->fail("egress proxy: " + tunnel.error().message);
+            self->proxy_.reset();
+            self->socket_ = std::move(*tunnel);
+            self->connected({});
+        };
+        if (is_konnectivity)
+            return open_konnectivity_tunnel(*proxy, socket_.get_executor(), endpoint_, opened);
+        open_tunnel(*proxy, socket_.get_executor(), endpoint_, authorization, opened);
     }
 
     void connected(const error_code& ec) {

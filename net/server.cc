@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "net/next_worker.h"
+#include "net/proxy_protocol.h"
 #include "net/server_impl.h"
 
 namespace net {
@@ -216,27 +217,42 @@ void ServerConnection::dispatch_collected(const std::shared_ptr<ExchangeBase>& e
 
 struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     Impl(base::Loop& l, ServerOptions o, ServerHandlers h)
-        : ServerCore(l, std::move(o), std::move(h)), acceptor(l.context()), timer(l) {}
+        : ServerCore(l, std::move(o), std::move(h)), timer(l) {}
+
+    struct Listener {
+        explicit Listener(base::Loop& l) : acceptor(l.context()), pause(l) {}
+        void close() {
+            boost::system::error_code ignored;
+            acceptor.close(ignored);
+            pause.cancel();
+        }
+
+        tcp::acceptor acceptor;
+        base::Timer pause;
+    };
 
     base::Result<std::uint16_t> listen();
     base::Status load_tls();
     void start_ticking();
-    void accept();
-    void accept_after(base::Millis pause);
-    void accept_waiting();
-    void assign(tcp::socket socket);
-    void take(tcp::socket socket, bool crowded);
+    base::Status bind(Listener* listener, std::uint16_t number);
+    void accept(Listener* listener);
+    void accept_after(Listener* listener, base::Millis pause);
+    void accept_waiting(Listener* listener);
+    std::optional<ProxyHeader> read_proxy_header(tcp::socket& socket);
+    void assign(const Listener* listener, tcp::socket socket);
+    void take(tcp::socket socket, bool crowded, const std::string& client);
     void tick();
 
-    tcp::acceptor acceptor;
+    Listener direct{loop};
+    Listener proxied{loop};
     base::Timer timer;
-    base::Timer accept_timer{loop};
     std::shared_ptr<TlsContext> tls;
     std::vector<std::shared_ptr<Impl>> workers;
     std::size_t last_worker = 0;
     int burst_credit = kBacklog;  // connections
     base::SteadyTime reloaded{};
     base::SteadyTime warn_at{};
+    base::SteadyTime warn_of_proxy_at{};
     std::uint16_t port = 0;
     bool listening = false;
 };
@@ -252,16 +268,30 @@ base::Result<std::uint16_t> Server::Impl::listen() {
     options.max_connections = std::min(options.max_connections,
                                        base::max_open_files() * options.max_percent_of_files / 100);
     TRY_VOID(load_tls());
+    TRY_VOID(bind(&direct, options.port));
+    if (options.proxy_protocol_port != 0) {
+        TRY_VOID(bind(&proxied, options.proxy_protocol_port));
+        accept(&proxied);
+    }
+    boost::system::error_code ec;
+    port = direct.acceptor.local_endpoint(ec).port();
+    start_ticking();
+    accept(&direct);
+    return port;
+}
+
+base::Status Server::Impl::bind(Listener* listener, std::uint16_t number) {
+    tcp::acceptor& acceptor = listener->acceptor;
     boost::system::error_code ec;
     const auto address = asio::ip::make_address(options.address, ec);
     if (ec)
         return base::invalid_argument(fmt::format("\"{}\" is not an IP address", options.address));
-    const tcp::endpoint endpoint(address, options.port);
+    const tcp::endpoint endpoint(address, number);
     const auto failed = [&](const char* what) {
-        boost::system::error_code ignored;
-        acceptor.close(ignored);
+        direct.close();
+        proxied.close();
         return base::unavailable(fmt::format("cannot {} {}: {}", what,
-                                             Endpoint{options.address, options.port}.to_string(),
+                                             Endpoint{options.address, number}.to_string(),
                                              ec.message()));
     };
     acceptor.open(endpoint.protocol(), ec);
@@ -271,15 +301,16 @@ base::Result<std::uint16_t> Server::Impl::listen() {
         const int on = 1;
         ::setsockopt(acceptor.native_handle(), SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
     }
+    // The kernel holds a connection back until its first segment, which has the whole header.
+    if (const int seconds = 10; listener == &proxied)
+        ::setsockopt(acceptor.native_handle(), IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds,
+                     sizeof seconds);
     acceptor.bind(endpoint, ec);
     if (ec) return failed("bind");
     acceptor.listen(kBacklog, ec);
     if (ec) return failed("listen on");
-    port = acceptor.local_endpoint(ec).port();
     acceptor.non_blocking(true, ec);
-    start_ticking();
-    accept();
-    return port;
+    return {};
 }
 
 void Server::Impl::start_ticking() {
@@ -292,43 +323,65 @@ void Server::Impl::start_ticking() {
     timer.every(period, [this] { tick(); });
 }
 
-void Server::Impl::accept() {
-    acceptor.async_accept(
-        [self = shared_from_this()](const boost::system::error_code& ec, tcp::socket socket) {
-            if (!self->acceptor.is_open()) return;
+void Server::Impl::accept(Listener* listener) {
+    listener->acceptor.async_accept(
+        [self = shared_from_this(), listener](boost::system::error_code ec, tcp::socket socket) {
+            if (!listener->acceptor.is_open()) return;
             if (!ec) {
-                self->assign(std::move(socket));
+                self->assign(listener, std::move(socket));
                 if (self->handlers.accepts_slowly && self->handlers.accepts_slowly())
-                    return self->accept_after(base::Millis(50));
-                self->accept_waiting();
+                    return self->accept_after(listener, base::Millis(50));
+                self->accept_waiting(listener);
             } else if (ec != asio::error::connection_aborted) {
                 // Out of descriptors, most likely: try again when some may have been freed.
                 LOG_WARN("net", "{}: cannot accept: {}", self->options.name, ec.message());
-                return self->accept_after(base::Millis(100));
+                return self->accept_after(listener, base::Millis(100));
             }
-            self->accept();
+            self->accept(listener);
         });
 }
 
-void Server::Impl::accept_after(base::Millis pause) {
-    accept_timer.after(pause, [this] { accept(); });
+void Server::Impl::accept_after(Listener* listener, base::Millis pause) {
+    listener->pause.after(pause, [this, listener] { accept(listener); });
 }
 
 // At one for each iteration of a busy loop, new connections would wait in the kernel's queue, where
 // they cannot be prioritized. A burst is accepted faster than a lasting flood, which would leave
 // the loop no time for requests.
-void Server::Impl::accept_waiting() {
+void Server::Impl::accept_waiting(Listener* listener) {
     const int at_once = burst_credit > 0 ? 256 : 16;
     for (int i = 0; i < at_once; ++i) {
         boost::system::error_code ec;
-        tcp::socket socket = acceptor.accept(ec);
+        tcp::socket socket = listener->acceptor.accept(ec);
         if (ec) return;
         burst_credit = std::max(burst_credit - 1, 0);
-        assign(std::move(socket));
+        assign(listener, std::move(socket));
     }
 }
 
-void Server::Impl::assign(tcp::socket socket) {
+std::optional<ProxyHeader> Server::Impl::read_proxy_header(tcp::socket& socket) {
+    boost::system::error_code ec;
+    const std::string ip = socket.remote_endpoint(ec).address().to_string();
+    char bytes[4096];
+    const int fd = socket.native_handle();
+    const ssize_t size = ::recv(fd, bytes, sizeof bytes, MSG_PEEK | MSG_DONTWAIT);
+    if (ec || size <= 0) return {};
+    const bool is_trusted = options.is_balancer(ip);
+    auto header = is_trusted ? parse_proxy_header({bytes, std::size_t(size)}) : std::nullopt;
+    if (header && ::recv(fd, bytes, header->size, MSG_DONTWAIT) == ssize_t(header->size))
+        return header;
+    if (const auto now = steady_clock::now(); now >= warn_of_proxy_at) {
+        warn_of_proxy_at = now + std::chrono::seconds(10);
+        LOG_WARN("net", "{}: rejected a connection to port {}: {} {}", options.name,
+                 options.proxy_protocol_port, ip,
+                 is_trusted ? "sent no valid PROXY header" : "is not in --proxy-protocol-sources");
+    }
+    return {};
+}
+
+void Server::Impl::assign(const Listener* listener, tcp::socket socket) {
+    const auto header = listener == &proxied ? read_proxy_header(socket) : ProxyHeader();
+    if (!header) return;  // closes it
     std::size_t open = connection_count;
     std::vector<std::size_t> counts;
     for (const auto& worker : workers)
@@ -347,30 +400,31 @@ void Server::Impl::assign(tcp::socket socket) {
     const bool crowded = open >= options.max_connections - options.max_connections / 20;
     if (workers.empty()) {
         ++connection_count;
-        return take(std::move(socket), crowded);
+        return take(std::move(socket), crowded, header->client);
     }
     boost::system::error_code ec;
-    const auto protocol = acceptor.local_endpoint(ec).protocol();
+    const auto protocol = listener->acceptor.local_endpoint(ec).protocol();
     const int fd = socket.release(ec);
     if (ec) return;
     last_worker = next_worker(counts, last_worker);
     const auto worker = workers[last_worker];
     ++worker->connection_count;
-    worker->loop.post([worker, protocol, fd, crowded] {
+    worker->loop.post([worker, protocol, fd, crowded, client = header->client] {
         boost::system::error_code failed;
         tcp::socket adopted(worker->loop.context());
         if (!worker->draining) adopted.assign(protocol, fd, failed);
-        if (adopted.is_open()) return worker->take(std::move(adopted), crowded);
+        if (adopted.is_open()) return worker->take(std::move(adopted), crowded, client);
         ::close(fd);
         --worker->connection_count;
     });
 }
 
-void Server::Impl::take(tcp::socket socket, bool crowded) {
+void Server::Impl::take(tcp::socket socket, bool crowded, const std::string& client) {
     ++accepted;
     std::unique_ptr<TlsSession> session;
     if (tls) session = std::make_unique<TlsSession>(tls, "");
     auto transport = std::make_shared<Transport>(std::move(socket), std::move(session));
+    if (!client.empty()) transport->set_remote_address(client);
     auto connection = std::make_shared<ServerConnection>(*this, transport);
     connection->place = connections.insert(connections.end(), connection);
     if (handlers.on_connection) transport->set_account(handlers.on_connection(connection, crowded));
@@ -427,9 +481,8 @@ void Server::retire() {
 
 void Server::begin_drain() {
     if (!impl_->listening) return;
-    boost::system::error_code ec;
-    impl_->acceptor.close(ec);
-    impl_->accept_timer.cancel();
+    impl_->direct.close();
+    impl_->proxied.close();
     impl_->workers.clear();
     impl_->draining = true;
     for (auto it = impl_->connections.begin(); it != impl_->connections.end();) {

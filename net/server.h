@@ -133,6 +133,10 @@ struct ServerOptions {
     std::uint16_t port = 0;             // 0: a free one, see Server::port()
     std::optional<ServerTls> tls;
     bool reuse_port = false;
+    // Unless 0, a second port. Its connections must begin with a PROXY protocol header, and come
+    // from an IP address that `is_balancer` accepts. That runs on the listening server's loop.
+    std::uint16_t proxy_protocol_port = 0;
+    std::function<bool(const std::string& ip)> is_balancer;
 
     // More are closed at accept, which is logged. At most this percentage of the files that the
     // process may have open: the store needs files, too.

@@ -75,6 +75,7 @@ class Transport : public std::enable_shared_from_this<Transport> {
     std::string alpn() const { return tls_ ? tls_->alpn() : std::string(); }
     std::shared_ptr<const PeerIdentity> peer() const { return tls_ ? tls_->peer() : nullptr; }
     const std::string& remote_address() const { return remote_; }
+    void set_remote_address(std::string address) { remote_ = std::move(address); }
     base::SteadyTime last_read() const { return last_read_; }
     // When output began to wait for the peer; nullopt when none waits.
     std::optional<base::SteadyTime> stalled_since() const { return stalled_since_; }

@@ -51,10 +51,10 @@ class TunnelEnd final : public TransportOwner {
 class TunnelRequest final : public TransportOwner {
   public:
     TunnelRequest(std::shared_ptr<Transport> proxy, Transport::Socket::executor_type executor,
-                  const std::string& address, TunnelOpened done)
+                  std::string request, TunnelOpened done)
         : proxy_(std::move(proxy)),
           executor_(std::move(executor)),
-          request_(fmt::format("CONNECT {0} HTTP/1.1\r\nHost: {0}\r\n\r\n", address)),
+          request_(std::move(request)),
           done_(std::move(done)) {}
 
     void on_open() override {}
@@ -103,15 +103,17 @@ base::Result<std::pair<Transport::Socket, Transport::Socket>> make_socket_pair(
 
 void open_tunnel(const std::shared_ptr<Transport>& proxy,
                  const Transport::Socket::executor_type& executor, const Endpoint& target,
-                 TunnelOpened done) {
+                 const std::string& authorization, TunnelOpened done) {
     // The host may be any text from a Node's status.
     const auto is_valid = [](unsigned char c) {
         return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '_' || c == ':';
     };
     if (!std::ranges::all_of(target.host, is_valid))
         return done(base::invalid_argument("the host is neither a DNS name nor an IP address"));
+    std::string request = fmt::format("CONNECT {0} HTTP/1.1\r\nHost: {0}\r\n", target.to_string());
+    if (!authorization.empty()) request += "Proxy-Authorization: " + authorization + "\r\n";
     proxy->set_owner(
-        std::make_shared<TunnelRequest>(proxy, executor, target.to_string(), std::move(done)));
+        std::make_shared<TunnelRequest>(proxy, executor, request + "\r\n", std::move(done)));
     proxy->want_flush();
 }
 

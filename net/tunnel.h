@@ -15,9 +15,9 @@ base::Result<std::pair<Transport::Socket, Transport::Socket>> make_socket_pair(
 
 // Takes over the open connection `proxy`, and requests a tunnel to `target`. Calls `done` once,
 // possibly inside this call. To give up, and after an error, the caller ends `proxy`. Otherwise it
-// closes with the socket.
+// closes with the socket. `authorization` is as in Proxy.
 void open_tunnel(const std::shared_ptr<Transport>& proxy,
                  const Transport::Socket::executor_type& executor, const Endpoint& target,
-                 TunnelOpened done);
+                 const std::string& authorization, TunnelOpened done);
 
 }  // namespace net
