@@ -1,7 +1,9 @@
 #include "base/log.h"
 
+#include <spdlog/pattern_formatter.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -22,12 +24,41 @@ std::atomic<int> g_writers{0};
 // When the first of the current writers began, or a line was last written.
 std::atomic<std::chrono::steady_clock::time_point> g_progress{};
 
+// By systemd.exec(5).
+bool is_journal(int fd) {
+    const char* stream = std::getenv("JOURNAL_STREAM");
+    struct stat info {};
+    return stream != nullptr && ::fstat(fd, &info) == 0 &&
+           fmt::format("{}:{}", info.st_dev, info.st_ino) == stream;
+}
+const bool kLogsToJournal = is_journal(STDERR_FILENO);
+
+// The syslog priority, which the journal removes from the line.
+struct JournalPriority final : spdlog::custom_flag_formatter {
+    void format(const spdlog::details::log_msg& message, const std::tm& /*time*/,
+                spdlog::memory_buf_t& out) override {
+        if (kLogsToJournal) fmt::format_to(fmt::appender(out), "<{}>", "7764322"[message.level]);
+    }
+    std::unique_ptr<custom_flag_formatter> clone() const override {
+        return std::make_unique<JournalPriority>();
+    }
+};
+
+std::unique_ptr<spdlog::formatter> line_formatter() {
+    auto out = std::make_unique<spdlog::pattern_formatter>();
+    out->add_flag<JournalPriority>('*').set_pattern(
+        g_format == LogFormat::kJson
+            ? "%*%v"
+            : fmt::format("%*%Y-%m-%dT%H:%M:%S.%f %L {}{}%v", g_name, g_name.empty() ? "" : " "));
+    return out;
+}
+
 spdlog::logger& logger() {
     static spdlog::logger instance = [] {
         spdlog::logger l("coxswain", std::make_shared<spdlog::sinks::stderr_sink_mt>());
         l.set_level(spdlog::level::debug);
         l.flush_on(spdlog::level::warn);
-        l.set_pattern("%Y-%m-%dT%H:%M:%S.%f %L %v");
+        l.set_formatter(line_formatter());
         return l;
     }();
     return instance;
@@ -134,10 +165,7 @@ void write_line(spdlog::level::level_enum level, std::string_view component,
 }
 
 void set_pattern() {
-    logger().set_pattern(
-        g_format == LogFormat::kJson
-            ? "%v"
-            : fmt::format("%Y-%m-%dT%H:%M:%S.%f %L {}{}%v", g_name, g_name.empty() ? "" : " "));
+    logger().set_formatter(line_formatter());
 }
 
 }  // namespace
@@ -188,6 +216,7 @@ void log_write(LogLevel level, std::string_view component, fmt::string_view form
 
 void log_in_signal_handler(std::string_view component, std::string_view message) {
     Line line;
+    if (kLogsToJournal) line.append(std::string_view("<2>"));
     if (g_format == LogFormat::kText) {
         // The local time needs a lock.
         const auto now = std::chrono::system_clock::now();
