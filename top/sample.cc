@@ -99,7 +99,8 @@ double rank(const Row& row, SortKey key) {
         case SortKey::kMemory:
             return row.held_bytes;
     }
-    return row.load();
+    // The first row is the client to stop or throttle, which a load balancer never is.
+    return row.name == "system:health-checks" ? -1 : row.load();
 }
 
 json::array rows_json(const std::vector<Row>& rows, bool are_users) {

@@ -7,6 +7,8 @@ namespace {
 
 // TLS and HTTP/2 state, as measured.
 constexpr std::size_t kConnectionBytes = 60 << 10;
+// Their row in the load report. `coxctl top` knows this name.
+constexpr std::string_view kHealthChecks = "system:health-checks";
 
 }  // namespace
 
@@ -33,7 +35,10 @@ bool ClientConnection::may_run() {
     if (const auto connection = connection_.lock(); ++reads_ == 1 && connection) {
         auto leaf = control_.health_check_leaf(*connection, source());
         is_health_check_ = leaf != nullptr;
-        if (leaf) payer_.node = std::move(leaf);
+        if (leaf) {
+            payer_.node = std::move(leaf);
+            payer_.usage = control_.connection_payer(kHealthChecks).usage;
+        }
     } else if (reads_ == 2 && !is_health_check_) {
         payer_.node = control_.handshakes_from(source())->child("later");
         payer_.node->set_weight(kLaterWeight);
@@ -48,6 +53,8 @@ void ClientConnection::identify(std::string_view user) {
     if (std::exchange(is_identified_, true) && *payer_.user == user) return;
     payer_ = control_.connection_payer(user);
     payer_.node = payer_.node->child(user == kNobody ? source() : "");
+    if (user == kNobody && is_health_check_)
+        payer_.usage = control_.connection_payer(kHealthChecks).usage;
     if (user != kNobody) control_.note_address(source(), *payer_.usage);
 }
 
