@@ -8,6 +8,7 @@
 #include "base/activity.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/quarantine.h"
 #include "client/object_cache.h"
 #include "client/write_barrier.h"
 
@@ -35,6 +36,14 @@ bool can_resume_after(const base::Error& error) {
     const bool from_server = dynamic_cast<const StatusDetail*>(error.detail.get()) != nullptr;
     return !from_server &&
            (error.code == base::Code::kUnavailable || error.code == base::Code::kDeadlineExceeded);
+}
+
+// If that is quarantined, no handler of this process ever sees the object. It stays in the cache,
+// so that no controller takes it for deleted.
+base::Activity handling_of(const ResourceInfo& resource, const Message& object) {
+    const auto& m = meta_of(object);
+    return base::Activity("handling a change of ", resource.kind, " ", m.namespace_(),
+                          m.namespace_().empty() ? "" : "/", m.name());
 }
 
 }  // namespace
@@ -75,7 +84,11 @@ void Informer::index_by_controller() {
 }
 
 void Informer::on_change(Handler handler) {
-    for_each([&](const ObjectPtr& object) { handler(nullptr, object); });
+    const base::ActivityPause pause;
+    for_each([&](const ObjectPtr& object) {
+        const base::Activity activity = handling_of(resource_, *object);
+        if (!base::is_quarantined()) handler(nullptr, object);
+    });
     handlers_.push_back(std::move(handler));
 }
 
@@ -236,9 +249,8 @@ void Informer::erase(const std::string& key, const ObjectPtr& last) {
 }
 
 void Informer::notify(const ObjectPtr& before, const ObjectPtr& now) {
-    const auto& m = meta_of(now != nullptr ? *now : *before);
-    const base::Activity activity("handling a change of ", resource_.kind, " ", m.namespace_(),
-                                  m.namespace_().empty() ? "" : "/", m.name());
+    const base::Activity activity = handling_of(resource_, now != nullptr ? *now : *before);
+    if (base::is_quarantined()) return;
     for (const auto& handler : handlers_)
         handler(before, now);
 }

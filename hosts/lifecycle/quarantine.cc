@@ -21,12 +21,22 @@ base::Task<bool> create_expiring(kvstore::Client* store, std::string key,
     co_return done.succeeded();
 }
 
+bool can_skip(std::string_view activity) {
+    constexpr std::string_view kHandling = "handling a change of ";
+    if (!activity.starts_with(kHandling))
+        return activity.starts_with("scheduling Pod ") ||
+               activity.find(": syncing ") != activity.npos;
+    // Without the changes of these, a pod CIDR or a device could be allocated twice, or a healthy
+    // node be taken for dead.
+    activity.remove_prefix(kHandling.size());
+    return activity.find('/') != activity.npos && !activity.starts_with("Lease kube-node-lease/") &&
+           !activity.starts_with("ResourceClaim ");
+}
+
 }  // namespace
 
 base::Task<bool> record_crash(kvstore::Client* store, RoleCrash crash) {
-    if (!crash.activity.starts_with("scheduling Pod ") &&
-        crash.activity.find(": syncing ") == std::string::npos)
-        co_return false;
+    if (!can_skip(crash.activity)) co_return false;
     const std::string name = crash.role + "/" + crash.activity;
     CO_TRY(const bool is_first,
            co_await create_expiring(store, "/coxswain/crashes/" + name, std::chrono::minutes(10)));

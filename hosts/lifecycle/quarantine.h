@@ -18,8 +18,8 @@ struct RoleCrash {
     std::string activity;
 };
 
-// Returns whether the activity is now in quarantine. Only a controller's sync and the scheduling of
-// a pod can be: skipping an informer's handler would corrupt the state that others rely on.
+// Returns whether the activity is now in quarantine. Only a controller's sync, the scheduling of
+// a pod, and the informer handlers of most namespaced objects can be.
 base::Task<bool> record_crash(kvstore::Client* store, RoleCrash crash);
 
 // The role's quarantined activities, as this member knows them.
