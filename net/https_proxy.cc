@@ -1,6 +1,7 @@
 #include "net/https_proxy.h"
 
 #include <boost/algorithm/string.hpp>
+#include <boost/asio/ip/address.hpp>
 #include <boost/asio/ip/network_v4.hpp>
 #include <boost/asio/ip/network_v6.hpp>
 
@@ -15,7 +16,7 @@ namespace ip = boost::asio::ip;
 
 std::optional<ip::address> unmapped_ip(const std::string& text) {
     boost::system::error_code ec;
-    const ip::address out = ip::make_address(text, ec);
+    ip::address out = ip::make_address(text, ec);
     if (ec) return {};
     if (out.is_v4() || !out.to_v6().is_v4_mapped()) return out;
     return ip::make_address_v4(ip::v4_mapped, out.to_v6());
