@@ -39,8 +39,7 @@ constexpr std::pair<std::string_view, api::FeatureGate> kGatedPlugins[] = {
 constexpr std::string_view kMissing[] = {
     "AlwaysDeny",
 
-    "ImagePolicyWebhook", "LimitPodHardAntiAffinityTopology", "NamespaceAutoProvision",
-    "PodNodeSelector"};
+    "ImagePolicyWebhook", "LimitPodHardAntiAffinityTopology", "NamespaceAutoProvision"};
 
 }  // namespace
 
@@ -146,6 +145,9 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
                 "--admission-control-config-file");
         if (name == "PodTolerationRestriction" && !config->tolerations_status)
             return config->tolerations_status.error().with_context(
+                "--admission-control-config-file: plugin " + name);
+        if (name == "PodNodeSelector" && !config->node_selectors)
+            return config->node_selectors.error().with_context(
                 "--admission-control-config-file: plugin " + name);
         if (is_unimplemented_plugin(name))
             return base::invalid_argument(

@@ -94,6 +94,25 @@ base::Status read_toleration_config(const std::string& text, AdmissionConfig* ou
     return first_error(errors);
 }
 
+base::Result<std::map<std::string, NodeLabels>> read_node_selectors(const std::string& text) {
+    TRY(const auto file, api::parse_yaml(text));
+    std::map<std::string, NodeLabels> out;
+    boost::json::error_code missing;
+    const auto* all = file.find_pointer("/podNodeSelectorPluginConfig", missing);
+    if (file.is_null() || (all != nullptr && all->is_null())) return out;
+    if (all == nullptr || !all->is_object())
+        return base::invalid_argument("podNodeSelectorPluginConfig must be a mapping");
+    for (const auto& [key, value] : all->as_object()) {
+        if (value.is_null()) continue;
+        const auto labels = value.is_string() ? parse_node_labels(value.as_string())
+                                              : base::invalid_argument("expected a string");
+        if (!labels)
+            return labels.error().with_context("podNodeSelectorPluginConfig." + std::string(key));
+        out[key] = *labels;
+    }
+    return out;
+}
+
 base::Status read_webhook_users(const std::string& text, api::KubeconfigUsers* out) {
     files::WebhookAdmissionConfiguration file;
     auto types = config_versions("WebhookAdmission");
@@ -122,6 +141,10 @@ base::Status read_plugin_config(const files::Plugin& plugin, AdmissionConfig* ou
     if (name == "EventRateLimit") return read_event_limits(text, out);
     if (name == "PodTolerationRestriction") {
         out->tolerations_status = read_toleration_config(text, out);
+        return {};
+    }
+    if (name == "PodNodeSelector") {
+        TRY(out->node_selectors, read_node_selectors(text));
         return {};
     }
     if (name == "ResourceQuota") return read_limited_resources(text, out);
@@ -157,7 +180,10 @@ base::Status read_admission_file(AdmissionConfig* out) {
                      out->options.config_file, plugin.name());
             continue;
         }
-        if (const auto read = read_plugin_config(plugin, out); !read)
+        const auto read = read_plugin_config(plugin, out);
+        if (!read && plugin.name() == "PodNodeSelector")
+            out->node_selectors = read.error();
+        else if (!read)
             return read.error().with_context("plugin " + plugin.name());
     }
     return {};

@@ -2,6 +2,7 @@
 // AdmissionConfig: the settings of the admission plugins, from their flags and from
 // --admission-control-config-file. It is read once, and all API loops share it.
 
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -29,6 +30,10 @@ struct PodSecurityConfig {
     std::set<std::string> exempt_runtime_classes;
 };
 
+using NodeLabels = std::map<std::string, std::string>;
+// From "a=b,c=d".
+base::Result<NodeLabels> parse_node_labels(std::string_view text);
+
 struct AdmissionConfig {
     AdmissionOptions options;
     PortRange node_ports;
@@ -41,6 +46,9 @@ struct AdmissionConfig {
     std::shared_ptr<const files::TolerationConfiguration> tolerations;
     // An error counts only if the plugin is enabled, because earlier releases ignored its entry.
     base::Status tolerations_status;
+    // PodNodeSelector's, by namespace or clusterDefaultNodeSelector. An error counts likewise.
+    base::Result<std::map<std::string, NodeLabels>> node_selectors =
+        std::map<std::string, NodeLabels>();
 
     // Errors name the flag, the plugin and the field.
     static base::Result<std::shared_ptr<const AdmissionConfig>> read(

@@ -106,6 +106,8 @@ base::Status limit_event_rate(const Admitting& write);
 base::Status check_privileged_containers(const Admitting& write);
 base::Status deny_external_ips(const Admitting& write);
 base::Status tolerate_extended_resources(const Admitting& write);
+base::Status add_namespace_node_selector(const Admitting& write);
+base::Status check_namespace_node_selector(const Admitting& write);
 base::Status add_namespace_tolerations(const Admitting& write);
 base::Status check_allowed_tolerations(const Admitting& write);
 base::Status check_owner_rights(const Admitting& write);

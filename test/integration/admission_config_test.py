@@ -172,6 +172,19 @@ def tolerations_privileges_and_bootstrap_tokens_have_flags():
     equal((before["username"], api.whoami(bearer("abcdef." + "0" * 16))), ("system:bootstrap:abcdef", 401))
 
 
+def a_namespace_selects_the_nodes_of_its_pods():
+    flags = ("--enable-admission-plugins=PodNodeSelector", "--disable-admission-plugins=ServiceAccount")
+    selectors = {"clusterDefaultNodeSelector": "pool=common", "team": "pool=team, disk=ssd"}
+    api.configure(*flags, config_flag(PodNodeSelector={"podNodeSelectorPluginConfig": selectors}))
+    annotations = {"scheduler.alpha.kubernetes.io/node-selector": "pool=team"}
+    api.expect(201, "POST", "/api/v1/namespaces", {"metadata": {"name": "team", "annotations": annotations}})
+    for space, pool, rejected in ("default", "common", {"pool": "team"}), ("team", "team", {"disk": "hdd"}):
+        path = f"/api/v1/namespaces/{space}/pods"
+        made = api.expect(201, "POST", path, pod(nodeSelector={"disk": "ssd"}))
+        equal(made["spec"]["nodeSelector"], {"disk": "ssd", "pool": pool})
+        api.expect(403, "POST", path, pod(nodeSelector=rejected))
+
+
 def settings_without_effect_are_reported():
     api.configure(
         config_flag(
@@ -208,6 +221,8 @@ def errors_name_the_plugin():
     )
     api.rejects('unknown field "default"', config_flag(PodSecurity={**SECURITY, "default": {}}))
     api.rejects("staticManifestsDir", config_flag(ValidatingAdmissionPolicy={"staticManifestsDir": "/policies"}))
+    selectors = config_flag(PodNodeSelector={"podNodeSelectorPluginConfig": {"a": "b"}})
+    api.rejects("podNodeSelectorPluginConfig.a", "--enable-admission-plugins=PodNodeSelector", selectors)
     api.rejects("plugin PodSecurty", config_flag(PodSecurty=SECURITY))
     api.rejects("missing.yaml", config_flag({"name": "PodSecurity", "path": "missing.yaml"}))
 
@@ -233,6 +248,7 @@ main(
         limited_resources_need_a_quota,
         webhooks_get_their_own_credentials,
         tolerations_privileges_and_bootstrap_tokens_have_flags,
+        a_namespace_selects_the_nodes_of_its_pods,
         settings_without_effect_are_reported,
         errors_name_the_plugin,
         the_datastore_has_its_own_certificates,
