@@ -61,7 +61,12 @@ void add_flag(Component component, const std::string& flag, const std::vector<st
         }
     }
     if (key.empty()) return;
-    const auto& shared = out->settings.try_emplace(key, setting).first->second;
+    auto& shared = out->settings.try_emplace(key, setting).first->second;
+    if (shared.values != setting.values && key.starts_with("leader-elect-")) {
+        if (std::stoll(setting.values.back()) > std::stoll(shared.values.back())) shared = setting;
+        return out->notes.push_back(
+            fmt::format("--{}: the scheduler and the controllers both use the longer value", flag));
+    }
     if (shared.values != setting.values)
         out->blockers.push_back(
             fmt::format("{} --{}={}: another component sets the shared setting {} to {}; use one "

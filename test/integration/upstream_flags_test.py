@@ -142,6 +142,8 @@ def values_are_translated_as_upstream_parses_them():
         'controllers: "*"',
     ):
         contains(config.splitlines(), line)
+    lease = "--leader-elect-lease-duration"
+    contains(translate(f"kube-scheduler {lease}=2m -- kube-controller-manager {lease}=30s"), 'lease-seconds: "120"')
     text = "x\ninsecure: true"
     config = run(COXSWAIN, "translate-flags", "kube-scheduler", "--config", text, "--vmodule", text)
     equal(len(config.splitlines()), 2)
