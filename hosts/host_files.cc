@@ -44,13 +44,16 @@ struct WantedCertificate {
 std::vector<WantedCertificate> wanted_certificates(const HostFiles& files, const Keyring& keyring,
                                                    net::CertificateSpec server) {
     net::CertificateSpec client = kubelet_client_spec(server.validity);
+    const Authorities* for_kubelets = keyring.is_adopted ? &keyring.users : &keyring.masters;
     std::vector<WantedCertificate> out{{files.master(), &keyring.masters, server},
-                                       {files.kubelet_client(), &keyring.api_cas(), client}};
+                                       {files.kubelet_client(), for_kubelets, client}};
     if (!keyring.is_adopted) return out;
     server.common_name = "kube-apiserver";
     server.organizations.clear();
     server.client = false;
-    out.push_back({files.path(kServingFile), &keyring.users, server});
+    if (keyring.external_cas.empty())
+        out.push_back({files.path(kServingFile), &keyring.users, server});
+    if (keyring.front_proxy.empty()) return out;  // that CA is external
     client.common_name = keyring.front_proxy_user;
     out.push_back({files.path(kProxyClientFile), &keyring.front_proxy, client});
     return out;
@@ -198,7 +201,8 @@ base::Result<std::vector<std::string>> HostFiles::refresh(Keyring keyring, const
     };
     // Whom to believe comes first, then what somebody is to believe.
     TRY_VOID(write(authority(), believed(keyring.masters), 0644));
-    TRY_VOID(write(users_authority(), believed(keyring.users), 0644));
+    TRY_VOID(
+        write(users_authority(), believed(keyring.users) + believed(keyring.external_cas), 0644));
     TRY_VOID(write(accounts(), keyring.accounts, kSecret));
     if (keyring.is_adopted) {
         TRY_VOID(write(path(kProxyCaFile), believed(keyring.front_proxy), 0644));

@@ -84,6 +84,7 @@ const char* cluster_cas_field(bool needs_secret_keys) {
 // The name of the field for the user CAs. Earlier releases require the first one, so they cannot
 // open a keyring whose revocations or adopted CAs they would ignore.
 const char* user_cas_field(const Keyring& k) {
+    if (!k.external_cas.empty()) return "ownUserCAs";
     return k.is_adopted || k.serial > 0 ? "userCAs" : "users";
 }
 
@@ -97,6 +98,7 @@ void read_optional_fields(const json::object& root, Keyring* out) {
     out->serial = root.at("serial").as_int64();
     out->restart_serial = root.at("restartSerial").as_int64();
     out->is_adopted = root.at("adopted").as_bool();
+    if (root.contains("externalCAs")) out->external_cas = authorities_of(root.at("externalCAs"));
     out->front_proxy = authorities_of(root.at("frontProxyCAs"));
     out->front_proxy_user = root.at("frontProxyUser").as_string();
     out->account_public_keys = root.at("accountPublicKeys").as_string();
@@ -189,6 +191,7 @@ base::Result<std::string> seal_keyring(const Keyring& k, std::string_view cluste
         {"serial", k.serial},
         {"restartSerial", k.restart_serial},
         {"adopted", k.is_adopted},
+        {"externalCAs", to_json(k.external_cas)},
         {"frontProxyCAs", to_json(k.front_proxy)},
         {"frontProxyUser", k.front_proxy_user},
         {"accountPublicKeys", k.account_public_keys},
@@ -254,6 +257,19 @@ std::vector<std::string> expiring_adopted_cas(const Keyring& k, const Lifetimes&
                 "certs renew --authority before then",
                 ca->common_name, fmt::gmtime(Clock::to_time_t(ca->not_after))));
     }
+    return out;
+}
+
+base::Result<Authorities> parse_cas(std::string_view pem) {
+    Authorities out;
+    while (!pem.empty()) {
+        const std::string one(pem.substr(0, pem.find("-----BEGIN", pem.find("-----END"))));
+        pem.remove_prefix(one.size());
+        TRY(const auto info, net::parse_certificate(one));
+        if (!info.is_ca) return base::invalid_argument(info.common_name + " is not a CA");
+        out.push_back({{one.ends_with('\n') ? one : one + "\n", ""}, ""});
+    }
+    if (out.empty()) return base::invalid_argument("the file is empty");
     return out;
 }
 

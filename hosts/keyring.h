@@ -56,9 +56,14 @@ struct Keyring {
     Authorities front_proxy;
     std::string front_proxy_user;
     std::string account_public_keys;  // PEM
+    // kubeadm's CA if it has no key here. The settings then name the certificates that the API
+    // server presents, and `users` signs only the kubeconfigs that coxctl issues.
+    Authorities external_cas;
 
     // What the API server's clients trust.
-    const Authorities& api_cas() const { return is_adopted ? users : masters; }
+    const Authorities& api_cas() const {
+        return !external_cas.empty() ? external_cas : is_adopted ? users : masters;
+    }
 };
 
 inline constexpr const char* kAdminUser = "kubernetes-admin";
@@ -89,6 +94,8 @@ base::Result<bool> renew(Keyring* keyring, const Lifetimes& lifetimes, Clock::ti
 std::vector<std::string> expiring_adopted_cas(const Keyring& keyring, const Lifetimes& lifetimes,
                                               Clock::time_point now);
 
+// The CAs of a PEM bundle, without keys. InvalidArgument if it is empty or has anything else.
+base::Result<Authorities> parse_cas(std::string_view pem);
 // The certificates of those that are not revoked.
 std::string believed(const Authorities& authorities);
 // A certificate of the newest, followed by what leads from it to older ones.

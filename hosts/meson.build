@@ -22,7 +22,7 @@ sources += files(
   'lifecycle/backup/restore_in_place.cc', 'lifecycle/backup/s3_bucket.cc', 'lifecycle/backup/s3_signature.cc',
   'lifecycle/backup/staged_restore.cc', 'lifecycle/backup/uploader.cc', 'lifecycle/backup/remote_snapshots.cc',
   'lifecycle/doctor/api_facts.cc', 'lifecycle/doctor/diagnose.cc', 'lifecycle/doctor/gather.cc', 'lifecycle/doctor/output.cc',
-  'lifecycle/spec/plan.cc', 'lifecycle/spec/rollout.cc', 'lifecycle/vip.cc',
+  'lifecycle/spec/plan.cc', 'lifecycle/spec/rollout.cc', 'lifecycle/vip.cc', 'lifecycle/haproxy_sync.cc',
   'lifecycle/doctor/health_gate.cc', 'lifecycle/addons.cc', 'lifecycle/upgrade.cc', 'lifecycle/kubernetes_upgrade.cc', 'lifecycle/quarantine.cc')
 lifecycle_lib = static_library('hosts_lifecycle', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   link_with: secretbox_lib, override_options: cold, dependencies: [hosts_dep, kv_admin_dep, client_dep, dep_libyaml])

@@ -6,10 +6,13 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <fstream>
 #include <set>
 
 #include "api/util.h"
 #include "base/file.h"
+#include "base/log.h"
+#include "net/gzip.h"
 
 namespace apiserver::audit {
 namespace {
@@ -25,14 +28,31 @@ fs::path backup_of(const fs::path& log, Moment at) {
                                            log.extension().string());
 }
 
+// Without the suffix of those that are compressed.
 std::set<fs::path> backups_of(const fs::path& log) {
-    const RE2 name(RE2::QuoteMeta(log.stem().string()) + R"(-[\d-]{10}T[\d-]{8}\.\d{3})" +
-                   RE2::QuoteMeta(log.extension().string()));
+    const RE2 name("(" + RE2::QuoteMeta(log.stem().string()) + R"(-[\d-]{10}T[\d-]{8}\.\d{3})" +
+                   RE2::QuoteMeta(log.extension().string()) + R"()(?:\.gz)?)");
     std::set<fs::path> out;
     std::error_code ec;
     for (fs::directory_iterator it(log.parent_path(), ec), end; it != end; it.increment(ec))
-        if (RE2::FullMatch(it->path().filename().string(), name)) out.insert(it->path());
+        if (std::string plain; RE2::FullMatch(it->path().filename().string(), name, &plain))
+            out.insert(log.parent_path() / plain);
     return out;
+}
+
+// Replaces the file with PATH.gz, which it holds in memory meanwhile.
+base::Status compress_backup(const std::string& path) {
+    std::ifstream file(path, std::ios::binary);
+    std::string out(net::Gzip::kHeader), buffer(1 << 20, '\0');
+    net::Gzip gzip;
+    while (file.read(buffer.data(), std::ssize(buffer)).gcount() > 0) {
+        const std::string_view piece(buffer.data(), std::size_t(file.gcount()));
+        gzip.add(net::Gzip::checksum(piece), piece.size());
+        out += net::Gzip::compress(piece);
+    }
+    if (file.bad() || !file.eof()) return base::unavailable("cannot read " + path);
+    TRY_VOID(base::write_file_atomic(path + ".gz", out.append(gzip.trailer()), 0600));
+    return ::unlink(path.c_str()) == 0 ? base::Status() : base::errno_error(errno, path);
 }
 
 // False where a crash has cut the last one short.
@@ -57,7 +77,11 @@ base::Status LogFile::rotate() const {
     for (const auto& one : backups)
         if ((options_.max_backups > 0 && left-- > options_.max_backups) ||
             (options_.max_age_days > 0 && one < oldest))
-            fs::remove(one, ec);
+            for (const char* suffix : {"", ".gz"})
+                fs::remove(one.string() + suffix, ec);
+    if (!options_.compress) return {};
+    if (const auto done = compress_backup(backup_of(log, now)); !done)
+        LOG_WARN("audit", "--audit-log-compress: {}", done.error().message);
     return {};
 }
 

@@ -28,6 +28,7 @@ struct Options {
     unsigned max_size_mib = 100;
     unsigned max_backups = 100;
     unsigned max_age_days = 366;
+    bool compress = false;  // rotated files
     WebhookOptions webhook;
 };
 

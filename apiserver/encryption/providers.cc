@@ -148,15 +148,39 @@ Providers::Providers(const std::vector<Rule>& rules, const std::vector<ProviderC
 
 const Providers::Chain* Providers::find(std::string_view key) const {
     const auto of = resource_of_key(key);
-    if (!of) return nullptr;
-    for (const std::string_view group : {of->group, std::string_view("*")}) {
+    return of ? find(*of) : nullptr;
+}
+
+const Providers::Chain* Providers::find(const GroupResource& of) const {
+    for (const std::string_view group : {of.group, std::string_view("*")}) {
         const auto in_group = chains_.find(group);
         if (in_group == chains_.end()) continue;
-        for (const std::string_view resource : {of->resource, std::string_view("*")})
+        for (const std::string_view resource : {of.resource, std::string_view("*")})
             if (const auto it = in_group->second.find(resource); it != in_group->second.end())
                 return &it->second;
     }
     return nullptr;
+}
+
+base::Status Providers::check_reads(const Providers& writer) const {
+    const auto chain_of = [](const Providers& providers, const GroupResource& of) {
+        const Chain* chain = providers.find(of);
+        return chain != nullptr ? *chain : Chain(1);
+    };
+    for (const Providers* side : {this, &writer})
+        for (const auto& [group, resources] : side->chains_)
+            for (const auto& [resource, unused] : resources) {
+                const ProviderConfig writes = chain_of(writer, {group, resource}).front();
+                const auto reads = [&](const ProviderConfig& one) {
+                    return one.prefix == writes.prefix && one.key == writes.key &&
+                           one.kms.socket == writes.kms.socket;
+                };
+                if (std::ranges::any_of(chain_of(*this, {group, resource}), reads)) continue;
+                return base::invalid_argument(fmt::format(
+                    "cannot read {}{}{} stored as {:?}", resource, group.empty() ? "" : ".", group,
+                    writes.prefix.empty() ? "identity" : writes.prefix));
+            }
+    return {};
 }
 
 base::Task<std::string> Providers::encrypt(std::string key, std::string plaintext) const {

@@ -37,6 +37,9 @@ class Providers {
     const KmsPlugins& plugins() const { return plugins_; }
     // Whether a rule applies to the key. Other keys are stored as they are.
     bool covers(std::string_view key) const { return find(key) != nullptr; }
+    // InvalidArgument, naming a resource and a provider, unless this can decrypt all that `writer`
+    // would store.
+    base::Status check_reads(const Providers& writer) const;
 
     // With the first provider. Only a KMS provider can fail.
     base::Task<std::string> encrypt(std::string key, std::string plaintext) const;
@@ -47,6 +50,7 @@ class Providers {
   private:
     using Chain = std::vector<ProviderConfig>;
     const Chain* find(std::string_view key) const;
+    const Chain* find(const GroupResource& of) const;
 
     // By group, then by resource. Both may be "*".
     std::map<std::string, std::map<std::string, Chain, std::less<>>, std::less<>> chains_;

@@ -34,7 +34,8 @@ std::map<std::string, std::string>& process_flags() {
 bool is_secret_flag(std::string_view name, std::string_view value) {
     constexpr std::string_view kEndings[] = {"token", "password", "secret", "join-user"};
     const bool has_url_credentials =
-        value.find("://") < value.rfind('@') && value.rfind('@') != value.npos;
+        (name == "https-proxy" || value.find("://") < value.rfind('@')) &&
+        value.rfind('@') != value.npos;
     return has_url_credentials ||
            std::ranges::any_of(kEndings, [&](auto ending) { return name.ends_with(ending); });
 }

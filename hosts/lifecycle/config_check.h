@@ -17,6 +17,9 @@ std::string server_program();
 inline constexpr const char* kRunningDatastore = "datastore";
 // Before a snapshot's path: the keys for Secrets are those of this node's running member.
 inline constexpr const char* kWithRunningKeys = "running-keys:";
+// Before the path of an EncryptionConfiguration, which may be empty: the data is whatever a server
+// with that file writes, and that server must be able to read what this one writes.
+inline constexpr const char* kBesideEncryption = "beside-encryption:";
 
 // InvalidArgument, with the server's reason, if it rejects `file` or a file that this names. It
 // must also be able to decrypt the objects in `data`: kRunningDatastore, a snapshot's path, or

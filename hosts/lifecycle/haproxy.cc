@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <sstream>
+#include <utility>
 
 #include "base/file.h"
 
@@ -123,6 +124,34 @@ vrrp_instance kubernetes {{
 
 namespace {
 
+std::string server_lines(const HaproxyOptions& options, std::string_view section) {
+    std::string out;
+    for (auto [name, address] : options.masters) {
+        if (section == "masters" && options.proxy_protocol_port != 0)
+            address = fmt::format("{}:{} send-proxy-v2{}", address.substr(0, address.rfind(':')),
+                                  options.proxy_protocol_port,
+                                  options.source.empty() ? "" : " source " + options.source + ":");
+        out += fmt::format("    server {} {}\n", name, address);
+    }
+    return out;
+}
+
+struct HaproxyLine {
+    std::string text, section, keyword, first, second;
+};
+
+std::vector<HaproxyLine> haproxy_lines(const std::string& text) {
+    std::vector<HaproxyLine> out;
+    std::istringstream lines(text);
+    for (HaproxyLine line; std::getline(lines, line.text); line = {.section = line.section}) {
+        std::istringstream(line.text) >> line.keyword >> line.first >> line.second;
+        for (const char* keyword : {"frontend", "backend", "listen", "peers", "ring"})
+            if (line.keyword == keyword) line.section = line.first;
+        out.push_back(line);
+    }
+    return out;
+}
+
 std::string backend(const HaproxyOptions& options, const char* name, const char* times) {
     using fmt::arg;
     const bool checks_id = !options.cluster.empty() && options.rejects_other_clusters;
@@ -132,9 +161,7 @@ std::string backend(const HaproxyOptions& options, const char* name, const char*
     std::string text = fmt::format(kBackend, arg("name", name), arg("times", times),
                                    arg("cluster", checks_id ? "&cluster=" + options.cluster : ""),
                                    arg("tls", options.insecure ? "" : tls));
-    for (const auto& master : options.masters)
-        text += fmt::format("    server {} {}\n", master.name, master.address);
-    return text;
+    return text + server_lines(options, name);
 }
 
 }  // namespace
@@ -173,13 +200,7 @@ base::Result<HaproxyOptions> read_haproxy_options(const std::string& text,
     HaproxyOptions out = std::move(defaults);
     out.bind.clear();
     out.user.clear();
-    std::istringstream lines(text);
-    std::string section;
-    for (std::string line; std::getline(lines, line);) {
-        std::istringstream words(line);
-        std::string keyword, first, second;
-        words >> keyword >> first >> second;
-        if (keyword == "frontend" || keyword == "backend") section = first;
+    for (const auto& [line, section, keyword, first, second] : haproxy_lines(text)) {
         if (keyword == "user") out.user = first;
         if (keyword == "bind" && section == "kubernetes") out.bind = first;
         if (keyword == "peer")
@@ -193,6 +214,44 @@ base::Result<HaproxyOptions> read_haproxy_options(const std::string& text,
         return base::invalid_argument(
             "the file has no \"frontend kubernetes\", so coxctl haproxy-config did not write it");
     return out;
+}
+
+std::vector<std::string> haproxy_servers(const std::string& text) {
+    std::vector<std::string> out;
+    for (const HaproxyLine& line : haproxy_lines(text))
+        if (line.section == "slow_masters" && line.keyword == "server") out.push_back(line.second);
+    return out;
+}
+
+std::string with_backends(const std::string& text, const HaproxyOptions& options) {
+    std::string out, filled;
+    for (HaproxyLine& line : haproxy_lines(text)) {
+        const bool is_ours = line.section == "masters" || line.section == "slow_masters";
+        for (const std::string_view mark : {"&cluster=", "check-sni "})
+            if (auto at = line.text.find(mark); is_ours && at != std::string::npos) {
+                at += mark.size();
+                line.text.replace(at, line.text.find_first_of(" .&", at) - at, options.cluster);
+            }
+        if (!is_ours || line.keyword != "server")
+            out += line.text + "\n";
+        else if (std::exchange(filled, line.section) != line.section)
+            out += server_lines(options, line.section);
+    }
+    return out;
+}
+
+base::Status check_backends(const HaproxyOptions& options) {
+    std::vector<std::string> words{options.cluster};
+    for (const auto& [name, address] : options.masters)
+        words.insert(words.end(), {name, address});
+    if (!options.source.empty()) words.push_back(options.source);
+    const auto is_plain = [](unsigned char c) {
+        return std::isalnum(c) != 0 || std::string_view("-_.:[]").find(char(c)) != std::string::npos;
+    };
+    for (const auto& word : words)
+        if (word.empty() || !std::ranges::all_of(word, is_plain))
+            return base::invalid_argument(fmt::format("{:?} is not a valid name or address", word));
+    return {};
 }
 
 std::string keepalived_config(const KeepalivedOptions& options) {

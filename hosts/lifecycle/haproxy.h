@@ -3,6 +3,7 @@
 // address between two hosts that run HAProxy.
 
 #include <chrono>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,10 @@ struct HaproxyOptions {
     std::vector<NamedHost> balancers;
     // The account that HAProxy switches to, in a chroot; "": it keeps its privileges.
     std::string user;
+    // Unless 0, the port of `masters` that takes the PROXY protocol. Their usual port is the
+    // fallback while none responds there.
+    std::uint16_t proxy_protocol_port = 0;
+    std::string source;  // the IP address from which HAProxy connects; "": any
 };
 
 // `bind`, `patience`, `balancers` and `user` of a haproxy.cfg that any release generated; the rest
@@ -45,6 +50,13 @@ std::string default_haproxy_user();
 // All of haproxy.cfg. API servers are active-active: connections are spread over those that say
 // that they are ready.
 std::string haproxy_config(const HaproxyOptions& options);
+
+// The servers in a generated haproxy.cfg, with their usual port.
+std::vector<std::string> haproxy_servers(const std::string& text);
+// That file with the servers and the cluster ID of `options`. All other lines stay.
+std::string with_backends(const std::string& text, const HaproxyOptions& options);
+// InvalidArgument if a server or the cluster ID could add anything else to haproxy.cfg.
+base::Status check_backends(const HaproxyOptions& options);
 
 // Where HAProxy answers about itself, when it has `balancers`.
 constexpr const char* kHaproxySocket = "/run/coxswain-haproxy.sock";

@@ -22,6 +22,7 @@ namespace {
 base::Result<std::string> lasting_authority(const MasterHost& host, std::chrono::seconds life) {
     TRY(const hosts::Keyring keyring, host.files().open_keyring());
     hosts::Authorities cas = keyring.api_cas();
+    if (!keyring.external_cas.empty()) return cas.front().pair.certificate;
     // One without a key is an adopted CA's issuer, which also vouches for other servers.
     std::erase_if(cas, [](const auto& ca) { return ca.is_revoked || ca.pair.key.empty(); });
     // Whoever believes an older one believes what the newer ones sign, too.
@@ -62,16 +63,24 @@ base::Status add_backends(const MasterHost& host, base::Millis timeout, HaproxyO
     store.timeout = timeout;
     TRY(const auto list, call_at<pb::MemberListResponse>(store, "/etcdserverpb.Cluster/MemberList",
                                                          pb::MemberListRequest()));
+    TRY(const Spec settings, host.settings());
+    options->proxy_protocol_port = std::uint16_t(
+        std::strtoul(setting_of(settings, "proxy-protocol-port").c_str(), nullptr, 0));
+    return add_backends(list, api.port, options);
+}
+
+base::Status add_backends(const pb::MemberListResponse& list, std::uint16_t api_port,
+                          HaproxyOptions* options) {
     options->with_keepalived = true;
     options->cluster = fmt::format("{:x}", list.header().cluster_id());
     for (const auto& m : list.members()) {
         if (m.peerurls_size() == 0 || m.islearner()) continue;
         TRY(const auto peer, net::Endpoint::parse(m.peerurls(0)));
         options->masters.push_back({m.name().empty() ? fmt::format("{:x}", m.id()) : m.name(),
-                                   net::Endpoint{peer.host, api.port}.to_string()});
+                                   net::Endpoint{peer.host, api_port}.to_string()});
     }
     std::ranges::sort(options->masters, {}, &NamedHost::name);
-    return {};
+    return check_backends(*options);
 }
 
 base::Status update_peer_url(const MasterHost& host) {

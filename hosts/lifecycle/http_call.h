@@ -12,6 +12,7 @@ namespace tools {
 // status are answers. `method` overrides GET or POST; a PATCH is a merge patch, and APPLY
 // is the PATCH of a server-side apply.
 base::Result<net::Response> http_call(const std::string& url, std::optional<net::ClientTls> tls,
-                                      base::Millis timeout, std::string body = {}, const std::string& method = {});
+                                      base::Millis timeout, std::string body = {}, const std::string& method = {},
+                                      std::shared_ptr<const net::Proxy> proxy = {});
 
 }  // namespace tools

@@ -250,10 +250,10 @@ base::Status MasterHost::write_configuration(const hosts::Keyring& keyring,
     for (const auto& [flag, value] : address_lines())
         if (!has_key(how, flag)) text += flag + ": " + value + "\n";
     text += how;
+    TRY(const Spec spec, spec_from_lines(keyring.settings));
     if (keyring.is_adopted)
         for (const auto& [flag, file] : files_.adopted_settings())
-            text += flag + ": " + api::json_quote(file) + "\n";
-    TRY(const Spec spec, spec_from_lines(keyring.settings));
+            if (!spec.contains(flag)) text += flag + ": " + api::json_quote(file) + "\n";
     TRY_VOID(install_spec_files(spec, options_.directory));
     Spec shared = resolve_spec(spec, {options_.directory, options_.state});
     // Earlier releases accepted these in --set, and ignored them.
@@ -350,8 +350,10 @@ base::Status MasterHost::write_drop_in() const {
     for (const auto& directory : directories)
         TRY_VOID(base::make_directories(directory, 0700));
     TRY_VOID(base::make_directories(unit_file() + ".d"));
-    return base::write_file_atomic(drop_in_file(),
-                                   paths_drop_in(config.text("data-dir"), directories));
+    // The VIP's service runs what it finds there, with more privileges than the server has.
+    TRY_VOID(base::make_directories(vip_directory(*this), 0700));
+    return base::write_file_atomic(
+        drop_in_file(), paths_drop_in(config.text("data-dir"), directories, vip_directory(*this)));
 }
 
 // The server rejects a repeated key. Two kinds are not the operator's to fix: those that an earlier
@@ -402,7 +404,7 @@ base::Status MasterHost::restart_with(const std::string& config) const {
 base::Status MasterHost::set_vip_service(bool is_wanted) const {
     const std::string coxctl = fs::path(server_program()).replace_filename("coxctl");
     if (is_wanted) TRY_VOID(base::make_directories(vip_directory(*this), 0700));
-if (has_systemd()) {
+    if (has_systemd()) {
         const std::string name = unit() + "-vip.service", file = kUnits + name;
         if (is_wanted) {
             TRY_VOID(base::write_file_atomic(file, vip_unit(coxctl, options_.directory, vip_directory(*this))));

@@ -252,7 +252,9 @@ base::Status revoke_user(const MasterHost& host, const std::string& user) {
     std::this_thread::sleep_for(base::Millis(1100));
     TRY_VOID(revoke_certificates(host, user,
                                  [&](net::Revocations* list) { list->add_user(user, limit); }));
-    say("revoked all certificates that {} had", user);
+    say("revoked any certificate issued so far to {:?}. Check the spelling, because the cluster "
+        "keeps no list of users",
+        user);
     return {};
 }
 
@@ -280,6 +282,8 @@ base::Status revoke_keys(const MasterHost& host, const std::vector<std::string>&
     TRY_VOID(retry_for(kApplyTimeout, [&] { return delete_all_tokens(host); }));
     if (keyring.secrets.mode == hosts::SecretKeys::Mode::kEncrypting)
         TRY_VOID(run_secrets_change(host.files().directory(), SecretsChange::kEnable));
+    if (!keyring.external_cas.empty() || (keyring.is_adopted && keyring.front_proxy.empty()))
+        say("warning: the certificates of an external CA stay valid until you replace that CA");
     say("revoked the old keys; {} has a valid certificate", host.files().kubeconfig());
     return {};
 }

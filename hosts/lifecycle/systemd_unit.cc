@@ -59,8 +59,8 @@ UMask=0077
 WantedBy=multi-user.target
 )";
 
-// The server can write the files that this service reads, so it needs a sandbox too. Its /run is
-// private, except for the resolver's files and the log socket.
+// The server can write the config.yaml that this service reads, so it needs a sandbox too. Its /run
+// is private, except for the resolver's files and the log socket.
 constexpr const char* kVipUnitTemplate = R"([Unit]
 Description=HAProxy and keepalived for the Coxswain VIP
 Documentation=man:coxctl(1)
@@ -70,7 +70,7 @@ ConditionPathExists={condition}
 StartLimitIntervalSec=0
 
 [Service]
-ExecStart={program} vip --dir {directory}
+ExecStart={program} vip --dir {directory} --files {files_argument}
 Restart=always
 RestartSec=1
 KillMode=mixed
@@ -122,6 +122,7 @@ std::string vip_unit(const std::string& coxctl, const std::string& directory,
     return fmt::format(
         kVipUnitTemplate, fmt::arg("condition", without_specifiers(coxctl)),
         fmt::arg("program", unit_word(coxctl)), fmt::arg("files", unit_word(files)),
+        fmt::arg("files_argument", boost::replace_all_copy(unit_word(files), "$", "$$")),
         fmt::arg("directory", boost::replace_all_copy(unit_word(directory), "$", "$$")));
 }
 
@@ -129,14 +130,15 @@ bool unit_runs(const std::string& unit, const std::string& program) {
     return unit.find("ExecStart=" + unit_word(program) + " ") != unit.npos;
 }
 
-std::string paths_drop_in(const std::string& data_dir, const std::vector<std::string>& writable) {
+std::string paths_drop_in(const std::string& data_dir, const std::vector<std::string>& writable,
+                          const std::string& read_only) {
     std::string out = fmt::format(
         "# Written by coxctl from config.yaml at each start and restart.\n"
         "[Unit]\nRequiresMountsFor={}\n[Service]\n",
         unit_word(data_dir));
     for (const auto& directory : writable)
         out += "ReadWritePaths=" + unit_word("-" + directory) + "\n";
-    return out;
+    return out + "ReadOnlyPaths=" + unit_word("-" + read_only) + "\n";
 }
 
 }  // namespace tools

@@ -16,7 +16,9 @@ std::string vip_unit(const std::string& coxctl, const std::string& directory,
                      const std::string& files);
 // Whether `unit`, of any release, runs `program`.
 bool unit_runs(const std::string& unit, const std::string& program);
-// A drop-in that waits for the mount of `data_dir`, and makes the directories `writable` too.
-std::string paths_drop_in(const std::string& data_dir, const std::vector<std::string>& writable);
+// A drop-in that waits for the mount of `data_dir`, and makes the directories `writable` too,
+// except for `read_only`.
+std::string paths_drop_in(const std::string& data_dir, const std::vector<std::string>& writable,
+                          const std::string& read_only);
 
 }  // namespace tools

@@ -10,11 +10,14 @@
 #include <filesystem>
 #include <thread>
 
+#include "base/bytes.h"
 #include "base/file.h"
+#include "base/sha256.h"
 #include "hosts/api_names.h"
 #include "hosts/lifecycle/config_check.h"
 #include "hosts/lifecycle/haproxy.h"
 #include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/http_call.h"
 #include "hosts/lifecycle/own_address.h"
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/shell.h"
@@ -26,6 +29,10 @@ namespace fs = std::filesystem;
 namespace {
 
 volatile std::sig_atomic_t g_vip_stops = 0;
+
+// HAProxy's health endpoint returns the digest of the configuration that it runs.
+constexpr const char* kDigestUrl = "http://127.0.0.1:6444/digest";
+constexpr const char* kDigestCondition = " if { path /digest }\n";
 
 // 4 or 16 bytes, or none.
 std::string ip_bytes(const sockaddr* address) {
@@ -67,7 +74,8 @@ base::Result<VipSetup> vip_setup(const Spec& settings) {
     const std::string vip = setting_of(settings, "vip");
     const bool is_v6 = vip.find(':') != vip.npos;
     std::string bytes(is_v6 ? 16 : 4, '\0');
-    if (::inet_pton(is_v6 ? AF_INET6 : AF_INET, vip.c_str(), bytes.data()) != 1)
+    if (vip.find('\0') != vip.npos ||
+        ::inet_pton(is_v6 ? AF_INET6 : AF_INET, vip.c_str(), bytes.data()) != 1)
         return base::invalid_argument("expected an IP address without a prefix length");
     TRY(const auto api, net::Endpoint::parse(setting_of(settings, "listen-api")));
     if (is_everywhere(api.host) || hosts::canonical_ip(api.host) == hosts::canonical_ip(vip))
@@ -102,7 +110,7 @@ class BalancerProcess {
         if (base::read_file(path("config")).value_or("") != config) {
             say("updating {}", path("config"));
             TRY_VOID(base::write_file_atomic(path("config"), config, 0600));
-            if (pid != 0) ::kill(pid, reload_signal_);
+            reload();
         }
         constexpr std::uintmax_t kMaxLogBytes = 10 << 20;
         if (std::error_code ec; fs::file_size(daemon().log(), ec) > kMaxLogBytes)
@@ -113,6 +121,9 @@ class BalancerProcess {
         return base::unavailable(name_ + " is not running yet; see " + daemon().log());
     }
 
+    void reload() const {
+        if (const int pid = daemon().pid(); pid != 0) ::kill(pid, reload_signal_);
+    }
     base::Result<bool> stop() const { return daemon().stop(SIGTERM); }
 
   private:
@@ -126,13 +137,17 @@ class BalancerProcess {
 base::Result<std::string> vip_haproxy_config(const MasterHost& host, const std::string& vip) {
     TRY(const auto api, net::Endpoint::parse(host.api_url()));
     HaproxyOptions options{.bind = net::Endpoint{vip, api.port}.to_string(),
-                           .user = default_haproxy_user()};
+                           .user = default_haproxy_user(),
+                           .source = hosts::canonical_ip(api.host)};
     TRY_VOID(add_backends(host, base::Millis(500), &options));
     if (std::ranges::count(options.masters, host.name(), &NamedHost::name) == 0)
         return base::unavailable("this node is not a voting member");
     for (const auto& [name, address] : options.masters)
         options.balancers.push_back({name, address.substr(0, address.rfind(':'))});
-    return haproxy_config(options);
+    std::string text = haproxy_config(options);
+    return text.insert(text.rfind("    http-request return status 503"),
+                       "    http-request return content-type text/plain string " +
+                           base::hex_encode(base::sha256(text)) + kDigestCondition);
 }
 
 class VipService {
@@ -140,7 +155,7 @@ class VipService {
     explicit VipService(const std::string& directory)
         : haproxy_(directory, "haproxy", SIGUSR2), keepalived_(directory, "keepalived", SIGHUP) {}
 
-    base::Status update(const std::string& host_directory) const {
+    base::Status update(const std::string& host_directory) {
         TRY(const MasterHost host, MasterHost::open(host_directory));
         TRY(const Spec settings, host.settings());
         if (setting_of(settings, "vip").empty()) return stop();
@@ -150,10 +165,11 @@ class VipService {
             config = std::move(last);
         if (!config) return config.error();
         TRY_VOID(haproxy_.keep_running({setup.haproxy, "-W", "-db", "-L", host.name()}, *config));
-        return keepalived_.keep_running(
+        TRY_VOID(keepalived_.keep_running(
             {setup.keepalived, "--dont-fork", "--log-console", "--no-syslog", "--vrrp", "--pid",
              "/run/coxswain-keepalived.pid", "--vrrp_pid", "/run/coxswain-vrrp.pid"},
-            keepalived_config(setup.vrrp));
+            keepalived_config(setup.vrrp)));
+        return confirm_loaded(*config);
     }
 
     // keepalived first, so that the VIP moves while HAProxy still serves.
@@ -164,6 +180,25 @@ class VipService {
     }
 
   private:
+    // HAProxy loses a signal that arrives while it starts or reloads.
+    base::Status confirm_loaded(const std::string& config) {
+        if (config == loaded_ || config.find(kDigestCondition) == config.npos) return {};
+        const auto digest = http_call(kDigestUrl, std::nullopt, base::Millis(500));
+        if (digest &&
+            config.find(" " + std::string(digest->text()) + kDigestCondition) != config.npos) {
+            loaded_ = config;
+            misses_ = 0;
+            return {};
+        }
+        loaded_.clear();
+        constexpr int kPatience = 5;  // calls
+        if (++misses_ < kPatience) return {};
+        if (misses_ % kPatience == 0) haproxy_.reload();
+        return base::unavailable("HAProxy has not loaded " + haproxy_.path("config"));
+    }
+
+    std::string loaded_;
+    int misses_ = 0;
     BalancerProcess haproxy_;
     BalancerProcess keepalived_;
 };
@@ -181,15 +216,16 @@ std::string vip_directory(const MasterHost& host) {
     return host.state() + "/vip";
 }
 
-base::Status serve_vip(const std::string& directory) {
+base::Status serve_vip(const std::string& directory, std::string files) {
     TRY(const MasterHost host, MasterHost::open(directory));
     TRY_VOID(host.check_not_standby());
-    const std::string files = vip_directory(host), status = files + "/status";
+    if (files.empty()) files = vip_directory(host);
+    const std::string status = files + "/status";
     TRY_VOID(base::make_directories(files, 0700));
     TRY(const auto only_one, base::PlaceInUse::claim(files));
     for (const int signal : {SIGTERM, SIGINT})
         (void)std::signal(signal, [](int) { g_vip_stops = 1; });
-    const VipService service(files);
+    VipService service(files);
     std::error_code ignored;
     while (g_vip_stops == 0) {
         while (::waitpid(-1, nullptr, WNOHANG) > 0) {

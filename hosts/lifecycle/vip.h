@@ -16,7 +16,8 @@ base::Status check_vip(const Spec& settings);
 
 // Runs until SIGTERM or SIGINT, and then releases the VIP. It follows changes of config.yaml. While
 // this node's member is down, HAProxy keeps the last known backends. Main thread.
-base::Status serve_vip(const std::string& directory);
+// The server can write config.yaml, so a service manager pins vip_directory() with `files`.
+base::Status serve_vip(const std::string& directory, std::string files);
 
 // Stops the HAProxy and keepalived that a killed service has left behind.
 base::Status release_vip(const MasterHost& host);

@@ -51,7 +51,11 @@ TEST(Doctor, WhatIsUnknownIsNotHealthy) {
     for (const char* fact : {"/report", "/status", "/hash", "/report/certificates/0"})
         EXPECT_EQ(diagnosis_with(fact, boost::json::object{{"error", "timeout"}}),
                   "warning unchecked");
-    EXPECT_EQ(diagnosis_with("/hash/compacted", 6), "warning unchecked");
+}
+
+TEST(Doctor, AnUnfinishedScanIsNoFault) {
+    EXPECT_EQ(diagnosis_with("/hash", {{"error", "late"}, {"code", "DeadlineExceeded"}}), "");
+    EXPECT_EQ(diagnosis_with("/hash/compacted", 6), "");
     EXPECT_EQ(diagnose(nullptr).at(0).check, "quorum");
 }
 

@@ -29,7 +29,7 @@ MAPS = DEFAULT + "/configmaps"
 ADMISSION = "/apis/admissionregistration.k8s.io/v1/"
 policy, log = pathlib.Path(scratch(), "policy.yaml"), pathlib.Path(scratch(), "logs/audit.log")
 policy.write_text(POLICY)
-api = judged_api(f"--audit-policy-file={policy}", f"--audit-log-path={log}", "--audit-log-maxsize=1", "--audit-log-maxbackup=2")
+api = judged_api(f"--audit-policy-file={policy}", f"--audit-log-path={log}", "--audit-log-maxsize=1", "--audit-log-maxbackup=2", "--audit-log-compress")
 
 
 def written(audit_id):
@@ -151,6 +151,8 @@ def full_files_are_renamed_and_old_ones_go():
     for _ in range(3):
         events(*large())
     eventually("two stay", lambda: len(list(log.parent.glob("audit-2*"))) == 2 and others.exists())
+    eventually("they are compressed", lambda: [file.suffix for file in log.parent.glob("audit-2*")] == [".gz"] * 2)
+    contains(run("zcat", *log.parent.glob("*.gz")), "x" * 300_000)
 
 
 def a_full_disk_loses_events_and_no_requests():

@@ -150,7 +150,31 @@ def joining_and_restored_nodes_inherit_it() -> None:
     accepts_token(other)
 
 
+def encryption_rolls_out_in_steps_that_can_be_undone() -> None:
+    base = a.coxctl("config", "get")
+    plain, key = {"identity": {}}, {"aescbc": {"keys": [{"name": "k", "secret": "A" * 32}]}}
+    impostor = {"aescbc": {"keys": [{"name": "k", "secret": "B" * 32}]}}
+
+    def apply(*providers: object) -> tuple[object, ...]:
+        file = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration"}
+        rules = [{"resources": ["configmaps"], "providers": providers}]
+        (ROOT / "keys").write_text(json.dumps({**file, "resources": rules}))
+        (ROOT / "spec.yaml").write_text(base + ("encryption-provider-config: $FILES/keys\n" if providers else ""))
+        return "config", "apply", ROOT / "spec.yaml"
+
+    a.fails(*apply(key, plain), reason="the current configuration cannot read configmaps")
+    a.coxctl(*apply(plain, key))
+    a.fails(*apply(impostor, plain), reason="the current configuration cannot read configmaps")
+    a.fails(*apply(key), reason='the new configuration cannot read configmaps stored as "identity"')
+    a.coxctl(*apply(key, plain))
+    b.kubectl("create", "configmap", "sealed")
+    c.kubectl("get", "configmap", "sealed")
+    a.fails(*apply(), reason="the new configuration cannot read configmaps")
+    a.fails(*apply(key), reason="/registry/configmaps/")
+
+
 LONG = [
+    encryption_rolls_out_in_steps_that_can_be_undone,
     a_killed_rollout_continues,
     a_node_that_starts_but_is_unhealthy_rolls_back,
     a_second_run_does_not_accept_the_fault_of_the_first,

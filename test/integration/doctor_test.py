@@ -87,6 +87,7 @@ def a_missing_load_balancer_and_a_missing_backend() -> None:
         "token-auth-file: $FILES/tokens.csv\n"
     )
     start(nodes, "--api-address", ENDPOINT, "--config", ROOT / "spec.yaml")
+    Node("empty", 19).names(host="does not contain a control-plane node")
     a.names(endpoint=ENDPOINT)
     balance(without="c")
     a.names(backend="sends no connections to c")

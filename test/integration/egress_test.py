@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""--egress-selector-config-file: which connections go through which proxy."""
+"""--egress-selector-config-file and --https-proxy: which connections go through which proxy."""
 
 import asyncio
 import base64
@@ -9,6 +9,7 @@ import socket
 import ssl
 import threading
 import time
+import unittest.mock
 
 from configured_api import NS, ConfiguredApi, bearer, certificate, config, kubeconfig, write
 from harness import contains, equal, eventually, free_port, main, scratch
@@ -55,7 +56,9 @@ async def copy(reader, writer):
 
 def start_proxy(name, listen, *address, **how):
     async def tunnel(reader, writer):
-        if (await reader.readuntil(b"\r\n\r\n")).split()[:2] != [b"CONNECT", b"localhost:%d" % port]:
+        head = await reader.readuntil(b"\r\n\r\n")
+        host = b"backend.default.svc" if b"\r\nProxy-Authorization: Basic YTpzZXNhbWU=\r\n" in head else b"localhost"
+        if head.split()[:2] != [b"CONNECT", b"%s:%d" % (host, port)]:
             writer.write(b"HTTP/1.1 503 No agent\r\n\r\n")
             return writer.close()
         source, sink = await asyncio.open_connection("127.0.0.1", port)
@@ -96,6 +99,8 @@ tls.verify_mode = ssl.CERT_REQUIRED
 tls.load_cert_chain(*IDENTITY)
 start_proxy("tcp", asyncio.start_server, "127.0.0.1", proxy_port, ssl=tls)
 start_proxy("uds", asyncio.start_unix_server, UDS["uds"]["udsName"])
+https_port = free_port()
+start_proxy("https", asyncio.start_server, "127.0.0.1", https_port)
 threading.Thread(target=loop.run_forever, daemon=True).start()
 api = ConfiguredApi("egress", egress_flag(cluster=tcp()))
 
@@ -185,7 +190,23 @@ def each_destination_has_its_selection():
         eventually("all are called", lambda w=wanted: equal({key: seen.get(key) for key in w}, w) or True)
 
 
+def the_https_proxy_takes_calls_that_leave_the_cluster():
+    proxy, outside = f"a:sesame@127.0.0.1:{https_port}", f"https://backend.default.svc:{port}"
+    flags = [f"--oidc-issuer-url={outside}/oidc", "--oidc-client-id=a", f"--oidc-ca-file={scratch()}/hook.crt"]
+    flags.append("--authentication-token-webhook-config-file=" + kubeconfig("token", outside + "/token", ca))
+    wanted = {"oidc": "https", "token": "https", "service": "direct", "url": "direct"}  # the last is on loopback
+    for name, environment, more in ("variable", proxy, []), ("flag", "127.0.0.1:1", ["--https-proxy=" + proxy]):
+        seen.clear()
+        with unittest.mock.patch.dict(os.environ, HTTPS_PROXY=environment, NO_PROXY="other.test"):
+            api.configure(*flags, *more)
+        create(NS + "/secrets", name)
+        api.whoami(bearer("ann"))
+        eventually("all are called", lambda: equal({key: seen.get(key) for key in wanted}, wanted) or True, 10)
+        equal("sesame" in api.log() + api.send("GET", "/flagz", {}, None)[2].decode(), False)
+
+
 def errors_name_the_field():
+    api.rejects("--https-proxy: expected", "--https-proxy=socks5://127.0.0.1:1")
     api.rejects("GRPC requires uds", egress_flag("GRPC", cluster=tcp()))
     api.rejects("egressSelections[0].name", egress_flag(nodes=UDS))
     api.rejects("egressSelections[1].name: Duplicate", egress_flag(master=UDS, controlplane=UDS))
@@ -202,6 +223,7 @@ main(
         a_failing_proxy_is_not_bypassed,
         konnectivity_relays_in_grpc_mode,
         each_destination_has_its_selection,
+        the_https_proxy_takes_calls_that_leave_the_cluster,
         errors_name_the_field,
     ]
 )

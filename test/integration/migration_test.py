@@ -2,7 +2,7 @@
 """Executes docs/migration.md under load, on kubeadm's manifests with the real kube-apiserver and etcd, and hollow
 nodes. One node's commands are killed at each step. The first argument is the number of control-plane nodes. With the
 second, --chain, the CA is an intermediate, and ca.crt also holds its root. With --raise, the cluster is then upgraded
-to the newest Kubernetes version instead of rolled back."""
+to the newest Kubernetes version instead of rolled back. With --external-ca, no CA has a key."""
 
 import contextlib
 import re
@@ -16,6 +16,7 @@ from harness import SOURCE, contains, equal, eventually, main
 from kubeadm_cluster import DISKS, KUBECONFIG, OWN, documented, execute, file_of, kubectl, on_each
 
 COUNT = int(sys.argv[1]) if sys.argv[1:] else 2
+IS_EXTERNAL = "--external-ca" in sys.argv
 PKI = "/etc/kubernetes/pki"
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 [CHECK], [MIGRATE], [ROLL_BACK] = map(documented, ("Check", "Migrate", "Roll back"))
@@ -73,6 +74,8 @@ def set_up(node):
         # kube-controller-manager's signer takes a single certificate.
         node.run("openssl", "x509", "-in", f"{PKI}/ca.crt", "-out", f"{PKI}/signer.crt")
         node.run("sed", "-i", "/signing-cert/s/ca.crt/signer.crt/", MANIFEST.replace("apiserver", "controller-manager"))
+    if IS_EXTERNAL:
+        node.run("sed", "-i", "/--cluster-signing/s/=.*/=/", MANIFEST.replace("apiserver", "controller-manager"))
     pods = ["etcd", "kube-apiserver", *(["kube-controller-manager", "kube-scheduler"] if node is nodes[-1] else [])]
     node.start(sys.executable, SOURCE / "test/integration/static_pod_runner.py", *pods)
 
@@ -157,6 +160,12 @@ def blockers_stop_it_before_any_change():
     with edited(MANIFEST, "--allow-privileged=true", issuer):
         code, output = nodes[0].run("bash", "-c", CHECK, check=False)
         equal((code, "cannot reach the OIDC issuer" in output), (1, True), output)
+    proxy = "    env: [{name: HTTPS_PROXY, value: 'a:sesame@127.0.0.1:2'}, {name: no_proxy, value: .svc}]\n    image:"
+    outside = issuer.replace("127.0.0.1", "idp.test")
+    with edited(MANIFEST, "    image:", proxy), edited(MANIFEST, "--allow-privileged=true", outside):
+        output = nodes[0].run("bash", "-c", CHECK, check=False)[1]
+        found = [text in output for text in ("proxy: cannot connect to 127.0.0.1:2", 'no-proxy: ".svc"', "sesame")]
+        equal(found, [True, True, False], output)
     nodes[0].run("cp", MANIFEST, MANIFEST + ".bak")
     is_rejected(MIGRATE, ".bak also defines the pod kube-apiserver")
     nodes[0].run("rm", MANIFEST + ".bak")
@@ -193,10 +202,25 @@ def the_rehearsal_finds_what_the_flags_do_not_show():
     equal(etcdctl("get", "--prefix", "/coxswain/"), "")
 
 
+def the_cas_become_external():
+    for node in nodes:
+        node.run("rm", PKI + "/ca.key", PKI + "/front-proxy-ca.key", PKI + "/etcd/ca.key")
+    contains(execute(nodes[0], CHECK), "it is an external CA")
+
+
+def the_external_ca_can_be_replaced():
+    renew = "coxctl certs renew --external-ca "
+    is_rejected(renew + PKI + "/etcd/ca.crt", "--external-ca")
+    execute(nodes[0], f"cat {PKI}/ca.crt {PKI}/etcd/ca.crt >/run/both.crt; {renew} /run/both.crt")
+    eventually("all nodes trust it", lambda: "etcd-ca" in nodes[-1].run("coxctl", "certs", "status"))
+    execute(nodes[0], renew + PKI + "/ca.crt")
+
+
 def one_node_runs_beside_kube_apiserver_and_returns():
     execute(nodes[0], MIGRATE, kill_at="stopping kube-apiserver")
     execute(nodes[0], MIGRATE, kill_at="Coxswain serves")
-    contains(nodes[0].run("coxctl", "doctor", check=False)[1], "still serves from etcd")
+    for command in "doctor", "status":
+        contains(nodes[0].run("coxctl", command, check=False)[1], "still serves from etcd")
     nothing_is_lost()
     execute(nodes[0], ROLL_BACK)
     equal(file_of(nodes[0], "/etc/coxswain").exists(), False)
@@ -229,7 +253,7 @@ def the_migration_survives_kills():
     check_version(34)
     if "--chain" in sys.argv:
         nodes[0].run("curl", "-sf", "--cacert", nodes[0].disk / "root.crt", f"https://{nodes[0].address}:6443/livez")
-    contains(nodes[0].run("coxctl", "certs", "status"), "front-proxy-client.pem")
+    contains(nodes[0].run("coxctl", "certs", "status"), "front-proxy-client." + ("crt" if IS_EXTERNAL else "pem"))
     eventually("doctor finds nothing", lambda: nodes[0].run("coxctl", "doctor", "--timeout=20s"), pause=1)
 
     def hashes_agree():
@@ -301,19 +325,26 @@ def the_offline_form_gives_a_whole_cluster():
     first.run("coxctl", "leave", "--force")
     second.run("coxctl", "recover", "--force")
     nothing_is_lost()
-    second.run("coxctl", "revoke", "keys", "--force", timeout=200)
-    eventually("kubeadm's CA is revoked", lambda: "logged in" in kubectl("get", "--raw=/api", check=False)[1])
+    output = execute(second, "coxctl revoke keys --force")
+    if IS_EXTERNAL:
+        contains(output, "an external CA stay valid")
+    else:
+        eventually("kubeadm's CA is revoked", lambda: "logged in" in kubectl("get", "--raw=/api", check=False)[1])
     contains(kubectl("--kubeconfig", file_of(second, "/etc/coxswain/admin.kubeconfig"), "get", "secrets"), "password")
 
 
 cluster.enter()
 TESTS = [
     a_stock_cluster_runs,
-    blockers_stop_it_before_any_change,
-    the_rehearsal_finds_what_the_flags_do_not_show,
+    *(
+        [the_cas_become_external]
+        if IS_EXTERNAL
+        else [blockers_stop_it_before_any_change, the_rehearsal_finds_what_the_flags_do_not_show]
+    ),
     one_node_runs_beside_kube_apiserver_and_returns if COUNT > 1 else a_cut_over_can_be_abandoned,
     the_migration_survives_kills,
     only_the_new_ca_opens_the_datastore,
+    *([the_external_ca_can_be_replaced] if IS_EXTERNAL else []),
     the_rollback_survives_kills,
     *([the_offline_form_gives_a_whole_cluster] if COUNT > 1 else []),
 ]

@@ -73,8 +73,8 @@ exec chroot . sh -c 'echo ready plain; exec sleep 600'
 class Machine:
     """Ends with this process."""
 
-    def __init__(self):
-        self.cgroup = f"coxswain-test-{os.getpid()}"
+    def __init__(self, suffix=""):
+        self.cgroup = f"coxswain-test-{os.getpid()}{suffix}"
         user = [] if os.getuid() == 0 else ["--map-root-user"]
         self.process = subprocess.Popen(
             ["unshare", *user, "--mount", "--net", "--pid", "--ipc", "--uts", "--fork", "--kill-child", "sh", "-c", BOOT, "sh", str(root),

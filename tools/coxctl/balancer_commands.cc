@@ -1,5 +1,5 @@
 // `coxctl haproxy-config` and `keepalived-config`, on a master's host: what stands in front of the
-// masters. `coxctl wake-clients`, on a load balancer's.
+// masters. `coxctl haproxy-sync` and `wake-clients`, on a load balancer's.
 
 #include <fmt/format.h>
 
@@ -10,6 +10,7 @@
 #include "base/duration.h"
 #include "base/file.h"
 #include "hosts/lifecycle/haproxy.h"
+#include "hosts/lifecycle/haproxy_sync.h"
 #include "hosts/lifecycle/host_store.h"
 #include "hosts/lifecycle/shell.h"
 #include "hosts/lifecycle/wake_clients.h"
@@ -112,6 +113,22 @@ base::Status wake() {
     return {};
 }
 
+void add_sync_command(CLI::App& app, int* exit_code) {
+    static HaproxySyncOptions options;
+    auto* sync = file_command(app, exit_code, "haproxy-sync",
+                              "On a load balancer, update HAProxy's servers if the control-plane "
+                              "nodes have changed.",
+                              [] { return sync_haproxy(options); });
+    sync->add_option("file", options.file, "Path of haproxy.cfg.")->capture_default_str();
+    sync->add_option("--kubeconfig", options.kubeconfig,
+                     "Kubeconfig with a client certificate of the group coxswain:load-balancers.")
+        ->required()
+        ->check(CLI::ExistingFile);
+    sync->add_option("--reload", options.reload, "Shell command that reloads HAProxy.")
+        ->capture_default_str();
+    sync->add_flag("--dry-run", options.dry_run, "Print the change without making it.");
+}
+
 }  // namespace
 
 void add_balancer_commands(CLI::App& app, int* exit_code) {
@@ -138,6 +155,7 @@ void add_balancer_commands(CLI::App& app, int* exit_code) {
                      "Load balancer hosts that share a virtual IP, each as NAME=ADDRESS, where "
                      "NAME is the hostname.")
         ->delimiter(',');
+    add_sync_command(app, exit_code);
     auto* keepalived = host_command(app, exit_code, "keepalived-config",
                                     "Print a Keepalived configuration that fails a virtual IP over "
                                     "between two load balancer hosts.",

@@ -37,6 +37,7 @@ struct Flags {
     bool authority = false;
     std::vector<std::string> names;
     std::vector<std::string> removed_names;
+    std::string external_ca;
     std::string replaces;
     bool standby = false;
     bool node = false;
@@ -93,16 +94,22 @@ base::Result<std::vector<Row>> certificates(const MasterHost& host) {
     TRY_VOID(add("administrator", files.kubeconfig(),
                  admin.client.tls.value_or(net::ClientTls()).certificate.pem));
     // It is missing until the server has run in this release.
-    if (const auto pem = base::read_file(files.kubelet_client()))
-        TRY_VOID(add("kubelet client", files.kubelet_client(), *pem));
+    Spec settings = host.settings().value_or(Spec());
+    settings.try_emplace("kubelet-client-certificate", 1, files.kubelet_client());
+    const std::string kubelet_client = setting_of(settings, "kubelet-client-certificate");
+    if (const auto pem = base::read_file(kubelet_client))
+        TRY_VOID(add("kubelet client", kubelet_client, *pem));
     TRY(const hosts::Keyring keyring, files.open_keyring());
     if (keyring.is_adopted)
-        for (const auto& [what, name] : {std::pair("API server", "apiserver.pem"),
-                                         std::pair("front-proxy client", "front-proxy-client.pem"),
-                                         std::pair("front-proxy CA", "front-proxy-ca.crt")}) {
-            TRY(const std::string pem, base::read_file(files.path(name)));
-            TRY_VOID(add(what, files.path(name), pem));
+        for (const auto& [what, key] : {std::pair("API server", "tls-cert-file"),
+                                        {"front-proxy client", "proxy-client-cert-file"},
+                                        {"front-proxy CA", "requestheader-client-ca-file"}}) {
+            if (!settings.contains(key)) continue;
+            TRY(const std::string pem, base::read_file(setting_of(settings, key)));
+            TRY_VOID(add(what, setting_of(settings, key), pem));
         }
+    for (const auto& a : keyring.external_cas)
+        TRY_VOID(add("external CA", files.users_authority(), a.pair.certificate));
     for (const auto& a : keyring.masters)
         if (!a.is_revoked)
             TRY_VOID(add("authority of masters", files.authority(), a.pair.certificate));
@@ -152,6 +159,7 @@ base::Status wait_until_served(const MasterHost& host, const hosts::Keyring& key
     constexpr base::Millis kPatience{10'000}, kPause{100}, kCallTimeout{2000};
     net::ClientTls newest;
     newest.ca = net::PemSource::from_text(keyring.api_cas().front().pair.certificate);
+    newest.ca.pem += hosts::believed(keyring.external_cas);
     const auto until = std::chrono::steady_clock::now() + kPatience;
     for (;;) {
         const auto answer = http_call(host.api_url() + "/livez", newest, kCallTimeout);
@@ -161,6 +169,17 @@ base::Status wait_until_served(const MasterHost& host, const hosts::Keyring& key
                 "the running control plane has not loaded the new certificates");
         std::this_thread::sleep_for(kPause);
     }
+}
+
+base::Status replace_external_cas(const MasterHost& host, hosts::Keyring* keyring) {
+    if (keyring->external_cas.empty())
+        return base::invalid_argument("the cluster has no external CA");
+    net::ClientTls tls;
+    TRY(tls.ca.pem, base::read_file(flags.external_ca));
+    TRY(keyring->external_cas, hosts::parse_cas(tls.ca.pem));
+    // A bundle without the CA that is in use would lock everybody out.
+    TRY_VOID(http_call(host.api_url() + "/livez", tls, base::Millis(5000)));
+    return {};
 }
 
 base::Status certs_renew() {
@@ -177,12 +196,16 @@ base::Status certs_renew() {
         for (const auto& name : flags.names)
             if (std::ranges::find(keyring->names, name) == keyring->names.end())
                 keyring->names.push_back(name);
+        if (!flags.external_ca.empty())
+            if (const auto done = replace_external_cas(host, keyring); !done)
+                return done.error().with_context("--external-ca " + flags.external_ca);
         if (!flags.authority) return {};
         TRY(const bool changed, hosts::renew(keyring, host.lifetimes(), hosts::Clock::now(), true));
         (void)changed;
         return {};
     };
-    const bool for_all = flags.authority || !flags.names.empty() || !flags.removed_names.empty();
+    const bool for_all = flags.authority || !flags.names.empty() ||
+                         !flags.removed_names.empty() || !flags.external_ca.empty();
     hosts::Keyring keyring;
     if (for_all) {
         TRY(keyring, change_keyring(host, change));
@@ -310,6 +333,8 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
                      "Remove a name that --add-name or init --api-address added from all serving "
                      "certificates.")
         ->delimiter(',');
+    renew->add_option("--external-ca", flags.external_ca,
+                      "Replace the trusted external CAs of a migrated cluster with this PEM file.");
 
     auto* secrets = app.add_subcommand("secrets", "Manage the encryption of Secrets at rest.");
     secrets->require_subcommand(1);

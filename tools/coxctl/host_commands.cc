@@ -151,11 +151,12 @@ base::Status init() {
     if (!flags.vip.empty()) flags.settings.push_back(spec_lines({{"vip", {flags.vip}}}).front());
     if (!flags.spec.empty()) {
         TRY(const Spec spec, read_spec(flags.spec));
-        if (setting_of(spec, "encryption-provider-config").starts_with(kSpecFiles))
-            return base::invalid_argument("--config: encryption-provider-config cannot use $FILES");
         std::ranges::copy(spec_lines(spec), std::back_inserter(flags.settings));
     }
     TRY_VOID(check_settings(flags.settings));
+    if (!flags.vip.empty() &&
+        !spec_from_lines(flags.settings).value_or(Spec()).contains("proxy-protocol-port"))
+        flags.settings.emplace_back("proxy-protocol-port: 6446");
     for (const auto& name : flags.api_names)
         if (auto valid = hosts::parse_api_name(name); !valid)
             return valid.error().with_context("--api-address");

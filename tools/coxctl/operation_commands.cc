@@ -20,26 +20,34 @@ struct OperationFlags {
     std::string directory = kHostDirectory;
     DoctorOptions doctor;
     std::string bundle;
+    std::string vip_files;
     RolloutOptions rollout;
     UpgradeOptions upgrade;
     AddonOptions addons;
 };
 
 base::Status run_doctor(const OperationFlags& given, int* exit_code) {
-    TRY(const MasterHost host, MasterHost::open(given.directory));
-    const boost::json::value facts = gather_facts(host, given.doctor);
+    const auto host = MasterHost::open(given.directory);
+    const boost::json::value facts =
+        host ? gather_facts(*host, given.doctor)
+             : boost::json::object{{"host", boost::json::object{{"error", host.error().message}}}};
     const std::vector<Finding> findings = diagnose(facts);
     const auto errors = std::ranges::count(findings, true, &Finding::is_error);
+    const auto unfinished = unfinished_scans(facts);
+    boost::json::value report = findings_json(findings);
+    report.as_object()["unfinished"] = boost::json::value_from(unfinished);
+    if (!as_json() && !unfinished.empty())
+        fmt::print("Not checked within --timeout: {}.\n", fmt::join(unfinished, "; "));
     if (as_json())
-        print_json(findings_json(findings));
+        print_json(report);
     else if (findings.empty())
-        fmt::print("The cluster is healthy.\n");
+        fmt::print("The cluster is healthy{}.\n", unfinished.empty() ? "" : " by all other checks");
     else
         fmt::print("{}Errors: {}. Warnings: {}.\n", findings_text(findings), errors,
                    std::ssize(findings) - errors);
     if (!findings.empty()) *exit_code = errors > 0 ? 1 : 2;
-    if (given.bundle.empty()) return {};
-    if (const auto done = write_support_bundle(host, facts, given.bundle); !done)
+    if (given.bundle.empty() || !host) return {};
+    if (const auto done = write_support_bundle(*host, facts, given.bundle); !done)
         return done.error().with_context("--bundle");
     say("wrote {}", given.bundle);
     return {};
@@ -172,7 +180,9 @@ void add_operation_commands(CLI::App& app, int* exit_code) {
     host_command(
         app, exit_code, "vip",
         "Run HAProxy and keepalived for the cluster's VIP. coxctl start runs this as a service.",
-        [] { return serve_vip(given.directory); }, &given.directory);
+        [] { return serve_vip(given.directory, given.vip_files); }, &given.directory)
+        ->add_option("--files", given.vip_files,
+                     "Directory for their files. Default: vip in the node's state directory.");
 }
 
 }  // namespace tools

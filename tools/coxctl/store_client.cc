@@ -88,6 +88,9 @@ base::Status sign_in(Target* at, const std::string& user) {
 base::Result<Target> find_target() {
     if (common.cluster.empty() && common.endpoints.empty()) {
         const auto host = MasterHost::open(common.host);
+        if (host && host->settings().value_or(Spec()).contains("migration-etcd-server"))
+            return base::unavailable(
+                "this node still serves from etcd; run coxctl migrate, or coxctl migrate rollback");
         if (host) return make_target(host->stores(), host->tls(), common.user);
         if (host.error().code != base::Code::kNotFound) return host.error();
     }

@@ -310,6 +310,19 @@ void add_access_flags(CLI::App& app, ApiConfig& c) {
     flag(app, "egress-selector-config-file", c.egress_file,
          "EgressSelectorConfiguration file with HTTP CONNECT or Konnectivity proxies for the "
          "connections to nodes, pods and webhooks.");
+    flag(app, "https-proxy", c.https_proxy,
+         "URL of the proxy for HTTPS calls to OIDC issuers and to webhooks outside the cluster. "
+         "Default: $HTTPS_PROXY.");
+    flag(app, "no-proxy", c.no_proxy,
+         "Domains, IP addresses and CIDRs that bypass --https-proxy. Default: $NO_PROXY.")
+        ->delimiter(',');
+    flag(app, "proxy-protocol-port", c.proxy_protocol_port,
+         "Second API port, on which load balancers name each client with the PROXY protocol. 0 "
+         "disables it.");
+    flag(app, "proxy-protocol-sources", c.proxy_protocol_sources,
+         "IP addresses or CIDRs that may connect to --proxy-protocol-port. With --vip, the "
+         "control-plane nodes may too.")
+        ->delimiter(',');
     duration_flag(app, "event-ttl", c.event_ttl,
                   "How long Events are kept after their last change. 0 keeps them.", "1h");
     flag(app, "etcd-cafile", c.etcd_ca,
@@ -332,6 +345,7 @@ void add_audit_flags(CLI::App& app, apiserver::audit::Options& audit) {
     flag(app, "audit-log-path", audit.path, "Path of the audit log. Use - for standard output.");
     flag(app, "audit-log-maxsize", audit.max_size_mib,
          "Size in MiB at which the audit log is rotated. 0 disables rotation.");
+    toggle(app, "audit-log-compress", audit.compress, "Compress rotated audit logs with gzip.");
     flag(app, "audit-log-maxbackup", audit.max_backups,
          "Number of rotated audit logs to keep. 0 keeps all.");
     flag(app, "audit-log-maxage", audit.max_age_days,

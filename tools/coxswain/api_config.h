@@ -39,6 +39,10 @@ struct ApiConfig {
     apiserver::AuthorizationOptions authorization;
     apiserver::AdmissionOptions admission;
     std::string egress_file;
+    std::string https_proxy;
+    std::vector<std::string> no_proxy;
+    std::uint16_t proxy_protocol_port = 0;
+    std::vector<std::string> proxy_protocol_sources;
     std::chrono::milliseconds event_ttl = std::chrono::hours(1);
     unsigned workers = 0;  // 0: by the number of cores
     apiserver::audit::Options audit;

@@ -17,10 +17,13 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "hosts/join_service.h"
+#include "hosts/lifecycle/haproxy_sync.h"
 #include "kvstore/history_compactor.h"
 #include "kvstore/prefixed_client.h"
 #include "kvstore/remote_client.h"
+#include "net/https_proxy.h"
 #include "net/tls_session.h"
+#include "tools/coxswain/balancer_support.h"
 #include "tools/coxswain/role_listener.h"
 
 namespace tools {
@@ -128,6 +131,13 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     options.insecure = config.insecure;
     options.kubelets = kubelet_options(config);
     TRY(options.egress, apiserver::Egress::read(config.api.egress_file));
+    const net::HttpsProxySettings https{config.api.https_proxy,
+                                        fmt::to_string(fmt::join(config.api.no_proxy, ","))};
+    const auto proxy = https.or_environment().proxy();
+    if (!proxy) return proxy.error().with_context("--https-proxy");
+    options.egress.https = *proxy;
+    if (!options.egress.control_plane) options.egress.control_plane = *proxy;
+    TRY_VOID(configure_proxy_protocol(config, &options.http));
     options.audit = config.api.audit;
     options.flow = config.api.flow;
     options.anonymous = config.api.anonymous;
@@ -204,7 +214,7 @@ struct ApiLoop {
         } else {
             own_worker = std::make_unique<apiserver::Worker>(*sequencer->server, loop, store);
         }
-        if (!config.host_dir.empty()) TRY_VOID(admit_hosts());
+        if (!config.host_dir.empty()) TRY_VOID(admit_hosts(local));
         if (local != nullptr && config.isolates_roles())
             roles = std::make_unique<RoleListener>(api(), store,
                                                    sequencer ? sequencer->roles.get() : nullptr);
@@ -241,11 +251,13 @@ struct ApiLoop {
     }
 
     // Those that want to become masters, too, ask here.
-    base::Status admit_hosts() {
+    base::Status admit_hosts(StoreRole* local) {
         TRY(const hosts::Lifetimes lives, lifetimes(config));
         hosts::JoinService::Options join{host_files(config), lives, {client_url(config)}};
         joins = std::make_unique<hosts::JoinService>(store, std::move(join));
-        api().mount(std::string(hosts::kPathPrefix), [this](std::shared_ptr<net::Exchange> exchange) {
+        api().mount(std::string(hosts::kPathPrefix), [this, local](auto exchange) {
+            if (local != nullptr && exchange->target() == kBackendsPath)
+                return serve_backends(&config, local, store.get(), std::move(exchange));
             return joins->serve(std::move(exchange));
         });
         return {};

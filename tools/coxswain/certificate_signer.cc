@@ -46,6 +46,7 @@ controllers::SignCertificate certificate_signer(const Config& config) {
         return [files = hosts::HostFiles(config.host_dir)](
                    const controllers::CertificateOrder& order) -> base::Result<std::string> {
             TRY(const hosts::Keyring keyring, files.open_keyring());
+            if (!keyring.external_cas.empty()) return std::string();  // that CA's own signer does
             return hosts::issue_for(keyring.users, spec_of(order), order.request);
         };
     return nullptr;

@@ -39,14 +39,37 @@ base::Task<void> check_snapshot(ProvidersPtr providers, std::string path) {
     }
 }
 
+// During a rollout both serve, and a rollback returns to the current one.
+base::Task<void> check_interchangeable(encryption::Transformer* current,
+                                       encryption::Transformer* next) {
+    for (auto* one : {current, next}) {
+        CO_TRY_VOID(one->open(nullptr));
+        CO_TRY_VOID(co_await one->load_stored_keys(true));
+    }
+    if (const auto done = current->providers()->check_reads(*next->providers()); !done)
+        co_return base::invalid_argument(
+            "--encryption-provider-config: the current configuration " + done.error().message +
+            "; first roll out that provider in second place");
+    if (const auto done = next->providers()->check_reads(*current->providers()); !done)
+        co_return base::invalid_argument("--encryption-provider-config: the new configuration " +
+                                         done.error().message +
+                                         "; keep that provider in second place");
+    co_return base::Status();
+}
+
 base::Task<void> check_data(base::Loop* loop, const Config* config, std::string data,
                             bool inspects) {
     CO_TRY(auto endpoint, running_datastore(*config));
     const auto store = kvstore::make_remote_client(*loop, std::move(endpoint));
     CO_TRY(auto options, encryption_options(*config));
-    encryption::Transformer transformer(*loop, *store, std::move(options));
+    encryption::Transformer transformer(*loop, *store, options);
     // ApiRole::check() has logged the warnings about this file.
     base::set_log_level(base::LogLevel::kError);
+    if (const std::string_view prefix = kBesideEncryption; data.starts_with(prefix)) {
+        options.file = data.substr(prefix.size());
+        encryption::Transformer current(*loop, *store, options);
+        co_return co_await check_interchangeable(&current, &transformer);
+    }
     CO_TRY_VOID(transformer.open(nullptr));
     base::set_log_level(base::LogLevel::kWarn);
     if (const std::string_view prefix = kWithRunningKeys; data.starts_with(prefix)) {

@@ -463,6 +463,17 @@ std::shared_ptr<kvstore::Client> StoreRole::client(base::Loop& home) {
     return kvstore::make_local_client(home, impl_->loop, *impl_->node);
 }
 
+base::Task<etcdserverpb::MemberListResponse> StoreRole::members() {
+    using List = base::Result<etcdserverpb::MemberListResponse>;
+    if (impl_->etcd) co_return base::unavailable("this node still serves from etcd");
+    auto start = [this](base::UniqueFunction<void(List)> resolve) {
+        impl_->loop.post([this, done = std::move(resolve)]() mutable {
+            impl_->node->member_list(false, std::move(done));
+        });
+    };
+    co_return co_await base::suspend<List>(std::move(start));
+}
+
 void StoreRole::on_removed(std::function<void()> f) {
     if (impl_->started) impl_->loop.run_and_wait([&] { impl_->on_removed = std::move(f); });
 }

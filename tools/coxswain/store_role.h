@@ -21,6 +21,8 @@ class StoreRole {
     ~StoreRole();
     // For use on `home`. The role outlives it.
     std::shared_ptr<kvstore::Client> client(base::Loop& home);
+    // As this member knows them. For any loop.
+    base::Task<etcdserverpb::MemberListResponse> members();
     // Called once, on the store's loop, when the cluster has removed this member. To be set right
     // after start().
     void on_removed(std::function<void()> f);

@@ -1,16 +1,20 @@
 // The agent's operations on config.yaml.
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <boost/json.hpp>
 #include <filesystem>
+#include <set>
 
 #include "base/abandon.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/metrics.h"
 #include "hosts/lifecycle/agent/operations.h"
 #include "hosts/lifecycle/config_check.h"
 #include "hosts/lifecycle/self_restart.h"
+#include "hosts/lifecycle/settings.h"
 #include "hosts/lifecycle/spec/trial.h"
 #include "hosts/lifecycle/temporary_directory.h"
 #include "hosts/lifecycle/vip.h"
@@ -37,6 +41,23 @@ base::Status check_snapshot_dir(const Spec& settings) {
     if (::access(path.c_str(), W_OK) == 0) return {};
     return base::invalid_argument("snapshot-dir: the service cannot write to " + path.string() +
                                   "; set it in config.yaml and run coxctl restart");
+}
+
+// `file` is the new config.yaml.
+base::Status check_encryption_change(const RunningNode& node, const std::string& file) {
+    const std::string key = "encryption-provider-config";
+    TRY(const Settings running, parse_settings(node.config, "config.yaml"));
+    if (struct stat info{}; !running.is_true(key + "-automatic-reload") &&
+                            ::stat(running.text(key).c_str(), &info) == 0 &&
+                            double(info.st_mtime) > base::process_start_time() + 1)
+        return base::invalid_argument(running.text(key) +
+                                      " has changed since the server started; run coxctl restart");
+    // An unconfirmed trial would return to this one.
+    TRY(const std::string text, ConfigTrial(node.options.directory).confirmed());
+    TRY(const Settings confirmed, parse_settings(text, "config.yaml"));
+    for (const auto& current : std::set{running.text(key), confirmed.text(key)})
+        TRY_VOID(inspect_config(file, kBesideEncryption + current));
+    return {};
 }
 
 }  // namespace
@@ -67,8 +88,10 @@ NodeResult check_node_config(const RunningNode& node, const json::value& request
     if (setting_of(settings, "vip") != setting_of(node.settings, "vip"))
         TRY_VOID(check_vip(settings));
     TRY_VOID(base::write_file_atomic(scratch + "/config.yaml", config, 0600));
+    if (request.as_object().contains("changesEncryption"))
+        TRY_VOID(check_encryption_change(node, scratch + "/config.yaml"));
     TRY_VOID(inspect_config(scratch + "/config.yaml", kRunningDatastore));
-    return json::object();
+    return json::object{{"checksEncryption", true}};
 }
 
 NodeResult try_node_config(const RunningNode& node, const json::value& request) {

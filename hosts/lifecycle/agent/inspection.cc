@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/file.h"
+#include "base/guarded.h"
 #include "base/metrics.h"
 #include "base/sha256.h"
 #include "hosts/lifecycle/agent/operations.h"
@@ -69,9 +70,10 @@ json::array certificate_facts(const RunningNode& node) {
     const hosts::HostFiles& files = node.host.files();
     std::set<std::string> paths{files.master(), files.kubelet_client(), files.authority(),
                                 files.users_authority()};
-    for (const char* key : {"cert-file", "peer-cert-file", "tls-cert-file",
-                            "proxy-client-cert-file", "kubelet-client-certificate",
-                            "requestheader-client-ca-file", "cluster-signing-cert-file"})
+    for (const char* key :
+         {"cert-file", "peer-cert-file", "tls-cert-file", "proxy-client-cert-file",
+          "kubelet-client-certificate", "requestheader-client-ca-file", "cluster-signing-cert-file",
+          "root-ca-file"})
         paths.insert(setting_of(node.settings, key));
     paths.erase("");
     json::array out;
@@ -92,9 +94,22 @@ json::array certificate_facts(const RunningNode& node) {
     return out;
 }
 
-base::Status check_restorable(const MasterHost& host, const std::string& snapshot) {
+// An unchanged file is read once in an hour.
+base::Result<std::string> keyring_of_verified(const std::string& snapshot) {
+    static base::Guarded<std::pair<std::string, std::string>> last;  // a stamp, and the keyring
+    struct stat info {};
+    if (::stat(snapshot.c_str(), &info) != 0) return base::errno_error(errno, snapshot);
+    const std::string stamp = fmt::format("{} {}.{} {}", snapshot, info.st_ctim.tv_sec,
+                                          info.st_ctim.tv_nsec, std::time(nullptr) / 3600);
+    if (const auto known = *last.lock(); known.first == stamp) return known.second;
     TRY_VOID(verify_snapshot(snapshot));
-    TRY(const std::string sealed, keyring_in(snapshot));
+    TRY(std::string sealed, keyring_in(snapshot));
+    *last.lock() = {stamp, sealed};
+    return sealed;
+}
+
+base::Status check_restorable(const MasterHost& host, const std::string& snapshot) {
+    TRY(const std::string sealed, keyring_of_verified(snapshot));
     TRY(const std::string key, host.files().cluster_key());
     if (hosts::open_keyring(sealed, key)) return {};
     return base::invalid_argument("it needs an earlier cluster.key");
@@ -124,7 +139,7 @@ NodeResult report_node(const RunningNode& node, const json::value& /*request*/) 
         {"restore", {{"staged", restore.staged}, {"committed", restore.committed}}}};
 }
 
-NodeResult inspect_backup(const RunningNode& node, const json::value& /*request*/) {
+NodeResult report_backup(const RunningNode& node, const json::value& /*request*/) {
     using hosts::Clock;
     json::object out{{"uploadError", node.options.upload_error()}};
     auto last = static_cast<std::time_t>(base::process_start_time());
@@ -135,8 +150,6 @@ NodeResult inspect_backup(const RunningNode& node, const json::value& /*request*
         out["file"] = files.back();
         out["next"] = fmt::format("{}/{}-{:%Y%m%dT%H%M%SZ}.db", node.options.snapshot_dir,
                                   node.host.name(), fmt::gmtime(std::time(nullptr)));
-        if (const auto valid = check_restorable(node.host, files.back()); !valid)
-            out["damage"] = valid.error().message;
     }
     out["age"] = Clock::to_time_t(Clock::now()) - last;
     // A restart may have skipped one snapshot.
@@ -144,6 +157,14 @@ NodeResult inspect_backup(const RunningNode& node, const json::value& /*request*
     out["scheduled"] = due.has_value();
     if (due) due = node.options.next_snapshot(*due);
     out["overdue"] = due && Clock::now() > *due + std::chrono::minutes(1);
+    return out;
+}
+
+NodeResult inspect_backup(const RunningNode& node, const json::value& request) {
+    TRY(json::value out, report_backup(node, request));
+    if (const std::string file = string_at(out, "/file"); !file.empty())
+        if (const auto valid = check_restorable(node.host, file); !valid)
+            out.as_object()["damage"] = valid.error().message;
     return out;
 }
 
@@ -161,7 +182,8 @@ NodeResult probe_servers(const RunningNode& node, const json::value& request) {
     std::vector<std::future<base::Status>> results;
     results.reserve(probes.size());
     for (const ServerProbe& probe : probes)
-        results.push_back(std::async(std::launch::async, probe_server, probe, timeout));
+        results.push_back(
+            std::async(std::launch::async, probe_server, probe, std::cref(node.settings), timeout));
     json::array webhooks;
     json::object issuers;
     for (std::size_t i = 0; i < probes.size(); ++i) {

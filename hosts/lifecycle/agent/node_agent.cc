@@ -24,6 +24,7 @@ constexpr std::size_t kMaxRequestBytes = std::size_t{4} << 20;
 enum class Queue : std::uint8_t {
     kQuick,    // one at a time; all changes of config.yaml
     kSlow,     // concurrent, and without effect on the server
+    kScan,     // the same, for work that grows with the data
     kRestore,  // one at a time
 };
 
@@ -35,10 +36,11 @@ struct Route {
 
 constexpr Route kRoutes[] = {
     {"report", report_node, Queue::kQuick},
-    {"backup", inspect_backup, Queue::kSlow},
+    {"backup-status", report_backup, Queue::kSlow},
+    {"backup", inspect_backup, Queue::kScan},
     {"probe", probe_servers, Queue::kSlow},
     {"config-read", read_node_config, Queue::kQuick},
-    {"config-check", check_node_config, Queue::kSlow},
+    {"config-check", check_node_config, Queue::kScan},
     {"config-try", try_node_config, Queue::kQuick},
     {"config-confirm", confirm_node_config, Queue::kQuick},
     {"config-revert", revert_node_config, Queue::kQuick},
@@ -87,11 +89,16 @@ class Agent final : public NodeAgent {
                 net::Response::of(429, "too many operations are in progress"));
         ++pending_;
         const auto body = co_await exchange->read_body(kMaxRequestBytes);
+        // Or the scans of callers that have timed out would pile up.
+        const auto is_abandoned = std::make_shared<std::atomic<bool>>();
+        if (route->queue == Queue::kScan)
+            exchange->on_close([is_abandoned] { *is_abandoned = true; });
         auto start = [&](base::UniqueFunction<void(net::Response)> resolve) {
             if (!body) return resolve(net::Response::of(400, body.error().message));
             pool(route->queue)
-                .submit([this, route, bytes = *body, done = std::move(resolve)]() mutable {
-                    done(run_route(node_, *route, bytes));
+                .submit([this, route, is_abandoned, bytes = *body,
+                         done = std::move(resolve)]() mutable {
+                    done(*is_abandoned ? net::Response() : run_route(node_, *route, bytes));
                 });
         };
         net::Response response = co_await base::suspend<net::Response>(std::move(start));
@@ -101,7 +108,8 @@ class Agent final : public NodeAgent {
 
   private:
     base::WorkerPool& pool(Queue queue) {
-        return pools_.try_emplace(queue, "agent", queue == Queue::kSlow ? 3U : 1U).first->second;
+        const bool is_concurrent = queue == Queue::kSlow || queue == Queue::kScan;
+        return pools_.try_emplace(queue, "agent", is_concurrent ? 3U : 1U).first->second;
     }
 
     void end_trial() const {

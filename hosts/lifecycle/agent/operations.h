@@ -24,7 +24,8 @@ using NodeOperation = NodeResult(const RunningNode& node, const boost::json::val
 
 // inspection.cc. The responses contain no secrets.
 NodeOperation report_node;     // -> the facts that are cheap to get
-NodeOperation inspect_backup;  // -> {scheduled, overdue, file, next, age, damage, uploadError}
+NodeOperation report_backup;   // -> {scheduled, overdue, file, next, age, uploadError}
+NodeOperation inspect_backup;  // -> the same, with {damage} if that file would not restore
 NodeOperation probe_servers;   // {webhooks: [ServerProbe], timeout} -> {webhooks, issuers}
 
 // configuration.cc. `spec` is spec_lines(), whose files `config` may name.

@@ -4,26 +4,33 @@
 
 #include "api/codec/yaml.h"
 #include "base/file.h"
-#include "hosts/lifecycle/agent/node_call.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/http_call.h"
+#include "net/https_proxy.h"
 
 namespace tools {
 
-base::Status probe_server(const ServerProbe& probe, base::Millis timeout) {
+base::Status probe_server(const ServerProbe& probe, const Spec& settings, base::Millis timeout) {
     net::ClientTls tls;
     tls.ca.pem = probe.ca;
     tls.server_name = probe.server_name;
+    const net::HttpsProxySettings https{setting_of(settings, "https-proxy"),
+                                        setting_of(settings, "no-proxy")};
+    TRY(const auto proxy, https.or_environment().proxy());
+    const auto response =
+        http_call(probe.url, tls, timeout, "", "GET", probe.server_name.empty() ? proxy : nullptr);
     if (probe.issuer.empty()) {
-        const auto response = http_call(probe.url, tls, timeout);
         // That alert comes from a server that we have verified.
         if (response || response.error().message.find("certificate required") != std::string::npos)
             return {};
         return response.error();
     }
-    TRY(const std::string body, http_get(probe.url, tls, timeout));
+    if (!response) return response.error();
+    if (response->status != 200)
+        return base::unavailable("HTTP status " + std::to_string(response->status));
     boost::system::error_code ignored;
-    if (string_at(boost::json::parse(body, ignored), "/issuer") == probe.issuer) return {};
+    if (string_at(boost::json::parse(response->text(), ignored), "/issuer") == probe.issuer)
+        return {};
     return base::unavailable(probe.url + " is not the discovery document of that issuer");
 }
 

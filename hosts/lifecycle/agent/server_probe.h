@@ -12,12 +12,13 @@ namespace tools {
 struct ServerProbe {
     std::string url;
     std::string ca;           // PEM; empty: the system's
-    std::string server_name;  // empty: the URL's host
+    std::string server_name;  // of a Service; empty: the URL's host
     std::string issuer;       // if set, `url` must return this issuer's discovery document
 };
 
 // Sends one GET without credentials. Except for an issuer, any response is a success.
-base::Status probe_server(const ServerProbe& probe, base::Millis timeout);
+// It uses the HTTPS proxy where an API server with these settings would.
+base::Status probe_server(const ServerProbe& probe, const Spec& settings, base::Millis timeout);
 
 // The OIDC issuers that an API server with these settings calls without an egress proxy.
 base::Result<std::vector<ServerProbe>> issuer_probes(const Spec& settings);

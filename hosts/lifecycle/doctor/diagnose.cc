@@ -57,7 +57,12 @@ class Diagnosis {
             check_metrics(name, string_at(member, "/metrics"));
             check_report(name, value_at(member, "/report"));
             check_restart(name, value_at(member, "/config-check"));
-            check_backup(name, value_at(member, "/backup"));
+            // Earlier releases report the status only with the scan.
+            const bool is_old = string_at(member, "/backup/code") == "Unimplemented";
+            const bool is_scanned =
+                has_scan(value_at(member, "/snapshot"), "the newest snapshot of " + name);
+            if (is_scanned || !is_old)
+                check_backup(name, value_at(member, is_scanned ? "/snapshot" : "/backup"));
         }
         check_agreement();
         check_settings();
@@ -70,6 +75,8 @@ class Diagnosis {
         std::ranges::stable_partition(found_, &Finding::is_error);
         return std::move(found_);
     }
+
+    const std::vector<std::string>& unfinished() const { return unfinished_; }
 
   private:
     void add(bool is_error, const char* check, std::string subject, std::string problem,
@@ -86,6 +93,13 @@ class Diagnosis {
                     ? "Run coxctl doctor --timeout 60s."
                     : "Remove that cause, and run coxctl doctor again.");
         return is_known(fact);
+    }
+
+    // The same for a scan of all data. It is no fault that this takes long.
+    bool has_scan(const json::value& fact, const std::string& what) {
+        if (string_at(fact, "/code") != "DeadlineExceeded") return has(fact, what);
+        unfinished_.push_back(what);
+        return false;
     }
 
     void check_responds(const json::value& member) {
@@ -239,7 +253,7 @@ class Diagnosis {
             add(kError, "config", name, "A restart would fail on " + error_of(check),
                 "Correct that, and run coxctl restart on " + name + ".");
         else
-            has(check, "the configuration and the encryption keys of " + name);
+            has_scan(check, "the configuration and the encryption keys of " + name);
     }
 
     void check_backup(const std::string& name, const json::value& backup) {
@@ -270,7 +284,7 @@ class Diagnosis {
             versions[member_version(string_at(member, "/metrics"))].push_back(name);
             if (is_known(value_at(member, "/status")))
                 clusters[string_at(member, "/status/cluster")].push_back(name);
-            if (!has(value_at(member, "/hash"), "the data of " + name)) continue;
+            if (!has_scan(value_at(member, "/hash"), "the data of " + name)) continue;
             hashes[json::serialize(value_at(member, "/hash/hash"))].push_back(name);
             compactions.insert(number_at(member, "/hash/compacted"));
         }
@@ -279,8 +293,7 @@ class Diagnosis {
                 "The members belong to different clusters: " + groups_text(clusters),
                 "Run coxctl leave --force on each node of the old cluster.");
         else if (compactions.size() > 1)
-            add(kWarning, "unchecked", "the data",
-                "Cannot compare the members' data during a compaction", "Run coxctl doctor again.");
+            unfinished_.emplace_back("the members' data, which is being compacted");
         else if (hashes.size() > 1)
             add(kError, "hash", "",
                 "The members' data has different hashes: " + groups_text(hashes),
@@ -343,12 +356,11 @@ class Diagnosis {
 
     void check_quarantine() {
         if (!has(value_at(facts_, "/quarantine"), "the quarantine")) return;
-        for (const auto& [activity, key] : object_at(facts_, "/quarantine"))
-            add(kError, "quarantine", activity,
+        for (const auto& [key, activity] : object_at(facts_, "/quarantine"))
+            add(kError, "quarantine", string_at(activity, ""),
                 fmt::format("The control plane skips {:?}, which has crashed it twice",
-                            std::string(activity)),
-                "Correct or delete that object, and run coxctl del " +
-                    shell_word(string_at(key, "")) + ".");
+                            string_at(activity, "")),
+                "Correct or delete that object, and run coxctl del " + shell_word(key) + ".");
     }
 
     void check_kubelets() {
@@ -414,6 +426,7 @@ class Diagnosis {
     std::map<std::string, json::value> up_;  // the members that respond, by name
     bool has_quorum_ = false;
     std::set<std::string> alarms_;
+    std::vector<std::string> unfinished_;
     std::vector<Finding> found_;
 };
 
@@ -423,7 +436,16 @@ std::vector<Finding> diagnose(const json::value& facts) {
     if (value_at(facts, "/onEtcd") == true)
         return {{kWarning, "unchecked", "the cluster", "This node still serves from etcd.",
                  "Run coxctl migrate, or coxctl migrate rollback."}};
+    if (const auto error = string_at(facts, "/host/error"); !error.empty())
+        return {{kError, "host", "", error + ".",
+                 "Correct that, or run coxctl doctor on another control-plane node."}};
     return Diagnosis(facts).run();
+}
+
+std::vector<std::string> unfinished_scans(const json::value& facts) {
+    Diagnosis diagnosis(facts);
+    diagnosis.run();
+    return diagnosis.unfinished();
 }
 
 }  // namespace tools

@@ -30,8 +30,10 @@ struct Finding {
 };
 
 // Errors come first. A check that could not be made is a finding too, unless another finding names
-// the cause. Pure.
+// the cause, or it is among the unfinished_scans(). Pure.
 std::vector<Finding> diagnose(const boost::json::value& facts);
+// What could not be read in full within the timeout, such as "the data of cp1". Pure.
+std::vector<std::string> unfinished_scans(const boost::json::value& facts);
 
 std::string findings_text(const std::vector<Finding>& findings);
 boost::json::value findings_json(const std::vector<Finding>& findings);

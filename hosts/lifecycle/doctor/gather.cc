@@ -20,6 +20,9 @@ namespace pb = etcdserverpb;
 
 namespace {
 
+// For ending the calls and printing the verdict.
+constexpr base::Millis kExitTime{250};
+
 json::value recorded(Fact fact) {
     if (fact) return std::move(*fact);
     return {{"error", fact.error().message}, {"code", base::code_name(fact.error().code)}};
@@ -35,6 +38,10 @@ class Round {
     void seek(json::object* into, const char* key, std::function<Fact()> probe) {
         pending_.emplace_back(into, key, std::async(std::launch::async, std::move(probe)));
     }
+    void wait_until(base::SteadyTime time) const {
+        for (const auto& [into, key, result] : pending_)
+            result.wait_until(time);
+    }
     void finish() {
         for (auto& [into, key, result] : std::exchange(pending_, {}))
             (*into)[key] = recorded(result.get());
@@ -49,7 +56,8 @@ class Gatherer {
     Gatherer(const MasterHost& host, const DoctorOptions& options)
         : host_(host),
           options_(options),
-          prober_{{"", host.api_tls()}, std::chrono::steady_clock::now() + options.timeout} {}
+          prober_{{"", host.api_tls()},
+                  std::chrono::steady_clock::now() + options.timeout - kExitTime} {}
 
     json::value run() {
         const auto nodes = find_members();
@@ -168,22 +176,19 @@ class Gatherer {
         return json::object{{"hash", h.hash()}, {"compacted", h.compact_revision()}};
     }
 
-    // The keys of the quarantined activities.
+    // The quarantined activities, by key. The scheduler and the controllers may have the same one.
     Fact quarantine_at(const ClusterNode& node) const {
         TRY(const Target store, store_of(node, prober_.time_left()));
         StoreSession session(store, store.timeout);
         TRY(const KeyValues found, read_prefix(session, kQuarantinePrefix));
         json::object out;
         for (const auto& [name, kv] : found)
-            out[name.substr(name.find('/') + 1)] = kv.key();
+            out[kv.key()] = name.substr(name.find('/') + 1);
         return out;
     }
 
     void look_deeper() {
-        std::int64_t revision = INT64_MAX;
         for (const Member& m : members_) {
-            if (has_fact(m.facts, "quorum") && has_fact(m.facts, "status"))
-                revision = std::min(revision, m.facts.at("status").at("revision").as_int64());
             if (has_fact(m.facts, "ready") && has_fact(m.facts, "quorum") &&
                 prober_.server.url != host_.api_url())
                 prober_.server.url = api_url_of(m);
@@ -200,13 +205,10 @@ class Gatherer {
             seek_api_facts(&round);
         }
         for (Member& m : members_) {
-            if (has_fact(m.facts, "quorum") && has_fact(m.facts, "status"))
-                round.seek(&m.facts, "hash", [&] { return hash_of(m.node, revision); });
             if (!has_fact(m.facts, "report")) continue;
-            for (const char* operation : {"config-check", "backup"})
-                round.seek(&m.facts, operation, [&, operation] {
-                    return call_node(host_, m.node, operation, nullptr, prober_.time_left());
-                });
+            round.seek(&m.facts, "backup", [&] {
+                return call_node(host_, m.node, "backup-status", nullptr, prober_.time_left());
+            });
             if (m.node.is_learner) continue;
             round.seek(&m.facts, "probe", [&, webhooks] {
                 json::array servers;
@@ -220,7 +222,29 @@ class Gatherer {
                     left);
             });
         }
+        // The scans would take the CPU from these checks.
+        round.wait_until(prober_.deadline - prober_.time_left() / 2);
+        seek_scans(&round);
         round.finish();
+    }
+
+    // The facts whose cost grows with the data.
+    void seek_scans(Round* round) {
+        std::int64_t revision = INT64_MAX;
+        for (const Member& m : members_)
+            if (has_fact(m.facts, "quorum") && has_fact(m.facts, "status"))
+                revision = std::min(revision, m.facts.at("status").at("revision").as_int64());
+        for (Member& m : members_) {
+            if (has_fact(m.facts, "quorum") && has_fact(m.facts, "status"))
+                round->seek(&m.facts, "hash", [&, revision] { return hash_of(m.node, revision); });
+            if (!has_fact(m.facts, "report")) continue;
+            round->seek(&m.facts, "config-check", [&] {
+                return call_node(host_, m.node, "config-check", nullptr, prober_.time_left());
+            });
+            round->seek(&m.facts, "snapshot", [&] {
+                return call_node(host_, m.node, "backup", nullptr, prober_.time_left());
+            });
+        }
     }
 
     // The members that the endpoint should reach. None if it is a member's own address, or may be a

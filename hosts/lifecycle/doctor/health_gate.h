@@ -23,6 +23,8 @@ class HealthGate {
         return known_faults_.contains({"apiserver", node.name});
     }
     bool has_known_faults() const { return !known_faults_.empty(); }
+    // From now on, the load balancer need not send connections to that node.
+    void ignore_backend(const ClusterNode& node) { known_faults_.emplace("backend", node.name); }
     enum class Scope : std::uint8_t {
         kAll,
         kMembers,  // during a rollback, while the cause of other faults may still run elsewhere

@@ -42,30 +42,28 @@ base::Result<net::CertificateInfo> read_flag_certificate(const StaticPod& pod,
 
 // A CA, followed by its issuers. kube-apiserver trusts them all. They have no keys.
 base::Result<hosts::Authorities> parse_ca_chain(std::string_view pem) {
-    hosts::Authorities out;
-    for (std::string issuer; !pem.empty();) {
-        std::string one(pem.substr(0, pem.find("-----BEGIN", pem.find("-----END"))));
-        pem.remove_prefix(one.size());
-        TRY(const auto info, net::parse_certificate(one));
-        if (!info.is_ca || info.not_after < hosts::Clock::now() ||
-            (!out.empty() && (issuer.empty() || issuer != info.common_name)))
+    TRY(hosts::Authorities out, hosts::parse_cas(pem));
+    std::string issuer;
+    for (std::size_t i = 0; i < out.size(); ++i) {
+        TRY(const auto info, net::parse_certificate(out[i].pair.certificate));
+        if (info.not_after < hosts::Clock::now() ||
+            (i > 0 && (issuer.empty() || issuer != info.common_name)))
             return base::invalid_argument(
                 "expected one valid CA, followed only by its issuers; complete any rotation first");
         issuer = info.issuer == info.common_name ? "" : info.issuer;
-        if (!out.empty()) out.back().by_last = out.back().pair.certificate;
-        out.push_back({{one.ends_with('\n') ? one : one + "\n", ""}, ""});
+        if (i > 0) out[i - 1].by_last = out[i - 1].pair.certificate;
     }
-    if (out.empty()) return base::invalid_argument("the file is empty");
     return out;
 }
 
-// kubeadm keeps the key beside the certificate.
+// kubeadm keeps the key beside the certificate, unless the CA is external.
 base::Result<hosts::Authorities> read_ca(const StaticPod& pod, const std::string& flag) {
     TRY(const std::string pem, read_flag_file(pod, flag));
     const std::string file = pod.value(flag), key_file = fs::path(file).replace_extension(".key");
     auto chain = parse_ca_chain(pem);
     if (!chain) return chain.error().with_context(file);
     const auto key = base::read_file(key_file);
+    if (!key && key.error().code == base::Code::kNotFound) return chain;
     if (!key) return key.error().with_context("Coxswain needs the CA's key to renew certificates");
     net::ServerTls pair;
     pair.certificate.file = file;
@@ -95,7 +93,8 @@ base::Result<hosts::Keyring> adopt_keys(const StaticPod& api, const StaticPod& c
     TRY(hosts::Keyring out, hosts::make_keyring({}));
     out.is_adopted = true;
     out.admin_group = hosts::kAdminGroup;
-    TRY(out.users, read_ca(api, "client-ca-file"));
+    TRY(const auto cas, read_ca(api, "client-ca-file"));
+    (cas.front().pair.key.empty() ? out.external_cas : out.users) = cas;
     TRY(out.front_proxy, read_ca(api, "requestheader-client-ca-file"));
     TRY(const auto proxy, read_flag_certificate(api, "proxy-client-cert-file"));
     out.front_proxy_user = proxy.common_name;
@@ -108,6 +107,7 @@ base::Result<hosts::Keyring> adopt_keys(const StaticPod& api, const StaticPod& c
             return base::invalid_argument("--" + flag + " must be the CA of --client-ca-file");
     }
     for (const std::string flag : {"kubelet-client-certificate", "tls-cert-file"}) {
+        if (!out.external_cas.empty()) break;
         TRY(const auto info, read_flag_certificate(api, flag));
         if (info.issuer != ca.common_name)
             return base::invalid_argument("--" + flag + " must be signed by --client-ca-file");
@@ -127,7 +127,11 @@ base::Result<std::vector<std::string>> api_names(const StaticPods& pods, const S
 }
 
 // Whether the host directory takes the place of this setting.
-bool is_managed(const std::string& key) {
+bool is_managed(const std::string& key, const hosts::Keyring& keyring) {
+    if (key.starts_with("proxy-client-") || key == "requestheader-client-ca-file")
+        return !keyring.front_proxy.front().pair.key.empty();
+    for (const char* prefix : {"tls-", "kubelet-client-", "root-ca-", "cluster-signing-"})
+        if (!keyring.external_cas.empty() && key.starts_with(prefix)) return false;
     static const std::set<std::string> keys{"store",
                                             "etcd-cafile",
                                             "etcd-certfile",
@@ -225,7 +229,11 @@ base::Result<KubeadmNode> KubeadmNode::read(const StaticPods& pods, const std::s
         out.blockers.push_back("the version of kube-apiserver: " + release.error().message);
     out.notes.insert(out.notes.end(), translated.notes.begin(), translated.notes.end());
     for (const auto& [key, setting] : translated.settings)
-        if (!is_managed(key)) add_setting(key, setting, &out);
+        if (!is_managed(key, out.keyring)) add_setting(key, setting, &out);
+    if (out.keyring.front_proxy.front().pair.key.empty()) out.keyring.front_proxy.clear();
+    for (const auto& [key, value] : all[0].proxy_settings)
+        out.keyring.settings.push_back(key + ": " + api::json_quote(value));
+    out.directory = pods.directory();
     // Objects that need etcd's raised limit would otherwise become read-only.
     if (const auto etcd = pods.read("etcd"))
         if (const std::string value = etcd->value("max-request-bytes"); !value.empty())
@@ -262,6 +270,14 @@ base::Status KubeadmNode::verdict() const {
 }
 
 base::Result<ApiEndpoint> KubeadmNode::api() const {
+    const net::Endpoint own{api_server.value("advertise-address"), listens[0].port};
+    if (!keyring.external_cas.empty()) {
+        const bool has_super = ::access((directory + "/super-admin.conf").c_str(), F_OK) == 0;
+        TRY(const auto admin,
+            api::read_kubeconfig(directory + (has_super ? "/super-admin.conf" : "/admin.conf")));
+        return ApiEndpoint{"https://" + own.to_string(),
+                           admin.client.tls.value_or(net::ClientTls())};
+    }
     net::CertificateSpec spec;
     spec.common_name = "coxctl-migrate";
     spec.organizations = {"system:masters"};
@@ -272,7 +288,6 @@ base::Result<ApiEndpoint> KubeadmNode::api() const {
     tls.ca.pem = hosts::believed(keyring.users);
     tls.certificate.pem = pair.certificate;
     tls.key.pem = pair.key;
-    const net::Endpoint own{api_server.value("advertise-address"), listens[0].port};
     return ApiEndpoint{"https://" + own.to_string(), tls};
 }
 

@@ -13,6 +13,7 @@
 namespace tools {
 
 struct KubeadmNode {
+    std::string directory;  // /etc/kubernetes
     StaticPod api_server;
     api::Release release;  // which the migration keeps
     // With kubeadm's CAs, keys, names and settings, and a new CA for the datastore.
@@ -39,7 +40,7 @@ struct KubeadmNode {
 
     // A GET from this node's API server, as an administrator. Fails unless the status is 200.
     base::Result<std::string> get(const std::string& path) const;
-    // That API server, with credentials that last five minutes.
+    // That API server, with credentials that last five minutes, or kubeadm's if the CA is external.
     base::Result<ApiEndpoint> api() const;
 };
 

@@ -38,6 +38,9 @@ base::Status load_step(MigratingNode* node) {
 base::Result<MigratingNode> MigratingNode::open(const MigrateOptions& options) {
     TRY_VOID(check_storable_path("--dir", options.host.directory));
     TRY_VOID(check_storable_path("--kubernetes-dir", options.kubernetes_dir));
+    // The service will not have this shell's proxy, so the checks must not use it.
+    for (const char* name : {"HTTPS_PROXY", "https_proxy", "NO_PROXY", "no_proxy"})
+        ::unsetenv(name);
     MigratingNode out;
     out.options = options;
     TRY(out.lock, base::PlaceInUse::claim(options.host.directory));

@@ -46,15 +46,15 @@ base::Status check_etcd_members(const MigratingNode& node) {
                     servers.size(), list.members_size()));
 }
 
-// As the new server will call them: from the host, and without a proxy.
+// As the new server will call them: from the host.
 base::Status check_issuers(const KubeadmNode& node) {
     TRY(const Spec settings, spec_from_lines(node.keyring.settings));
     TRY(const auto probes, issuer_probes(settings));
     for (const ServerProbe& probe : probes)
-        if (const auto done = probe_server(probe, base::Millis(5000)); !done)
+        if (const auto done = probe_server(probe, settings, base::Millis(5000)); !done)
             return base::unavailable(
                 fmt::format("this host cannot reach the OIDC issuer {}, so its users could not log "
-                            "in: {}. Coxswain uses neither HTTPS_PROXY nor the pod's hostAliases",
+                            "in: {}. Coxswain does not use the pod's hostAliases",
                             probe.issuer, done.error().message));
     return {};
 }
@@ -113,11 +113,19 @@ base::Status check_migration(const MigrateOptions& options, bool as_json) {
     };
     section("keys", "CAs and keys that carry over", keys);
     section("names", "API server names that carry over", found.keyring.names);
-    section("settings", "Settings that carry over", found.keyring.settings);
+    std::vector<std::string> settings = found.keyring.settings;
+    for (auto& line : settings)
+        if (line.starts_with("https-proxy:") && line.find('@') != line.npos)
+            line = "https-proxy: CLASSIFIED";
+    section("settings", "Settings that carry over", settings);
     section("files", "Files that every control-plane node must keep", found.files);
     section("notes", "Not needed or not carried over", found.notes);
     auto warnings =
         hosts::expiring_adopted_cas(found.keyring, options.host.lifetimes, hosts::Clock::now());
+    if (!found.keyring.external_cas.empty())
+        warnings.push_back(keys.front() +
+                           " has no key, so it is an external CA. You must still renew its "
+                           "certificates and sign CSRs");
     if (found.blockers.empty())
         if (const auto done = rehearse_migration(&node, &warnings); !done)
             found.blockers.push_back("the rehearsal failed: " + done.error().message);

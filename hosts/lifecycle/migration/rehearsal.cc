@@ -42,7 +42,9 @@ class Rehearsal {
         const Daemon server("the rehearsal's server", directory_);
         TRY_VOID(server.start({server_program(), "__rehearsal", "--config", host.config_file()}));
         const absl::Cleanup stop = [&server] { (void)server.stop(SIGKILL); };
-        const ApiEndpoint api{host.api_url(), host.api_tls(), base::Millis(60'000)};
+        ApiEndpoint api{host.api_url(), host.api_tls(), base::Millis(60'000)};
+        // An external CA's certificate does not name the loopback address.
+        api.tls.server_name = "kubernetes.default.svc";
         const auto is_ready = [&] {
             return bool(http_get(api.url + "/readyz", api.tls, api.timeout));
         };
@@ -167,11 +169,12 @@ class Rehearsal {
         }
         TRY(const json::value found,
             ApiProber{api, std::chrono::steady_clock::now() + api.timeout}.webhooks());
+        TRY(const Spec settings, spec_from_lines(node_.kubeadm.keyring.settings));
         std::vector<base::Status> results;
         for (const auto& server : array_at(found, "/servers"))
             results.push_back(probe_server({string_at(server, "/url"), string_at(server, "/ca"),
                                             string_at(server, "/serverName")},
-                                           base::Millis(5000)));
+                                           settings, base::Millis(5000)));
         for (const auto& hook : array_at(found, "/hooks")) {
             std::string problem =
                 array_at(hook, "/servers").empty() ? "its Service has no ready endpoint" : "";

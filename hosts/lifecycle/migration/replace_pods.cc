@@ -53,7 +53,7 @@ base::Status release_turn(const MigratingNode& node) {
 base::Result<std::string> share_keyring(const MigratingNode& node, const std::string& name,
                                         hosts::Keyring* keyring) {
     const hosts::Keyring& own = node.kubeadm.keyring;
-    const std::string secret = base::sha256(own.users.front().pair.key + own.accounts);
+    const std::string secret = base::sha256(own.api_cas().front().pair.key + own.accounts);
     TRY(auto keys, read_prefix(*node.session, kMigrationPrefix));
     TRY(auto stored, read_prefix(*node.session, std::string(hosts::kKeyringKey)));
     for (const auto& [key, kv] : keys)
@@ -75,6 +75,8 @@ base::Result<std::string> share_keyring(const MigratingNode& node, const std::st
                 fmt::format("the first migrated node has Kubernetes {}, and this one {}; roll "
                             "back, and finish kubeadm's upgrade first",
                             release.text(), node.kubeadm.release.text()));
+        if (keyring->front_proxy.empty() != own.front_proxy.empty())
+            return base::invalid_argument("front-proxy-ca.key must be on all nodes, or on none");
         for (const auto& one : own.names)
             if (std::ranges::count(keyring->names, one) == 0) keyring->names.push_back(one);
     }

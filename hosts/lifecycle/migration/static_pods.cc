@@ -78,8 +78,18 @@ base::Result<StaticPod> StaticPods::read(const std::string& name) const {
     StaticPod out;
     out.image = string_at(*pod, "/spec/containers/0/image");
     std::string variables;
-    for (const auto& variable : array_at(*pod, "/spec/containers/0/env"))
-        variables += " " + string_at(variable, "/name");
+    for (const auto& variable : array_at(*pod, "/spec/containers/0/env")) {
+        const std::string key = string_at(variable, "/name"), value = string_at(variable, "/value");
+        const bool is_url = key == "HTTPS_PROXY" || key == "https_proxy";
+        if (value.empty() || (!is_url && key != "NO_PROXY" && key != "no_proxy")) {
+            variables += " " + key;
+            continue;
+        }
+        if (value.find("$(") != value.npos)
+            return base::invalid_argument(file + ": replace the variable in " + key);
+        std::string& setting = out.proxy_settings[is_url ? "https-proxy" : "no-proxy"];
+        if (setting.empty() || key.ends_with("PROXY")) setting = value;
+    }
     if (!variables.empty()) out.pod_only.push_back("its environment variables" + variables);
     if (!array_at(*pod, "/spec/hostAliases").empty())
         out.pod_only.emplace_back("its hostAliases; add them to /etc/hosts");

@@ -1,6 +1,7 @@
 #pragma once
 // The static pods of a kubeadm control-plane node. Blocking.
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,8 @@ struct StaticPod {
     std::vector<std::string> arguments;
     // What the pod gives the process besides its arguments, and a service on the host lacks.
     std::vector<std::string> pod_only;
+    // From HTTPS_PROXY and NO_PROXY, by the key of the setting.
+    std::map<std::string, std::string> proxy_settings;
 
     std::vector<std::string> values(const std::string& flag) const;
     // The last of them, or `fallback`.

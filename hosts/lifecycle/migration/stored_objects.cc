@@ -64,7 +64,8 @@ base::Status KubeadmNode::check_objects(ImportSource& source) {
         }
     }
     if (!published_cas.starts_with("k8s:enc:") &&
-        published_cas.find(pem_body(keyring.users.front().pair.certificate)) == std::string::npos)
+        published_cas.find(pem_body(keyring.api_cas().front().pair.certificate)) ==
+            std::string::npos)
         blockers.push_back("the data does not belong to the cluster of " +
                            api_server.value("client-ca-file") + "; use that cluster's own files");
     for (const auto& [problem, found] : problems)

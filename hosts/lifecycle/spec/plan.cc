@@ -13,7 +13,6 @@ namespace json = boost::json;
 
 namespace {
 
-// A node that has written with a new key cannot return to a file without that key.
 constexpr const char* kEncryptionKey = "encryption-provider-config";
 
 base::Result<hosts::Keyring> stored_keyring(const MasterHost& host) {
@@ -43,7 +42,8 @@ base::Result<NodePlan> plan_node(const MasterHost& host, const ClusterNode& node
     const std::string confirmed = string_at(read, "/confirmed");
     TRY(const Spec own, parse_spec(confirmed, node.name + ": config.yaml"));
     for (const auto& key : differing_keys(own, change.from)) {
-        if (!options.resets_overrides || may_differ(key) || key == kEncryptionKey) continue;
+        if (!options.resets_overrides || may_differ(key)) continue;
+        if (key == kEncryptionKey && !setting_of(plan.to, key).starts_with(kSpecFiles)) continue;
         change.from.erase(key);
         if (own.contains(key)) change.from[key] = own.at(key);
     }
@@ -52,13 +52,15 @@ base::Result<NodePlan> plan_node(const MasterHost& host, const ClusterNode& node
     out.after = *merged;
     TRY(const Spec after, parse_spec(out.after, node.name + ": config.yaml"));
     const json::array edited = array_at(report, "/edited");
-    if (std::ranges::count(edited, json::value(kEncryptionKey)) > 0 ||
-        setting_of(own, kEncryptionKey) != setting_of(after, kEncryptionKey) ||
-        setting_of(plan.to, kEncryptionKey).starts_with(kSpecFiles))
-        return base::invalid_argument(fmt::format(
-            "{} cannot be rolled out, because a rollback could make objects unreadable. Change it "
-            "in config.yaml on {} and run coxctl restart there, or use coxctl secrets",
-            kEncryptionKey, node.name));
+    if (std::ranges::count(edited, json::value(kEncryptionKey)) > 0)
+        return base::invalid_argument(
+            fmt::format("{} was edited in config.yaml on {}; run coxctl restart there",
+                        kEncryptionKey, node.name));
+    TRY(const Spec before, parse_spec(out.before, node.name + ": config.yaml"));
+    const std::string file = setting_of(after, kEncryptionKey);
+    out.changes_encryption =
+        file != setting_of(own, kEncryptionKey) || file != setting_of(before, kEncryptionKey);
+    out.overrides_encryption = file != setting_of(change.to, kEncryptionKey);
     out.is_on_trial = value_at(report, "/trial/active") == true;
     out.needs_restart =
         options.restarts_all || out.after != out.before || !edited.empty() || out.is_on_trial;
@@ -105,6 +107,19 @@ base::Result<RolloutPlan> plan_rollout(const MasterHost& host, const RolloutOpti
     for (const auto& node : nodes) {
         TRY(plan.nodes.emplace_back(), plan_node(host, node, plan, options, keyring.is_adopted));
     }
+    if (std::ranges::none_of(plan.nodes, &NodePlan::changes_encryption) &&
+        setting_of(plan.from, kEncryptionKey) == setting_of(plan.to, kEncryptionKey))
+        return plan;
+    // Each node compares only its own two files, so the new one must be the same on all.
+    if (const auto file = setting_of(plan.to, kEncryptionKey);
+        !file.empty() && !file.starts_with(kSpecFiles))
+        return base::invalid_argument(fmt::format(
+            "{} cannot be rolled out unless it names a file in $FILES", kEncryptionKey));
+    for (const NodePlan& one : plan.nodes)
+        if (one.overrides_encryption)
+            return base::invalid_argument(
+                fmt::format("{} overrides {}; use a file in $FILES, with --reset-overrides",
+                            one.node.name, kEncryptionKey));
     return plan;
 }
 

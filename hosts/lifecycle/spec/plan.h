@@ -15,6 +15,8 @@ struct NodePlan {
     Spec specified;  // the new specification, resolved for it
     // Also true if it does not run `before`, or that is still on trial.
     bool needs_restart = false;
+    bool changes_encryption = false;
+    bool overrides_encryption = false;
     bool is_on_trial = false;
 };
 

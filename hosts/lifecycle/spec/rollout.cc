@@ -32,13 +32,22 @@ class Rollout {
         std::erase_if(plan_.nodes, [](const NodePlan& one) { return !one.needs_restart; });
         for (const NodePlan& one : plan_.nodes) {
             say("checking the configuration on {}", one.node.name);
-            TRY_VOID(call_node(host_, one.node, "config-check",
-                               json::object{{"config", one.after},
-                                            {"spec", json::value_from(spec_lines(plan_.to))}},
-                               options_.timeout));
+            json::object request{{"config", one.after},
+                                 {"spec", json::value_from(spec_lines(plan_.to))}};
+            if (one.changes_encryption) request["changesEncryption"] = true;
+            TRY(const json::value done,
+                call_node(host_, one.node, "config-check", request, options_.timeout));
+            if (one.changes_encryption && value_at(done, "/checksEncryption") != true)
+                return base::unimplemented(
+                    one.node.name + ": its release cannot roll out encryption-provider-config");
         }
         if (plan_.nodes.empty()) return {};
         TRY(gate_, HealthGate::open(host_, options_.dry_run));
+        // HAProxy uses the nodes that have its port, and falls back to the usual port if none has.
+        if (setting_of(plan_.from, "proxy-protocol-port") !=
+            setting_of(plan_.to, "proxy-protocol-port"))
+            for (const NodePlan& one : plan_.nodes)
+                gate_->ignore_backend(one.node);
         std::ranges::stable_partition(
             plan_.nodes, [&](const NodePlan& one) { return !gate_->was_leader(one.node); });
         // Or the last API server that is ready could be the first to stop.

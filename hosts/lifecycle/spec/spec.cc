@@ -186,8 +186,9 @@ std::string show_setting(const Spec& spec, const std::string& key) {
     if (!spec.contains(key)) return "unset";
     const std::string value = setting_of(spec, key);
     if (key.starts_with(kSpecFiles)) return fmt::format("({} bytes)", value.size());
-    const bool is_secret = key.ends_with("token") || key == "join-user" ||
-                           value.find('@', value.find("://")) != value.npos;
+    const bool is_secret =
+        key.ends_with("token") || key == "join-user" ||
+        value.find('@', key == "https-proxy" ? 0 : value.find("://")) != value.npos;
     return is_secret ? "CLASSIFIED" : value;
 }
 

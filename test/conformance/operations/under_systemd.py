@@ -6,7 +6,7 @@ import shutil
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
-from harness import COXCTL, COXSWAIN, contains, equal, eventually, main
+from harness import COXCTL, COXSWAIN, contains, equal, eventually, main, run
 from package_test import Machine, root
 
 machine = Machine()
@@ -38,12 +38,16 @@ def init_enables_both_services() -> None:
 def the_load_balancer_is_sandboxed() -> None:
     inside = "/proc/$(cat /var/lib/coxswain/vip/haproxy/pid)/root"
     machine.run(f"cd {inside} && test -d etc -a ! -w etc -a ! -e run/systemd/private")
+    server = "/proc/$(systemctl show -P MainPID coxswain)/root"
+    machine.run(f"cd {server}/var/lib/coxswain && test -w data -a -f vip/haproxy/config -a ! -w vip/haproxy/config")
 
 
 def a_specification_applies_unless_the_sandbox_forbids_it() -> None:
     contains(apply("snapshot-dir: /srv/snapshots")[1], "the service cannot write to /srv")
     contains(apply(AUDIT + "audit-log-path: /srv/audit.log")[1], "Read-only file system")
     contains(apply(AUDIT + "listen-metrics-urls: http://10.0.0.1:2379")[1], "all nodes are back")
+    serious = machine.run("journalctl -u coxswain -p warning -o cat")
+    equal(("cannot bind" in serious, "starting coxswain" in serious), (True, False), serious)
     is_healthy()
     contains(apply(AUDIT + "audit-log-path: /var/log/audit.log")[1], "the rollout is complete")
     machine.run("test -s /var/log/audit.log")
@@ -54,6 +58,35 @@ def a_restore_in_place() -> None:
     machine.run("coxctl restore --in-place /root/a.db")
     is_healthy()
     equal(machine.run(f"{KUBECTL} get secrets -o name"), "")
+
+
+def the_vip_fails_over_between_sandboxes() -> None:
+    other = Machine("-2")
+    other.run("ip link delete eth0; hostname m2")
+    run("nsenter", "-t", machine.pid, "-n", "ip", "link", "set", "eth1", "netns", other.pid)
+    other.run("ip address add 10.0.0.2/24 dev eth1; ip link set eth1 up; cp /mnt/cox* /usr/local/bin")
+    contains(apply(AUDIT + "audit-log-path: /var/log/audit.log\nproxy-protocol-port: 6446")[1], "is complete")
+    other.run("ln -s /usr/local/bin/coxctl /usr/bin; " + machine.run("coxctl token create"))
+
+    def holders() -> list[Machine]:
+        return [one for one in (machine, other) if one.run("ip -o address show to 10.0.0.9")]
+
+    for fault in "stop", "kill --signal=KILL", "stop":
+        is_healthy()
+        [holder] = holders()
+        holder.run(f"systemctl {fault} coxswain-vip")
+        eventually("the VIP has moved", lambda h=holder: holders() == [other if h is machine else machine])
+        eventually("it serves", lambda h=holder: h.run(KUBECTL + " get namespaces --request-timeout=2s"))
+        holder.run("systemctl start coxswain-vip")
+    is_healthy()
+    for one in holders():
+        contains(one.run("nsenter -t $(cat /var/lib/coxswain/vip/haproxy/pid) -m -r coxctl wake-clients"), "notified")
+    # Through the other node's HAProxy, both servers see the client's own address.
+    client, address = (other, "10.0.0.2") if holders() == [machine] else (machine, "10.0.0.1")
+    client.run(f"for i in 1 2 3 4; do {KUBECTL} get --raw=/version?marked; done")
+    for one in machine, other:
+        eventually("logged", lambda o=one: f'"sourceIPs":["{address}"]' in o.run("grep marked /var/log/audit.log"))
+    other.run("coxctl leave")
 
 
 def leave_removes_everything() -> None:
@@ -68,6 +101,7 @@ main(
         the_load_balancer_is_sandboxed,
         a_specification_applies_unless_the_sandbox_forbids_it,
         a_restore_in_place,
+        the_vip_fails_over_between_sandboxes,
         leave_removes_everything,
     ]
 )

@@ -35,7 +35,7 @@ def served_by(*members: Master) -> None:
     eventually("all have the backends", lambda: all(backends(m) == {n.name for n in members} for m in members))
     eventually("one node has the VIP", lambda: sum(node.has_address() for node in nodes) == 1)
     eventually("doctor finds nothing", lambda: members[0].coxctl("doctor"), pause=0.5)
-    read_through_vip()
+    eventually("the first kubeconfig works", read_through_vip, 10)
 
 
 def bad_addresses_change_nothing() -> None:
@@ -75,8 +75,21 @@ def killed_processes_return_or_are_named() -> None:
         served_by(a, b, c)
     b.run("sh", "-c", f"kill $(cat {b.dir}/state/vip/pid)")
     eventually("doctor names it", lambda: "m2 cannot serve the VIP" in a.coxctl("doctor", check=False)[1])
-    eventually("it has ended", lambda: "haproxy" not in b.run("ps", "-e"))
+    eventually("it has ended", lambda: not re.search("haproxy|coxctl", b.run("ps", "-e")))
     b.start_again()
+    served_by(a, b, c)
+
+
+def a_lost_reload_is_repeated() -> None:
+    holder = next(node for node in nodes if node.has_address())
+    files = holder.dir / "state/vip"
+    holder.run("sh", "-c", f"kill -KILL $(cat {files}/pid)")
+    config = (files / "haproxy/config").read_text()
+    (files / "haproxy/config").write_text(re.sub(".*(server m3|/digest).*\n", "", config))
+    holder.run("sh", "-c", f"kill -USR2 $(cat {files}/haproxy/pid)")
+    eventually("HAProxy lacks m3", lambda: "no connections to m3" in a.coxctl("doctor", check=False)[1])
+    (files / "haproxy/config").write_text(config)
+    holder.start_again()
     served_by(a, b, c)
 
 
@@ -139,6 +152,12 @@ def an_ipv6_vip() -> None:
     b.coxctl(*a.coxctl("token", "create").split()[1:])
     eventually("doctor finds nothing", lambda: b.coxctl("doctor"), pause=0.5)
     contains((b.dir / "admin.kubeconfig").read_text(), "[fd77::9]:6443")
+    stats = "import socket as s; c = s.socket(s.AF_UNIX); c.connect('/run/coxswain-haproxy.sock')"
+    stats += r"; c.send(b'show stat\n'); print(c.makefile().read())"
+    eventually(
+        "both take the PROXY protocol",
+        lambda: len(re.findall(r"^masters,m.*,UP,", a.run(sys.executable, "-c", stats), re.M)) == 2,
+    )
 
 
 def a_joining_node_inherits_the_wildcard_that_kube_vip_needs() -> None:
@@ -158,6 +177,7 @@ main(
         init_and_join,
         the_holder_loses_power,
         killed_processes_return_or_are_named,
+        a_lost_reload_is_repeated,
         doctor_names_a_partition_and_a_full_disk,
         a_rolling_restart_and_a_restore_in_place,
         leave_recover_and_restore,

@@ -1,0 +1,54 @@
+#!/usr/bin/env python3
+"""An object that crashes informer handlers is quarantined, and much data does not delay coxctl doctor."""
+
+import json
+import os
+import pathlib
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
+from harness import equal, eventually, main
+from host_cluster import Node, start
+
+a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
+CRASHES = [f"handling a change of {kind} default/poison" for kind in ("Pod", "Deployment", "Service")]
+os.environ["COXSWAIN_FAILPOINT"] = ";".join("abort:" + crash for crash in CRASHES)
+
+
+def doctor_keeps_its_time_without_a_warning() -> None:
+    start(nodes)
+    for _ in range(20):
+        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"generateName": "s"}}
+        secrets = [json.dumps({**secret, "data": {"a": os.urandom(200_000).hex()}}) for _ in range(30)]
+        a.kubectl("create", "--validate=false", "-f-", stdin="".join(secrets))
+    for node in nodes:
+        (node.state / "snapshots").mkdir(exist_ok=True)
+        node.coxctl("snapshot", "save", node.state / f"snapshots/{node.name}-20200101T000000Z.db")
+    for node in nodes * 2:
+        began = time.monotonic()
+        report = json.loads(node.coxctl("doctor", "-o", "json"))
+        seconds = time.monotonic() - began
+        print(f"# {seconds:.1f} s, {len(report['unfinished'])} scans unfinished")
+        equal(seconds < 5, True)
+    equal(a.coxctl("doctor", "--timeout=90s"), "The cluster is healthy.\n")
+
+
+def handlers_skip_an_object_and_its_dependents_stay() -> None:
+    uid = a.kubectl("run", "poison", "--image=a", "-o=jsonpath={.metadata.uid}")
+    owner = {"apiVersion": "v1", "kind": "Pod", "name": "poison", "uid": uid}
+    owned = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "owned", "ownerReferences": [owner]}}
+    a.kubectl("create", "-f-", stdin=json.dumps(owned))
+    a.kubectl("create", "deployment", "poison", "--image=a")
+    a.kubectl("expose", "pod", "poison", "--port=80")
+    wanted = {("quarantine", crash) for crash in CRASHES}
+    eventually("all else works", lambda: equal({(f["check"], f["subject"]) for f in a.findings()}, wanted) is None, 90)
+    a.kubectl("get", "configmap", "owned")
+    a.kubectl("delete", "pod,deployment,service", "poison")
+    for finding in a.findings():
+        for key in finding["cure"].split("'")[1::2]:
+            a.coxctl("del", key)
+    a.is_healthy()
+
+
+main([doctor_keeps_its_time_without_a_warning, handlers_skip_an_object_and_its_dependents_stay])
