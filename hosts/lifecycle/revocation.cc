@@ -252,8 +252,8 @@ base::Status revoke_user(const MasterHost& host, const std::string& user) {
     std::this_thread::sleep_for(base::Millis(1100));
     TRY_VOID(revoke_certificates(host, user,
                                  [&](net::Revocations* list) { list->add_user(user, limit); }));
-    say("revoked any certificate issued so far to {:?}. Check the spelling, because the cluster "
-        "keeps no list of users",
+    say("revoked all certificates that {} had, if any. Check the name: the cluster keeps no list "
+        "of users",
         user);
     return {};
 }
