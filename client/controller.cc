@@ -11,6 +11,17 @@
 #include "client/workqueue_metrics.h"
 
 namespace api {
+namespace {
+
+// Handlers register an object's selector. Without that, a sync would find no pods, and would empty
+// a Service. A key has no kind, so this covers all objects of that namespace and name.
+bool has_skipped_handlers(const std::string& key) {
+    return std::ranges::any_of(base::g_quarantined_activities, [&](const std::string& activity) {
+        return activity.starts_with("handling ") && activity.ends_with(" " + key);
+    });
+}
+
+}  // namespace
 
 Controller::Controller(std::string name, base::Loop& loop, int workers)
     : loop_(loop),
@@ -43,7 +54,8 @@ base::Awaitable<void> Controller::work() {
         if (!key) co_return;
         const base::Activity activity(name_, ": syncing ", *key);
         base::Status result;
-        if (!base::is_quarantined()) result = co_await reconcile(*key);
+        if (!base::is_quarantined() && !has_skipped_handlers(*key))
+            result = co_await reconcile(*key);
         if (result) {
             queue_.forget(*key);
         } else {

@@ -3,6 +3,7 @@
 #include <boost/algorithm/string/split.hpp>
 #include <boost/algorithm/string/trim.hpp>
 
+#include "api/names.h"
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/status.h"
@@ -40,7 +41,10 @@ base::Result<NodeLabels> parse_node_labels(std::string_view text) {
         if (std::ranges::count(pair, '=') != 1)
             return base::invalid_argument("expected KEY=VALUE, separated by commas");
         const std::size_t at = pair.find('=');
-        out[boost::trim_copy(pair.substr(0, at))] = boost::trim_copy(pair.substr(at + 1));
+        const std::string key = boost::trim_copy(pair.substr(0, at));
+        out[key] = boost::trim_copy(pair.substr(at + 1));
+        for (const auto& wrong : {api::bad_qualified_name(key), api::bad_label_value(out[key])})
+            if (!wrong.empty()) return base::invalid_argument(wrong).with_context(pair);
     }
     return out;
 }

@@ -224,6 +224,19 @@ std::vector<std::string> haproxy_servers(const std::string& text) {
 }
 
 std::string with_backends(const std::string& text, const HaproxyOptions& options) {
+    // The line of a server that stays keeps the operator's options.
+    const auto existing = haproxy_lines(text);
+    const auto servers = [&](const std::string& section) {
+        std::string lines;
+        for (const HaproxyLine& wanted : haproxy_lines(server_lines(options, section))) {
+            const auto same = std::ranges::find_if(existing, [&](const HaproxyLine& line) {
+                return line.section == section && line.keyword == "server" &&
+                       line.first == wanted.first && line.second == wanted.second;
+            });
+            lines += (same == existing.end() ? wanted : *same).text + "\n";
+        }
+        return lines;
+    };
     std::string out, filled;
     for (HaproxyLine& line : haproxy_lines(text)) {
         const bool is_ours = line.section == "masters" || line.section == "slow_masters";
@@ -235,7 +248,7 @@ std::string with_backends(const std::string& text, const HaproxyOptions& options
         if (!is_ours || line.keyword != "server")
             out += line.text + "\n";
         else if (std::exchange(filled, line.section) != line.section)
-            out += server_lines(options, line.section);
+            out += servers(line.section);
     }
     return out;
 }

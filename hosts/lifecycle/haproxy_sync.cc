@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <boost/json.hpp>
+#include <filesystem>
 
 #include "base/file.h"
 #include "client/kubeconfig.h"
@@ -78,7 +79,12 @@ base::Status sync_haproxy(const HaproxySyncOptions& options) {
     struct stat info {};
     if (::stat(options.file.c_str(), &info) != 0) return base::errno_error(errno, options.file);
     TRY_VOID(base::write_file_atomic(marker, ""));
-    TRY_VOID(base::write_file_atomic(options.file, after, info.st_mode & 0777));
+    std::error_code ec;
+    const std::string target = std::filesystem::canonical(options.file, ec);
+    if (ec) return base::errno_error(ec.value(), options.file);
+    TRY_VOID(base::write_file_atomic(target, after, info.st_mode & 0777));
+    if (::chown(target.c_str(), info.st_uid, info.st_gid) != 0)
+        return base::errno_error(errno, target);
     // NOLINTNEXTLINE(bugprone-command-processor): it is the operator's own command
     if (std::system(options.reload.c_str()) != 0)
         return base::unavailable(fmt::format("--reload {:?} failed", options.reload));

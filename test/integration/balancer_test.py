@@ -97,7 +97,9 @@ def the_file_follows_the_membership() -> None:
     contains(a.coxctl(*SYNC, "--reload=false", "--dry-run", errors=True), b.address)
     equal(FILE.read_text(), before)
     a.fails(*SYNC, "--reload=false", reason="--reload")
+    FILE.write_text(re.sub(r" server a .*", r"\g<0> weight 2", before))
     equal(sync(), ["a", "b"] * 2)
+    equal(FILE.read_text().count(" weight 2"), 2, "the edits of the server that stays")
     source_becomes(CLIENT)
 
 

@@ -71,7 +71,7 @@ class Node:
     def findings(self, *flags: str) -> list[dict[str, str]]:
         code, output = self.coxctl("doctor", "-o", "json", *flags, check=False)
         report = json.loads(output)
-        equal(code, {"healthy": 0, "error": 1, "warning": 2}[report["verdict"]], output)
+        equal(code, {"healthy": 0, "error": 1, "warning": 2, "incomplete": 3}[report["verdict"]], output)
         return report["findings"]
 
     def names(self, *flags: str, **wanted: str) -> None:

@@ -210,10 +210,11 @@ def the_cas_become_external():
 
 def the_external_ca_can_be_replaced():
     renew = "coxctl certs renew --external-ca "
-    is_rejected(renew + PKI + "/etcd/ca.crt", "--external-ca")
+    is_rejected(renew + PKI + "/etcd/ca.crt --force", "--external-ca")
     execute(nodes[0], f"cat {PKI}/ca.crt {PKI}/etcd/ca.crt >/run/both.crt; {renew} /run/both.crt")
     eventually("all nodes trust it", lambda: "etcd-ca" in nodes[-1].run("coxctl", "certs", "status"))
-    execute(nodes[0], renew + PKI + "/ca.crt")
+    is_rejected(renew + PKI + "/ca.crt", "add --force")
+    execute(nodes[0], renew + PKI + "/ca.crt --force")
 
 
 def one_node_runs_beside_kube_apiserver_and_returns():
@@ -285,6 +286,8 @@ def the_version_rises_one_release_at_a_time():
 
 def the_rollback_survives_kills():
     is_rejected("coxctl migrate rollback --etcdutl /missing", "--etcdutl /missing failed")
+    with edited("/etc/coxswain/config.yaml", "/etc/encryption/config.yaml", PKI + "/ca.crt"):
+        is_rejected(ROLL_BACK, "kube-apiserver could not read all objects")
 
     def roll_back(node):
         for line in ("no longer accepts writes", "waiting for the kubelet") if node is nodes[0] else ():

@@ -38,6 +38,7 @@ struct Flags {
     std::vector<std::string> names;
     std::vector<std::string> removed_names;
     std::string external_ca;
+    bool drops_cas = false;
     std::string replaces;
     bool standby = false;
     bool node = false;
@@ -176,7 +177,12 @@ base::Status replace_external_cas(const MasterHost& host, hosts::Keyring* keyrin
         return base::invalid_argument("the cluster has no external CA");
     net::ClientTls tls;
     TRY(tls.ca.pem, base::read_file(flags.external_ca));
-    TRY(keyring->external_cas, hosts::parse_cas(tls.ca.pem));
+    TRY(auto cas, hosts::parse_cas(tls.ca.pem));
+    for (const auto& old : keyring->external_cas)
+        if (!flags.drops_cas && hosts::believed(cas).find(old.pair.certificate) == std::string::npos)
+            return base::invalid_argument(
+                "it lacks a trusted CA; add --force once no node or client uses that CA");
+    keyring->external_cas = std::move(cas);
     // A bundle without the CA that is in use would lock everybody out.
     TRY_VOID(http_call(host.api_url() + "/livez", tls, base::Millis(5000)));
     return {};
@@ -335,6 +341,7 @@ void add_host_admin_commands(CLI::App& app, int* exit_code) {
         ->delimiter(',');
     renew->add_option("--external-ca", flags.external_ca,
                       "Replace the trusted external CAs of a migrated cluster with this PEM file.");
+    renew->add_flag("--force", flags.drops_cas, "Let --external-ca drop a trusted CA.");
 
     auto* secrets = app.add_subcommand("secrets", "Manage the encryption of Secrets at rest.");
     secrets->require_subcommand(1);

@@ -34,17 +34,17 @@ base::Status run_doctor(const OperationFlags& given, int* exit_code) {
     const std::vector<Finding> findings = diagnose(facts);
     const auto errors = std::ranges::count(findings, true, &Finding::is_error);
     const auto unfinished = unfinished_scans(facts);
-    boost::json::value report = findings_json(findings);
-    report.as_object()["unfinished"] = boost::json::value_from(unfinished);
     if (!as_json() && !unfinished.empty())
         fmt::print("Not checked within --timeout: {}.\n", fmt::join(unfinished, "; "));
     if (as_json())
-        print_json(report);
+        print_json(findings_json(facts));
     else if (findings.empty())
-        fmt::print("The cluster is healthy{}.\n", unfinished.empty() ? "" : " by all other checks");
+        fmt::print("{}\n", unfinished.empty() ? "The cluster is healthy."
+                                              : "The other checks found no fault.");
     else
         fmt::print("{}Errors: {}. Warnings: {}.\n", findings_text(findings), errors,
                    std::ssize(findings) - errors);
+    if (!unfinished.empty()) *exit_code = 3;
     if (!findings.empty()) *exit_code = errors > 0 ? 1 : 2;
     if (given.bundle.empty() || !host) return {};
     if (const auto done = write_support_bundle(*host, facts, given.bundle); !done)
@@ -169,7 +169,7 @@ void add_operation_commands(CLI::App& app, int* exit_code) {
     auto* doctor = host_command(
         app, exit_code, "doctor",
         "Check the whole cluster, and print each fault with its cure. The exit code is 1 for "
-        "errors, and 2 if there are only warnings.",
+        "errors, 2 if there are only warnings, and 3 if a check did not finish.",
         [exit_code] { return run_doctor(given, exit_code); }, &given.directory);
     add_timeout_option(doctor, &given.doctor.timeout, "Time for all checks together.");
     doctor->add_option("--bundle", given.bundle,

@@ -20,7 +20,8 @@ namespace {
 constexpr const char* kCanaryPod = R"({
   "metadata": {"generateName": "coxctl-doctor-", "labels": {"coxctl-doctor": "pod"}},
   "spec": {
-    "nodeSelector": {"coxctl-doctor": "no-such-node"},
+    "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution":
+      {"nodeSelectorTerms": [{"matchExpressions": [{"key": "coxctl-doctor", "operator": "Exists"}]}]}}},
     "automountServiceAccountToken": false,
     "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
     "containers": [{"name": "canary", "image": "never-pulled", "securityContext":

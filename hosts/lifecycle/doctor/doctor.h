@@ -36,7 +36,7 @@ std::vector<Finding> diagnose(const boost::json::value& facts);
 std::vector<std::string> unfinished_scans(const boost::json::value& facts);
 
 std::string findings_text(const std::vector<Finding>& findings);
-boost::json::value findings_json(const std::vector<Finding>& findings);
+boost::json::value findings_json(const boost::json::value& facts);
 
 // Prints the findings of a quick look to standard error, if there are any and this node runs. They
 // do not stop a command, which may be the cure. `when` is such as "before the restart".

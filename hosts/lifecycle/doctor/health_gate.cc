@@ -33,6 +33,8 @@ base::Result<HealthGate> HealthGate::open(const MasterHost& host, bool dry_run) 
         say("a fault exists already: {}", f.problem);
         gate.known_faults_.emplace(f.check, f.subject);
     }
+    for (const std::string& what : unfinished_scans(facts))
+        say("not checked in time: {}", what);
     gate.leader_ = string_at(facts, "/members/0/status/leader");
     return gate;
 }

@@ -4,8 +4,10 @@
 #include <numeric>
 
 #include "base/file.h"
+#include "hosts/lifecycle/agent/node_call.h"
 #include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/progress.h"
+#include "hosts/lifecycle/retry.h"
 #include "net/gzip.h"
 
 namespace tools {
@@ -48,7 +50,10 @@ std::string findings_text(const std::vector<Finding>& findings) {
     return out;
 }
 
-json::value findings_json(const std::vector<Finding>& findings) {
+json::value findings_json(const json::value& facts) {
+    const auto findings = diagnose(facts);
+    const auto unfinished = unfinished_scans(facts);
+    const char* clean = unfinished.empty() ? "healthy" : "incomplete";
     const auto severity = [](const Finding& f) { return f.is_error ? "error" : "warning"; };
     json::array list;
     for (const Finding& f : findings)
@@ -57,13 +62,21 @@ json::value findings_json(const std::vector<Finding>& findings) {
                                     {"subject", f.subject},
                                     {"problem", f.problem},
                                     {"cure", f.cure}});
-    return json::object{{"verdict", findings.empty() ? "healthy" : severity(findings.front())},
-                        {"findings", std::move(list)}};
+    return json::object{{"verdict", findings.empty() ? clean : severity(findings.front())},
+                        {"findings", std::move(list)},
+                        {"unfinished", json::value_from(unfinished)}};
 }
 
 void print_checkup(const std::string& directory, std::string_view when) {
     const auto host = MasterHost::open(directory);
     if (!host || !host->runs()) return;
+    // A member that has just started publishes its client URL a moment later.
+    retry_for(base::Millis(3000), [&] {
+        const auto nodes = list_nodes(*host, host->client_url(), base::Millis(500));
+        return !nodes || std::ranges::none_of(*nodes, [&](const ClusterNode& node) {
+            return node.name == host->name() && node.client_url.empty();
+        });
+    });
     auto findings = diagnose(gather_facts(*host, {base::Millis(3000), true}));
     // That is the usual reason for a restart.
     std::erase_if(findings, [&](const Finding& f) {
@@ -77,10 +90,10 @@ base::Status write_support_bundle(const MasterHost& host, const json::value& fac
                                   const std::string& path) {
     const auto log = host.recent_log();
     if (!log) say("the bundle lacks this node's log: {}", log.error().message);
-    const std::string archive =
-        tar_entry("findings.json", json::serialize(findings_json(diagnose(facts)))) +
-        tar_entry("facts.json", json::serialize(facts)) + (log ? tar_entry("log", *log) : "") +
-        std::string(2 * kTarBlock, '\0');
+    const std::string archive = tar_entry("findings.json", json::serialize(findings_json(facts))) +
+                                tar_entry("facts.json", json::serialize(facts)) +
+                                (log ? tar_entry("log", *log) : "") +
+                                std::string(2 * kTarBlock, '\0');
     net::Gzip gzip;
     gzip.add(net::Gzip::checksum(archive), archive.size());
     return base::write_file_atomic(

@@ -47,6 +47,15 @@ base::Status check_credentials(const MigratingNode& node, const MasterHost& host
         return base::invalid_argument(
             "kube-apiserver would accept the revoked certificates; add --force to proceed");
     const StaticPod &api = node.kubeadm.api_server, &etcd = node.etcd_pod;
+    TRY(const Spec settings, host.settings());
+    const std::string key = "encryption-provider-config";
+    if (const std::string ours = setting_of(settings, key); ours != api.value(key)) {
+        TRY(const std::string text, ours.empty() ? std::string() : base::read_file(ours));
+        if (text != base::read_file(api.value(key)).value_or(""))
+            return base::invalid_argument(fmt::format(
+                "kube-apiserver could not read all objects: its --{} must have the content of {}",
+                key, ours.empty() ? "Coxswain's, which is unset" : ours));
+    }
     for (const auto& file : {api.value("tls-cert-file"), api.value("etcd-certfile"),
                              etcd.value("cert-file"), etcd.value("peer-cert-file")}) {
         TRY(const std::string pem, base::read_file(file));

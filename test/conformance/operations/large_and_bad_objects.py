@@ -27,7 +27,9 @@ def doctor_keeps_its_time_without_a_warning() -> None:
         node.coxctl("snapshot", "save", node.state / f"snapshots/{node.name}-20200101T000000Z.db")
     for node in nodes * 2:
         began = time.monotonic()
-        report = json.loads(node.coxctl("doctor", "-o", "json"))
+        code, output = node.coxctl("doctor", "-o", "json", check=False)
+        report = json.loads(output)
+        equal((code, report["verdict"]), (3, "incomplete") if report["unfinished"] else (0, "healthy"))
         seconds = time.monotonic() - began
         print(f"# {seconds:.1f} s, {len(report['unfinished'])} scans unfinished")
         equal(seconds < 5, True)
@@ -51,4 +53,21 @@ def handlers_skip_an_object_and_its_dependents_stay() -> None:
     a.is_healthy()
 
 
-main([doctor_keeps_its_time_without_a_warning, handlers_skip_an_object_and_its_dependents_stay])
+def a_skipped_service_keeps_its_endpoints() -> None:
+    a.kubectl("create", "-f-", stdin='{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}}')
+    a.kubectl("run", "web", "--image=a", '--overrides={"spec": {"nodeName": "n"}}')
+    a.kubectl("expose", "pod", "web", "--port=80")
+    a.kubectl("patch", "pod", "web", "--subresource=status", '-p={"status": {"podIP": "10.1.1.1"}}')
+    eventually("it has an endpoint", lambda: "10.1.1.1" in a.kubectl("get", "endpointslices"))
+    a.coxctl("put", "/coxswain/quarantine/controllers/handling a change of Service default/web", "x")
+    a.coxctl("restart", "--all")
+    equal("10.1.1.1" in a.kubectl("get", "endpointslices"), True)
+
+
+main(
+    [
+        doctor_keeps_its_time_without_a_warning,
+        handlers_skip_an_object_and_its_dependents_stay,
+        a_skipped_service_keeps_its_endpoints,
+    ]
+)
