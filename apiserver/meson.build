@@ -19,7 +19,7 @@ sources = files(
   'discovery/openid.cc', 'discovery/store_probe.cc', 'http/answer.cc', 'http/apply_handler.cc', 'http/context.cc', 'http/negotiate.cc', 'http/pretty.cc',
   'http/read_handlers.cc', 'http/request_info.cc', 'http/scale.cc', 'http/subresources.cc', 'http/watch_handler.cc', 'http/write_handlers.cc',
   'operations/apply.cc', 'operations/bind.cc', 'operations/components.cc', 'operations/evict.cc', 'operations/patch.cc', 'operations/read.cc',
-  'operations/remove_many.cc', 'operations/reviews.cc', 'operations/scale.cc', 'operations/selection.cc', 'operations/tokens.cc', 'operations/watch.cc',
+  'operations/remove_many.cc', 'operations/reviews.cc', 'operations/scale.cc', 'operations/selection.cc', 'operations/shard.cc', 'operations/tokens.cc', 'operations/watch.cc',
   'proxy/api_services.cc', 'proxy/availability.cc', 'proxy/clients.cc', 'proxy/connection.cc', 'proxy/front_proxy.cc', 'proxy/headers.cc', 'proxy/kubelets.cc',
   'proxy/links.cc', 'proxy/pass_on.cc', 'proxy/pod_streams.cc', 'proxy/resource_proxy.cc', 'registry/bootstrap.cc', 'registry/deletion.cc',
   'registry/empty_lists.cc', 'registry/field_managers.cc', 'registry/identity.cc', 'registry/in_term.cc', 'registry/master_endpoints.cc', 'registry/policy.cc',

@@ -232,7 +232,8 @@ def upstream_flags_page() -> str:
         blocks += [f"## {component}", table(["Flag", "In Coxswain", "Notes"], rows)]
     gates = [name for row in read_upstream_table("feature_gates.tsv") if row[0] == "any" for name in row[1].split()]
     rule = (
-        "`--feature-gates` changes nothing. It accepts each gate at its default in the emulated version, even one that "
+        "`--feature-gates` can change only ShardedListAndWatch. "
+        "It accepts each gate at its default in the emulated version, even one that "
         "[Features](../features.md) lists as not supported. These gates may have any value: "
     )
     return "\n\n".join([*blocks, "## Feature gates", paragraph(rule + ", ".join(gates) + ".")]) + "\n"

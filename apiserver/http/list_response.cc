@@ -25,6 +25,7 @@ namespace {
 boost::json::object list_meta(const ListPage& page, bool always = false) {
     boost::json::object meta{{"resourceVersion", std::to_string(page.revision)}};
     if (always || !page.continue_token.empty()) meta["continue"] = page.continue_token;
+    if (!page.shard.empty()) meta["shardInfo"] = boost::json::object{{"selector", page.shard}};
     if (page.remaining > 0) meta["remainingItemCount"] = page.remaining;
     return meta;
 }
@@ -104,6 +105,7 @@ ListFormat protobuf_format(const RequestContext& context, const ListPage& page,
     api::meta::ListMeta meta;
     meta.set_resourceversion(std::to_string(page.revision));
     if (!page.continue_token.empty()) meta.set_continue_(page.continue_token);
+    if (!page.shard.empty()) meta.mutable_shardinfo()->set_selector(page.shard);
     if (page.remaining > 0) meta.set_remainingitemcount(page.remaining);
     std::string begin;
     api::wire::append_field(&begin, 1, meta.SerializeAsString());

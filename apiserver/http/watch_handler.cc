@@ -24,13 +24,15 @@ namespace {
 
 // More than anybody waits for, and no more than a timer can count.
 constexpr std::int64_t kMaxWatchSeconds = 365 * 24 * 3600;
-base::Result<CacheWatch::Options> watch_options(const RequestContext& context,
+base::Result<CacheWatch::Options> watch_options(const Worker& server, const RequestContext& context,
                                                 std::int64_t* version) {
     const auto& info = context.info;
     CacheWatch::Options out;
     out.resource = context.resource;
+    TRY(Shard shard, requested_shard(server, info));
     TRY(out.selection, Selection::parse(*context.resource, info.namespace_, info.name,
-                                        info.param("labelSelector"), info.param("fieldSelector")));
+                                        info.param("labelSelector"), info.param("fieldSelector"),
+                                        std::move(shard)));
     TRY(*version, parse_number(info.param("resourceVersion"), "resourceVersion"));
     out.since = *version;
     out.bookmarks = info.flag("allowWatchBookmarks");
@@ -95,7 +97,7 @@ base::Task<void> handle_watch(Worker& server, std::shared_ptr<RequestContext> co
         co_return api::not_acceptable(streams);
     }
     std::int64_t version = 0;
-    CO_TRY(auto options, watch_options(*context, &version));
+    CO_TRY(auto options, watch_options(server, *context, &version));
     options.convert = server.registry().converter().for_watch(*context->resource);
     CO_TRY(std::int64_t seconds,
            parse_number(context->info.param("timeoutSeconds"), "timeoutSeconds"));

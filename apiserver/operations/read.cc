@@ -222,7 +222,7 @@ base::Task<ListPage> list_matching(Registry& registry, ListQuery query, Selectio
     auto& cache = registry.caches().of(*query.resource);
     // As upstream, only a list of bounded cost goes to the datastore while the cache loads.
     if (!cache.check_loaded() && options.limit > 0 && query.name.empty() &&
-        options.label_selector.empty() && options.field_selector.empty()) {
+        query.shard.is_whole() && options.label_selector.empty() && options.field_selector.empty()) {
         auto page =
             list_at(registry, query.resource, std::move(selection), options.limit, {kNow, ""});
         co_return co_await std::move(page);
@@ -254,8 +254,11 @@ base::Task<ListPage> list_stored(Registry& registry, ListQuery query) {
     const auto& resource = *query.resource;
     CO_TRY(const auto selection,
            Selection::parse(resource, query.namespace_name, query.name,
-                            query.options.label_selector, query.options.field_selector));
+                            query.options.label_selector, query.options.field_selector,
+                            query.shard));
+    std::string shard = query.shard.text();
     CO_TRY(auto page, co_await list_matching(registry, std::move(query), selection));
+    page.shard = std::move(shard);
     if (!selection.needs_shown()) co_return page;
     // The page may become shorter than its limit.
     const auto all = std::exchange(page.items, {});

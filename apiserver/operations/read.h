@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "apiserver/operations/shard.h"
 #include "apiserver/registry/registry.h"
 #include "client/client.h"
 
@@ -15,12 +16,14 @@ struct ListPage {
     std::int64_t revision = 0;
     std::string continue_token;
     std::int64_t remaining = 0;
+    std::string shard;  // Shard::text()
 };
 struct ListQuery {
     const api::ResourceInfo* resource = nullptr;
     std::string namespace_name;
     std::string name;
     api::ListOptions options;
+    Shard shard;
 };
 base::Task<ListPage> list_objects(Registry& registry, ListQuery query);
 // The same objects in the version that they are stored in, for whom their metadata is enough.

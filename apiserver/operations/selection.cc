@@ -32,8 +32,10 @@ std::vector<int> wire_path(const google::protobuf::Descriptor* type, std::string
 
 base::Result<Selection> Selection::parse(const api::ResourceInfo& resource,
                                          std::string namespace_name, std::string name,
-                                         std::string_view labels, std::string_view fields) {
+                                         std::string_view labels, std::string_view fields,
+                                         Shard shard) {
     Selection out;
+    out.shard_ = std::move(shard);
     out.prefix_ = resource.storage_key(namespace_name, "");
     out.in_namespace_ = resource.namespaced && !namespace_name.empty();
     out.spans_namespaces_ = resource.namespaced && namespace_name.empty();
@@ -101,10 +103,12 @@ std::string Selection::topic() const {
 }
 
 std::string Selection::signature() const {
-    if (!name_.empty() || node_ || (labels_.empty() && fields_.empty())) return "";
+    if (!name_.empty() || node_ || (labels_.empty() && fields_.empty() && shard_.is_whole()))
+        return "";
     // Not with {:?}, which escapes the byte 0xA0 and the character U+00A0 alike.
     std::string out;
     api::wire::append_field(&out, 1, labels_.to_string());
+    if (!shard_.is_whole()) api::wire::append_field(&out, 6, shard_.text());
     if (defaulted_as_ != nullptr)
         api::wire::append_field(
             &out, 5, fmt::format("{} {}", fmt::ptr(defaulted_as_), defaulted_as_->generation));
@@ -134,6 +138,7 @@ bool Selection::matches(const CachedPtr& object) const {
         const std::string value(found.value_or(""));
         if (!requirement.matches(found ? &value : nullptr)) return false;
     }
+    if (!shard_.contains(*object)) return false;
     if (fields_.empty()) return true;
     // in_version() returns null if the CRD gained a conversion webhook since parse().
     const auto defaulted = defaulted_as_ ? Cached::in_version(object, *defaulted_as_) : nullptr;

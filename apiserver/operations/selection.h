@@ -7,6 +7,7 @@
 
 #include "api/selector.h"
 #include "apiserver/cache/object_cache.h"
+#include "apiserver/operations/shard.h"
 
 namespace apiserver {
 
@@ -16,12 +17,14 @@ class Selection {
     // by; the text is upstream's.
     static base::Result<Selection> parse(const api::ResourceInfo& resource,
                                          std::string namespace_name, std::string name,
-                                         std::string_view labels, std::string_view fields);
+                                         std::string_view labels, std::string_view fields,
+                                         Shard shard = {});
 
     // Keys in the store begin with this.
     const std::string& prefix() const { return prefix_; }
     bool everything() const {
-        return labels_.empty() && fields_.empty() && !needs_shown() && name_.empty() && !node_;
+        return labels_.empty() && fields_.empty() && !needs_shown() && name_.empty() && !node_ &&
+               shard_.is_whole();
     }
     bool is_one_key() const { return !name_.empty() && !spans_namespaces_; }
     // For ObjectCache::subscribe().
@@ -45,6 +48,7 @@ class Selection {
     std::string prefix_;
     std::string name_;  // with a slash in front, as keys end; "" for any
     std::optional<std::string> node_;
+    Shard shard_;
     api::LabelSelector labels_;
     api::FieldSelector fields_;  // without the terms that name_ and node_ stand for
     // For each of those terms, its field numbers; empty unless all are plain strings.

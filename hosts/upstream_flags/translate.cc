@@ -93,6 +93,12 @@ base::Result<Translation> translate_value(Component component, std::string_view 
         value = named.text();
     }
     TRY_VOID(check_value(flag, *info, value, release));
+    if (component == Component::kApiServer && flag == "feature-gates")
+        for (const auto item : split_fields(value, ','))
+            if (const auto parts = split_fields(item, '=');
+                parts.size() == 2 && parts[0].ends_with("ShardedListAndWatch"))
+                return Translation{.key = "sharded-list-and-watch",
+                                   .value = canonical(ValueType::kBool, parts[1]).value()};
     if (info->support != Support::kSame && info->support != Support::kRenamed)
         return Translation{.note = std::string(info->note)};
     return Translation{

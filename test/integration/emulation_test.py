@@ -7,6 +7,7 @@ import operator
 import os
 import pathlib
 import shutil
+import urllib.parse
 
 from configured_api import NS, RBAC, ConfiguredApi
 from harness import COXSWAIN, contains, equal, main, scratch
@@ -119,6 +120,24 @@ def flags_are_checked_against_the_release():
     api.configure("--feature-gates=ImageVolume=false", "--min-compatibility-version=1.34", "--emulated-version=1.34")
 
 
+def shards_divide_a_list_once_their_gate_is_on():
+    def get(selector, status=200):
+        return api.expect(status, "GET", "/api/v1/services?shardSelector=" + urllib.parse.quote(selector))
+
+    def shard(start, end, field="namespace"):
+        return f"shardRange(object.metadata.{field}, '{start:#018x}', '{end:#018x}')"
+
+    equal("shardInfo" in get("ignored")["metadata"], False)
+    api.configure("--feature-gates=ShardedListAndWatch=true")
+    at = 0xEBADA5168620C5FE  # the hash of "default"
+    for selector, count in (shard(at, at + 1), 1), (f"{shard(0, at)} || {shard(at + 1, 2**64)}", 0):
+        page = get(f"( {selector} )")
+        equal((len(page["items"]), page["metadata"]["shardInfo"]["selector"]), (count, selector))
+    mixed = shard(0, 1) + "||" + shard(1, 2, "uid")
+    for selector in " ", "1", shard(1, 1), shard(0, 2**65), shard(0, 1, "name"), shard(0, 1).replace("'", ""), mixed:
+        contains(get(selector, 400)["message"], "invalid shard selector")
+
+
 def an_envtest_archive_names_its_release():
     program = pathlib.Path(scratch(), "bundled")
     shutil.copy(COXSWAIN, program)
@@ -159,6 +178,7 @@ OURS = [
     an_earlier_release_keeps_what_a_later_one_stored,
     an_earlier_release_accepts_what_its_clusters_do,
     flags_are_checked_against_the_release,
+    shards_divide_a_list_once_their_gate_is_on,
     an_envtest_archive_names_its_release,
     only_coxctl_upgrade_changes_the_version_of_a_cluster,
 ]

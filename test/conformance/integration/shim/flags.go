@@ -81,6 +81,9 @@ func serverFlags(o *options.ServerRunOptions) flagValues {
 	for _, one := range o.SecureServing.SNICertKeys {
 		flags["tls-sni-cert-key"] = append(flags["tls-sni-cert-key"], one.String())
 	}
+	if _, exists := originalGates.GetAllVersioned()[shardGate]; exists && feature.DefaultFeatureGate.Enabled(shardGate) {
+		flags.set("feature-gates", shardGate+"=true")
+	}
 	capabilities.Setup(o.AllowPrivileged, 0)
 	flags.set("allow-privileged", capabilities.Get().AllowPrivileged)
 	flags.set("enable-bootstrap-token-auth", o.Authentication.BootstrapToken.Enable)
@@ -92,6 +95,9 @@ func serverFlags(o *options.ServerRunOptions) flagValues {
 
 // oldestRelease is the oldest version that Coxswain emulates.
 var oldestRelease = version.MajorMinor(1, 34)
+
+// shardGate is the one gate that Coxswain lets a flag change.
+const shardGate = "ShardedListAndWatch"
 
 var originalGates = feature.DefaultMutableFeatureGate.DeepCopy()
 
@@ -117,7 +123,7 @@ func changedGates(gates featuregate.MutableVersionedFeatureGate, release *versio
 	check(defaults.SetEmulationVersion(release))
 	isEmulated := gates.EmulationVersion().Minor() == release.Minor()
 	for name := range defaults.GetAllVersioned() {
-		if (isEmulated || gates.ExplicitlySet(name)) && gates.Enabled(name) != defaults.Enabled(name) {
+		if name != shardGate && (isEmulated || gates.ExplicitlySet(name)) && gates.Enabled(name) != defaults.Enabled(name) {
 			out = append(out, fmt.Sprintf("%s=%t", name, gates.Enabled(name)))
 		}
 	}
