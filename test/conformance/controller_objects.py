@@ -51,6 +51,8 @@ def snapshot(cluster):
         if metadata["name"] == "kubernetes":
             continue
         del metadata["resourceVersion"]
+        # It depends on which changes one sync happens to see.
+        metadata.setdefault("annotations", {}).pop("endpoints.kubernetes.io/last-change-trigger-time", None)
         if conditions := one.get("status", {}).get("conditions"):
             one["status"]["conditions"] = {condition["type"]: condition for condition in conditions}
         revision = one.get("revision") or metadata.get("annotations", {}).get("deployment.kubernetes.io/revision", "")

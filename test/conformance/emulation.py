@@ -127,7 +127,8 @@ def compare_writes():
     built_in.drop_open(differences)
     if "--accept" in sys.argv:
         built_in.accept(differences, OPEN)
-    built_in.drop_open(differences, OPEN)
+    if OPEN.exists():
+        built_in.drop_open(differences, OPEN)
     differences.print(1)
     print(f"{totals.total()} requests:", ", ".join(f"{count} {how}" for how, count in totals.most_common()))
     print(sum(map(len, differences.kinds.values())), "differences are not in", built_in.OPEN.name, "or", OPEN.name)

@@ -169,7 +169,7 @@ def blockers_stop_it_before_any_change():
     nodes[0].run("cp", MANIFEST, MANIFEST + ".bak")
     is_rejected(MIGRATE, ".bak also defines the pod kube-apiserver")
     nodes[0].run("rm", MANIFEST + ".bak")
-    old_node = "apiVersion: v1\nkind: Node\nmetadata: {name: old}\nstatus: {nodeInfo: {kubeletVersion: v1.31.2}}"
+    old_node = "apiVersion: v1\nkind: Node\nmetadata: {name: old}\nstatus: {nodeInfo: {kubeletVersion: v1.30.2}}"
     kubectl("create", "--validate=false", "-f", "-", stdin=old_node)
     is_rejected(MIGRATE, "the kubelet of Node old")
     kubectl("delete", "node", "old")
