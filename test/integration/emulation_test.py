@@ -136,6 +136,10 @@ def shards_divide_a_list_once_their_gate_is_on():
     mixed = shard(0, 1) + "||" + shard(1, 2, "uid")
     for selector in " ", "1", shard(1, 1), shard(0, 2**65), shard(0, 1, "name"), shard(0, 1).replace("'", ""), mixed:
         contains(get(selector, 400)["message"], "invalid shard selector")
+    api.expect(201, "POST", NS + "/configmaps", {"metadata": {"name": "a"}})
+    for selector, status in (shard(0, at), 200), (shard(at, at + 1), 404):
+        api.expect(200, "DELETE", NS + "/configmaps?shardSelector=" + urllib.parse.quote(selector))
+        api.expect(status, "GET", NS + "/configmaps/a")
 
 
 def an_envtest_archive_names_its_release():
