@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bitset>
 #include <charconv>
 #include <span>
 
@@ -16,6 +17,7 @@ namespace {
 #include "api/later.inc"
 
 Release g_chosen_release = kDefaultRelease;
+std::bitset<std::size(kFeatureGates)> g_switched_gates;
 
 bool has_appeared(std::span<const ReleaseFact> later, std::string_view name) {
     const auto it = std::ranges::find(later, name, &ReleaseFact::name);
@@ -51,14 +53,25 @@ std::optional<Release> release_of_version(std::string_view version) {
     return out.minor > 0 ? std::optional(out) : std::nullopt;
 }
 
-void emulate(Release release) {
+void emulate(Release release, const GateSettings& gates) {
     g_chosen_release = release;
     CHECK(emulated_release() == release, "the emulated release was used before it was set");
+    for (const ReleaseFact& gate : kFeatureGates)
+        if (const auto it = gates.find(gate.name); it != gates.end())
+            g_switched_gates[&gate - kFeatureGates] = it->second != gate.releases.contains(release);
 }
 
 Release emulated_release() {
     static const Release kFixed = g_chosen_release;
     return kFixed;
+}
+
+bool is_enabled(FeatureGate gate) {
+    return gate.fact->releases.contains(emulated_release()) != is_switched(gate);
+}
+
+bool is_switched(FeatureGate gate) {
+    return g_switched_gates[gate.fact - kFeatureGates];
 }
 
 bool is_served(const ResourceInfo& resource, std::string_view subresource) {

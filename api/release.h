@@ -5,6 +5,7 @@
 
 #include <compare>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -59,26 +60,27 @@ base::Result<Release> parse_release(std::string_view text);
 // Of a program's version, such as "v1.30.2-eks". It need not be one that Coxswain emulates.
 std::optional<Release> release_of_version(std::string_view version);
 
+// Values that replace a release's defaults, by a name in kFeatureGates.
+using GateSettings = std::map<std::string, bool, std::less<>>;
+
 // Call it before other threads run. It aborts if another release has already been used.
-void emulate(Release release);
+void emulate(Release release, const GateSettings& gates = {});
 Release emulated_release();
 
 // Upstream's name of a feature gate. An unknown name does not compile.
 struct FeatureGate {
-    ReleaseRange enabled;
+    const ReleaseFact* fact = kFeatureGates;
 
     consteval FeatureGate(const char* name) {
-        const ReleaseFact* gate = kFeatureGates;
-        while (gate->name != name)
-            ++gate;
-        enabled = gate->releases;
+        while (fact->name != name)
+            ++fact;
     }
 };
 
 // The rest describes the emulated release.
-inline bool is_enabled(FeatureGate gate) {
-    return gate.enabled.contains(emulated_release());
-}
+bool is_enabled(FeatureGate gate);
+// Whether the gate has another value than the release's default.
+bool is_switched(FeatureGate gate);
 // False only for a built-in resource, subresource or admission plugin of a later release.
 bool is_served(const ResourceInfo& resource, std::string_view subresource = "");
 bool has_admission_plugin(std::string_view name);

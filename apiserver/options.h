@@ -50,7 +50,6 @@ struct ApiServerOptions {
     audit::Options audit;
     flow::Options flow;
     std::string version = api::kKubernetesVersion;
-    bool shards_lists = false;  // turns the gate ShardedListAndWatch on
     // How often it restores the default roles and its other bootstrap objects.
     base::Millis bootstrap_interval = std::chrono::seconds(30);
 };

@@ -6,6 +6,7 @@
 
 #include "api/codec/types.h"
 #include "api/pod.h"
+#include "api/proto/core_v1.pb.h"
 #include "api/release.h"
 
 namespace kinds {
@@ -15,7 +16,7 @@ namespace codec = api::codec;
 using api::core::PodSpec;
 
 struct Gated {
-    std::string_view gate;
+    api::FeatureGate gate;
     std::string_view field;
     api::ReleaseRange dropped;
 };
@@ -25,7 +26,9 @@ constexpr Gated kGated[] = {
 
 const Gated* find_gated(std::string_view field) {
     const auto* row = std::ranges::find_if(kGated, [&](const Gated& g) {
-        return g.field == field && g.dropped.contains(api::emulated_release());
+        if (g.field != field) return false;
+        return api::is_switched(g.gate) ? !api::is_enabled(g.gate)
+                                        : g.dropped.contains(api::emulated_release());
     });
     return row == std::end(kGated) ? nullptr : row;
 }
@@ -99,7 +102,8 @@ const Plan& plan_of(const codec::Descriptor* type) {
 void drop(api::Message* m, const Plan& plan, const Goes& goes) {
     if (plan.is_pod_spec) drop_pod_features(static_cast<PodSpec*>(m), goes);
     for (const auto& [f, row] : plan.own)
-        if (f->is_set(*m) && goes(row->gate, row->field)) f->reflection->ClearField(m, f->field);
+        if (f->is_set(*m) && goes(row->gate.fact->name, row->field))
+            f->reflection->ClearField(m, f->field);
     for (const auto& inner : plan.inner) {
         const codec::FieldInfo& f = *inner.first;
         if (!f.is_set(*m)) continue;

@@ -43,9 +43,9 @@ base::Task<void> authorize_creation(const Worker& server, const RequestContext& 
 
 // What a request for a list, or for its deletion, selects. Invalid for options that contradict each
 // other.
-base::Result<ListQuery> list_query(const Worker& server, const RequestContext& context);
+base::Result<ListQuery> list_query(const RequestContext& context);
 // As upstream, shardSelector is ignored while its feature is off.
-base::Result<Shard> requested_shard(const Worker& server, const RequestInfo& info);
+base::Result<Shard> requested_shard(const RequestInfo& info);
 base::Error invalid_list_options(const std::vector<api::FieldError>& errors);
 // The items may still be in their stored version, unless a webhook converts them.
 base::Task<void> respond_list(Worker& server, std::shared_ptr<RequestContext> context,

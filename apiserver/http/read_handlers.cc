@@ -88,18 +88,18 @@ base::Error invalid_list_options(const std::vector<api::FieldError>& errors) {
     return api::invalid(api::TypeMeta{"meta.k8s.io/v1", "ListOptions"}, "", errors);
 }
 
-base::Result<Shard> requested_shard(const Worker& server, const RequestInfo& info) {
-    const bool is_on = server.options().shards_lists || api::is_enabled("ShardedListAndWatch");
+base::Result<Shard> requested_shard(const RequestInfo& info) {
+    const bool is_on = api::is_enabled("ShardedListAndWatch");
     return is_on ? Shard::parse(info.param("shardSelector")) : Shard();
 }
 
-base::Result<ListQuery> list_query(const Worker& server, const RequestContext& context) {
+base::Result<ListQuery> list_query(const RequestContext& context) {
     const auto& info = context.info;
     ListQuery query;
     query.resource = context.resource;
     query.namespace_name = info.namespace_;
     query.name = info.name;
-    TRY(query.shard, requested_shard(server, info));
+    TRY(query.shard, requested_shard(info));
     query.options.label_selector = info.param("labelSelector");
     query.options.field_selector = info.param("fieldSelector");
     query.options.continue_token = info.param("continue");
@@ -115,7 +115,7 @@ base::Result<ListQuery> list_query(const Worker& server, const RequestContext& c
 }
 
 base::Task<void> handle_list(Worker& server, std::shared_ptr<RequestContext> context) {
-    CO_TRY(auto query, list_query(server, *context));
+    CO_TRY(auto query, list_query(*context));
     // Other objects are converted one at a time, as the response is encoded.
     const bool converts_first =
         context->resource->converted_by_webhook || context->resource->storage_prefix.empty();

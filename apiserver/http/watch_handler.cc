@@ -29,7 +29,7 @@ base::Result<CacheWatch::Options> watch_options(const Worker& server, const Requ
     const auto& info = context.info;
     CacheWatch::Options out;
     out.resource = context.resource;
-    TRY(Shard shard, requested_shard(server, info));
+    TRY(Shard shard, requested_shard(info));
     TRY(out.selection, Selection::parse(*context.resource, info.namespace_, info.name,
                                         info.param("labelSelector"), info.param("fieldSelector"),
                                         std::move(shard)));

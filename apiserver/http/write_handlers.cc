@@ -350,7 +350,7 @@ base::Task<void> handle_delete_collection(Worker& server,
     RemoveOptions options;
     CO_TRY(options.options, decode_delete_options(*context, body));
     options.dry_run = context->info.param("dryRun") == "All";
-    CO_TRY(auto query, list_query(server, *context));
+    CO_TRY(auto query, list_query(*context));
     CO_TRY(auto page, co_await list_objects(server.registry(), std::move(query)));
     CO_TRY_VOID(co_await remove_many(server.registry(), context->resource, page.items,
                                      std::move(options), context->write_context()));

@@ -43,6 +43,21 @@ Values parse_flags(Component component, std::span<const std::string> arguments,
     return out;
 }
 
+// All components share the gates. Those without an effect are left out, because a later release
+// could reject them. `values` are valid.
+void add_feature_gates(const std::vector<std::string>& values, TranslatedControlPlane* out) {
+    const api::GateSettings gates = parse_feature_gates(values, out->release).value();
+    for (const auto& [name, is_on] : gates) {
+        auto& shared = out->settings["feature-gates"].values;
+        if (std::ranges::count(shared, fmt::format("{}={}", name, !is_on)) > 0)
+            out->blockers.push_back(fmt::format(
+                "--feature-gates: the components disagree about {}; use one value", name));
+        else if (const auto item = fmt::format("{}={}", name, is_on);
+                 std::ranges::count(shared, item) == 0)
+            shared.push_back(item);
+    }
+}
+
 void add_flag(Component component, const std::string& flag, const std::vector<std::string>& values,
               TranslatedControlPlane* out) {
     const auto program = component_name(component);
@@ -61,6 +76,7 @@ void add_flag(Component component, const std::string& flag, const std::vector<st
         }
     }
     if (key.empty()) return;
+    if (key == "feature-gates") return add_feature_gates(setting.values, out);
     auto& shared = out->settings.try_emplace(key, setting).first->second;
     if (shared.values != setting.values && key.starts_with("leader-elect-")) {
         if (std::stoll(setting.values.back()) > std::stoll(shared.values.back())) shared = setting;

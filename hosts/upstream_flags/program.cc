@@ -120,6 +120,10 @@ base::Result<ProgramArguments> translate_program(const Invocation& invocation) {
     if (out.wants_help || out.wants_version) return out;
     if (component == Component::kEtcd) TRY_VOID(add_etcd_variables(invocation, &flags));
     flags.merge(program_defaults(component, flags));
+    // An unsupported gate must not take the others with it.
+    if (const auto gates = flags.extract("feature-gates"))
+        for (const auto item : split_fields(gates.mapped().back(), ','))
+            flags[gates.key()].emplace_back(item);
     if (component == Component::kApiServer)
         out.arguments.push_back("--listen-api=" + take_listen_address(&flags));
     const char* variable = invocation.getenv("COXSWAIN_EMULATED_VERSION");

@@ -39,7 +39,8 @@ using FlagTable = std::map<std::string_view, FlagInfo>;
 const FlagTable& flags_of(Component component);
 // Null if the component has no such flag.
 const FlagInfo* find_flag(Component component, std::string_view name);
-// The accepted value of a feature gate: "true", "false" or "any". Empty if the gate is unknown.
+// The accepted value of a feature gate: "true", "false", "both", or "any" if it has no effect.
+// Empty if the gate is unknown.
 std::string_view feature_gate_value(std::string_view name, api::Release release);
 
 // Views into `text`, without surrounding spaces. None for empty text.

@@ -40,21 +40,25 @@ std::string_view api_version_value(std::string_view key) {
     return is_ga ? "true" : "false";
 }
 
+// NAME=BOOLEAN, with the value "true" or "false". Both are empty if it is malformed.
+std::pair<std::string_view, std::string> split_switch(std::string_view item) {
+    const auto parts = split_fields(item.substr(item.starts_with("kube:") ? 5 : 0), '=');
+    const auto value = canonical(ValueType::kBool, parts.size() == 2 ? parts[1] : "");
+    if (!value) return {};
+    return {parts[0], *value};
+}
+
 // Whether an item of a kChecked flag describes what Coxswain does.
 bool is_in_effect(std::string_view flag, std::string_view item, api::Release release) {
     if (flag == "min-compatibility-version")
         return item.substr(item.starts_with("kube=") ? 5 : 0) ==
                std::max(api::Release{release.minor - 1}, api::kOldestRelease).text();
     if (flag == "etcd-servers-overrides") return item.starts_with("/events#");
-    const bool is_gate = flag == "feature-gates";
-    if (is_gate && item.starts_with("kube:")) item.remove_prefix(5);
-    auto parts = split_fields(item, '=');
-    if (!is_gate && parts.size() == 1) parts.emplace_back("true");
-    if (parts.size() != 2) return false;
-    const auto value = canonical(ValueType::kBool, parts[1]);
-    const auto accepted =
-        is_gate ? feature_gate_value(parts[0], release) : api_version_value(parts[0]);
-    return value && (accepted == "any" || accepted == *value);
+    const auto [name, value] = split_switch(item);
+    if (flag == "feature-gates")
+        return has_word("any both " + value, feature_gate_value(name, release));
+    return item.find('=') == item.npos ? api_version_value(item) == "true"
+                                       : !value.empty() && api_version_value(name) == value;
 }
 
 base::Status check_value(std::string_view flag, const FlagInfo& info, const std::string& value,
@@ -93,12 +97,8 @@ base::Result<Translation> translate_value(Component component, std::string_view 
         value = named.text();
     }
     TRY_VOID(check_value(flag, *info, value, release));
-    if (component == Component::kApiServer && flag == "feature-gates")
-        for (const auto item : split_fields(value, ','))
-            if (const auto parts = split_fields(item, '=');
-                parts.size() == 2 && parts[0].ends_with("ShardedListAndWatch"))
-                return Translation{.key = "sharded-list-and-watch",
-                                   .value = canonical(ValueType::kBool, parts[1]).value()};
+    if (flag == "feature-gates" && info->support == Support::kChecked)
+        return Translation{.key = std::string(flag), .value = std::move(value)};
     if (info->support != Support::kSame && info->support != Support::kRenamed)
         return Translation{.note = std::string(info->note)};
     return Translation{
@@ -119,6 +119,19 @@ base::Result<Translation> translate(Component component, std::string_view flag,
                                     std::string_view value, api::Release release) {
     auto out = translate_value(component, flag, value, release);
     if (!out) return out.error().with_context(fmt::format("--{}={}", flag, value));
+    return out;
+}
+
+base::Result<api::GateSettings> parse_feature_gates(const std::vector<std::string>& values,
+                                                    api::Release release) {
+    api::GateSettings out;
+    for (const std::string& list : values) {
+        TRY_VOID(translate(Component::kApiServer, "feature-gates", list, release));
+        for (const auto item : split_fields(list, ','))
+            if (const auto [name, value] = split_switch(item);
+                feature_gate_value(name, release) == "both")
+                out[std::string(name)] = value == "true";
+    }
     return out;
 }
 

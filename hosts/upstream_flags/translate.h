@@ -33,6 +33,11 @@ struct Translation {
 base::Result<Translation> translate(Component component, std::string_view flag,
                                     std::string_view value, api::Release release);
 
+// The gates that the values of --feature-gates set, if they have an effect. The last one wins.
+// Fails as translate() does.
+base::Result<api::GateSettings> parse_feature_gates(const std::vector<std::string>& values,
+                                                    api::Release release);
+
 struct TranslatedSetting {
     std::vector<std::string> values;  // several only for flags that can be repeated
     bool is_file = false;

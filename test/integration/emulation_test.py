@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""--emulated-version. With KUBE_APISERVER, the first test runs against upstream's newest server."""
+"""--emulated-version. With KUBE_APISERVER, the first tests run against upstream's newest server."""
 
 import functools
 import json
@@ -116,8 +116,19 @@ def an_earlier_release_accepts_what_its_clusters_do():
 def flags_are_checked_against_the_release():
     for version in "1.33", "1.38", "1.34.1", "other=1.34":
         api.rejects("from 1.34 to 1.37", "--emulated-version=" + version)
-    api.rejects("ImageVolume=true is not supported", "--feature-gates=ImageVolume=true", "--emulated-version=1.34")
+    api.rejects(
+        "DRADeviceTaints=true is not supported", "--feature-gates=DRADeviceTaints=true", "--emulated-version=1.34"
+    )
     api.configure("--feature-gates=ImageVolume=false", "--min-compatibility-version=1.34", "--emulated-version=1.34")
+
+
+def a_gate_overrides_its_release():
+    api.configure(
+        "--emulated-version=1.34", "--feature-gates=ImageVolume=true", "--feature-gates=kube:HostnameOverride=1"
+    )
+    equal(observe()[35], [True, True, False, True])
+    api.configure("--emulated-version=1.35", "--feature-gates=ImageVolume=false,HostnameOverride=false")
+    equal(observe()[35], [False, False, True, False])
 
 
 def shards_divide_a_list_once_their_gate_is_on():
@@ -186,4 +197,5 @@ OURS = [
     an_envtest_archive_names_its_release,
     only_coxctl_upgrade_changes_the_version_of_a_cluster,
 ]
-main([each_feature_appears_in_its_release, *([] if "KUBE_APISERVER" in os.environ else OURS)])
+SHARED = [each_feature_appears_in_its_release, a_gate_overrides_its_release]
+main(SHARED if "KUBE_APISERVER" in os.environ else SHARED + OURS)

@@ -263,8 +263,6 @@ void add_flags(CLI::App& app, ApiConfig& c) {
     flag(app, "advertise-address", c.advertise_address,
          "IP address to publish in the endpoints of the kubernetes Service. Default: the address "
          "of --listen-api.");
-    flag(app, "sharded-list-and-watch", c.shards_lists,
-         "Support the list option shardSelector, which is alpha in Kubernetes 1.37.");
     flag(app, "endpoint-reconciler-type", c.endpoint_reconciler,
          "With none, the endpoints of the kubernetes Service are left to another component. "
          "Both other values publish this server's address.")

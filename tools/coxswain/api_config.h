@@ -22,7 +22,6 @@ namespace tools {
 struct ApiConfig {
     std::string listen_api = "127.0.0.1:6443";
     std::string advertise_address;  // from listen_api when empty
-    bool shards_lists = false;
     std::string endpoint_reconciler = "lease";
     std::string token_file;
     std::string client_ca;  // of users who have nothing to do with the store

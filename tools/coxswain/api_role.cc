@@ -140,7 +140,6 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     TRY_VOID(configure_proxy_protocol(config, &options.http));
     options.audit = config.api.audit;
     options.flow = config.api.flow;
-    options.shards_lists = config.api.shards_lists;
     options.anonymous = config.api.anonymous;
     options.reconciles_endpoints = config.api.endpoint_reconciler != "none";
     options.advertise_address =

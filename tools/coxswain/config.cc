@@ -78,7 +78,8 @@ base::Result<hosts::Lifetimes> lifetimes(const Config& c) {
 base::Status complete(Config* c, FlagGroups groups) {
     const auto release = api::parse_release(c->emulated_version);
     if (!release) return release.error().with_context("--emulated-version");
-    api::emulate(*release);
+    TRY(const auto gates, hosts::upstream_flags::parse_feature_gates(c->feature_gates, *release));
+    api::emulate(*release, gates);
     TRY_VOID(c->upstream_flags->check_deferred(*release));
     use_host_files(c);
     c->store_prefix = std::filesystem::path("/./" + c->store_prefix).lexically_normal();

@@ -24,6 +24,7 @@ struct Config {
     std::string log_level = "info";
     std::string logging_format = "text";
     std::string emulated_version = api::kDefaultRelease.text();
+    std::vector<std::string> feature_gates;
     bool insecure = false;
     net::TlsFiles tls;
     std::string tls_min_version = "TLS1.2";

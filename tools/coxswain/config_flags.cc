@@ -130,10 +130,14 @@ void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
     flag(app, "key-file", c.tls.key, "Private key (PEM) for --cert-file.");
     add_tls_flags(app, c);
     flag(app, "name", c.name, "Name of this member, and its identity in leader elections.");
-    if (groups.api || groups.api_client)
+    if (groups.api || groups.api_client) {
         flag(app, "emulated-version", c.emulated_version,
              fmt::format("Kubernetes version whose APIs and behavior to provide, from {} to {}.",
                          api::kOldestRelease.text(), api::kNewestRelease.text()));
+        flag(app, "feature-gates", c.feature_gates,
+             "Feature gates to turn on or off, as NAME=true or NAME=false.")
+            ->delimiter(',');
+    }
     if (groups.store) add_flags(app, c.store);
     if (groups.store && groups.api) add_host_flags(app, c);
     if (groups.store || groups.api)

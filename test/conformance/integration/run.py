@@ -19,6 +19,7 @@ from expectations import Expectations
 import upstream
 
 BUILD = pathlib.Path(os.environ.get("COXSWAIN_BUILD", suite.SOURCE / "build")).resolve()
+GATES = (suite.SOURCE / "hosts/upstream_flags/feature_gates.tsv").read_text().splitlines()
 # Ending the PID namespace ends all that a test has started, and the mount namespace takes its files along.
 ISOLATED = [
     *"unshare --net --pid --kill-child --mount-proc".split(),
@@ -44,6 +45,7 @@ def run(name, options, programs, ignores_gates):
         "TMPDIR": "/dev/shm",
         "GOGC": "400",
         "SHIM_TEST": name,
+        "SHIM_GATES": " ".join(row.split("\t")[1] for row in GATES if row.startswith("both\t")),
         "SHIM_KEYS": str(suite.KEYS),
         "SHIM_CONTROL": "1" if options.upstream else "",
         "SHIM_IGNORE_GATES": "1" if ignores_gates else "",

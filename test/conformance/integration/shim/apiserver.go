@@ -59,7 +59,7 @@ func init() { hook.APIServer = startAPIServer }
 func startAPIServer(ctx context.Context, t hook.T, anyOptions, modifyConfig any) (*rest.Config, func(), error) {
 	o := anyOptions.(*options.ServerRunOptions)
 	release, gates := chooseRelease(o)
-	if gates != nil {
+	if slices.ContainsFunc(gates, isFixed) {
 		t.Skipf("shim: needs the feature gates %v", gates)
 	}
 	if tb, ok := t.(testing.TB); ok && clientfeatures.FeatureGates().Enabled(clientfeatures.ClientsPreferCBOR) {
@@ -77,6 +77,7 @@ func startAPIServer(ctx context.Context, t hook.T, anyOptions, modifyConfig any)
 	s.flags.set("bind-address", address.IP)
 	s.flags.set("secure-port", address.Port)
 	s.flags.set("api-workers", 3)
+	s.flags["feature-gates"] = gates
 	s.flags.set("emulated-version", fmt.Sprintf("1.%d", release.Minor()))
 	s.flags.set("shutdown-delay-duration", o.GenericServerRunOptions.ShutdownDelayDuration)
 	s.copyCredentials()

@@ -53,6 +53,7 @@ func (c *controllerSet) sync(s *server) {
 
 func (s *server) startComponent(program string, flags ...string) *process {
 	common := flagValues{"secure-port": {"0"}, "kubeconfig": {kubeconfigFile(s.admin)}, "emulated-version": s.flags["emulated-version"]}
+	common["feature-gates"] = s.flags["feature-gates"]
 	return start(program, append(common.arguments(), flags...)...)
 }
 

@@ -81,9 +81,6 @@ func serverFlags(o *options.ServerRunOptions) flagValues {
 	for _, one := range o.SecureServing.SNICertKeys {
 		flags["tls-sni-cert-key"] = append(flags["tls-sni-cert-key"], one.String())
 	}
-	if _, exists := originalGates.GetAllVersioned()[shardGate]; exists && feature.DefaultFeatureGate.Enabled(shardGate) {
-		flags.set("feature-gates", shardGate+"=true")
-	}
 	capabilities.Setup(o.AllowPrivileged, 0)
 	flags.set("allow-privileged", capabilities.Get().AllowPrivileged)
 	flags.set("enable-bootstrap-token-auth", o.Authentication.BootstrapToken.Enable)
@@ -96,8 +93,12 @@ func serverFlags(o *options.ServerRunOptions) flagValues {
 // oldestRelease is the oldest version that Coxswain emulates.
 var oldestRelease = version.MajorMinor(1, 34)
 
-// shardGate is the one gate that Coxswain lets a flag change.
-const shardGate = "ShardedListAndWatch"
+// switchable has the gates of which Coxswain implements both values.
+var switchable = strings.Fields(os.Getenv("SHIM_GATES"))
+
+func isFixed(setting string) bool {
+	return !slices.Contains(switchable, strings.Split(setting, "=")[0])
+}
 
 var originalGates = feature.DefaultMutableFeatureGate.DeepCopy()
 
@@ -108,12 +109,12 @@ func chooseRelease(o *options.ServerRunOptions) (release *version.Version, chang
 	own := o.GenericServerRunOptions.ComponentGlobalsRegistry.FeatureGateFor(basecompatibility.DefaultKubeComponent)
 	gates := own.(featuregate.MutableVersionedFeatureGate)
 	release = gates.EmulationVersion()
-	if release.AtLeast(oldestRelease) && changedGates(gates, release) == nil {
-		return release, nil
+	if release.AtLeast(oldestRelease) && !slices.ContainsFunc(changedGates(gates, release), isFixed) {
+		return release, changedGates(gates, release)
 	}
 	release = originalGates.EmulationVersion()
 	if os.Getenv("SHIM_IGNORE_GATES") != "" || gates.Enabled("AllAlpha") || gates.Enabled("AllBeta") {
-		return release, nil
+		return release, slices.DeleteFunc(changedGates(gates, release), isFixed)
 	}
 	return release, changedGates(gates, release)
 }
@@ -123,7 +124,7 @@ func changedGates(gates featuregate.MutableVersionedFeatureGate, release *versio
 	check(defaults.SetEmulationVersion(release))
 	isEmulated := gates.EmulationVersion().Minor() == release.Minor()
 	for name := range defaults.GetAllVersioned() {
-		if name != shardGate && (isEmulated || gates.ExplicitlySet(name)) && gates.Enabled(name) != defaults.Enabled(name) {
+		if (isEmulated || gates.ExplicitlySet(name)) && gates.Enabled(name) != defaults.Enabled(name) {
 			out = append(out, fmt.Sprintf("%s=%t", name, gates.Enabled(name)))
 		}
 	}
