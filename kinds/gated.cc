@@ -6,7 +6,7 @@
 
 #include "api/codec/types.h"
 #include "api/pod.h"
-#include "api/proto/core_v1.pb.h"
+#include "api/proto/core_v1_pod.pb.h"
 #include "api/release.h"
 
 namespace kinds {
