@@ -96,6 +96,16 @@ bool Budget::draw_message(const Descriptor& type) {
 }
 
 bool Budget::draw_encoded(const Descriptor& type, std::string_view encoded, std::size_t depth) {
+    return draw_fields(type, encoded, depth, nullptr);
+}
+
+bool Budget::draw_body(const Descriptor& type, std::string_view encoded) {
+    std::size_t keys = 0;
+    return draw_fields(type, encoded, 0, &keys);
+}
+
+bool Budget::draw_fields(const Descriptor& type, std::string_view encoded, std::size_t depth,
+                         std::size_t* keys) {
     using enum Footprint::Content;
     const Footprint& footprint = footprint_of(type);
     // A level of JSON can be two messages.
@@ -113,7 +123,9 @@ bool Budget::draw_encoded(const Descriptor& type, std::string_view encoded, std:
                                           : Footprint::Field();
         // A map entry, its key and its value are one element together.
         if (footprint.bytes == 0 ? !draw_bytes(kElementBytes) : !draw(depth, 0)) return false;
-        if (content == kMessage && !draw_encoded(*inner, field.bytes, depth + 1)) return false;
+        if (footprint.bytes == 0 && field.number == 1 && keys != nullptr)
+            draw_key((*keys)++, field.bytes);
+        if (content == kMessage && !draw_fields(*inner, field.bytes, depth + 1, keys)) return false;
         if (content == kNumbers) draw_bytes(field.bytes.size() * sizeof(std::int64_t));
         if (content == kText ||
             (content == kJson && !codec::Reader(field.bytes, 2 * kMaxJsonDepth, this).skip()))

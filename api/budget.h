@@ -46,9 +46,12 @@ class Budget {
     // One element with `bytes` of text. It also pays for its indentation in a response.
     bool draw(std::size_t depth, std::size_t bytes);
     bool draw_bytes(std::size_t bytes);
-    // The key of a new member, in an object that has `members`. Only a map has very many, and each
-    // of its keys becomes an element, so a parser without types stops where the decoder would.
-    bool draw_key(std::size_t members) { return members < 1000 || draw(0, kElementBytes); }
+    // The key of a new member, in an object that has `members`. Only a map has very many. Its
+    // entries are messages, and managedFields repeats each key, so every parser of a body stops
+    // where the stored object would no longer fit.
+    bool draw_key(std::size_t members, std::string_view key) {
+        return members < 1000 || draw(0, (3 * kElementBytes) + key.size());
+    }
     // A copy of `value`.
     bool draw_value(const boost::json::value& value, std::size_t depth = 0);
     // The fixed part of a message.
@@ -56,6 +59,8 @@ class Budget {
     // The message that `encoded` decodes to, with the JSON in it. Also false if it is malformed.
     bool draw_encoded(const google::protobuf::Descriptor& type, std::string_view encoded,
                       std::size_t depth = 0);
+    // The same for a request's body, with draw_key() for the entries of its maps.
+    bool draw_body(const google::protobuf::Descriptor& type, std::string_view encoded);
 
     void extend(Size more);
     // Extends it if objects of this resource need more than others.
@@ -71,6 +76,9 @@ class Budget {
   private:
     enum class Limit : std::uint8_t { kNone, kDepth, kElements, kBytes };
     bool require(bool holds, Limit limit);
+    // `keys` counts map entries, and is null unless they draw their keys.
+    bool draw_fields(const google::protobuf::Descriptor& type, std::string_view encoded,
+                     std::size_t depth, std::size_t* keys);
 
     Size limit_ = kRequest;
     Size used_;

@@ -415,10 +415,8 @@ bool Decoder::map(Message* m, const FieldInfo& f) {
     in_.enter();
     std::string key;
     bool first = true;
-    while (in_.next_key(&key, &first)) {
-        // managedFields will repeat the key, so the stored object would not fit either.
-        if (budget_ != nullptr && f.message == nullptr && !budget_->draw(0, Budget::kElementBytes))
-            return fail(budget_->reason());
+    for (std::size_t members = 0; in_.next_key(&key, &first); ++members) {
+        if (budget_ != nullptr && !budget_->draw_key(members, key)) return fail(budget_->reason());
         bool added = false;
         MapValueRef value = map_value(m, f.field, key, &added);
         if (!added) problem("duplicate", key);
@@ -581,7 +579,7 @@ base::Status from_json(std::string_view text, google::protobuf::Message* message
 }
 
 bool from_protobuf(std::string_view encoded, google::protobuf::Message* message, Budget* budget) {
-    return budget->draw_encoded(*message->GetDescriptor(), encoded) &&
+    return budget->draw_body(*message->GetDescriptor(), encoded) &&
            message->ParseFromArray(encoded.data(), static_cast<int>(encoded.size()));
 }
 

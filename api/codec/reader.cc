@@ -465,8 +465,10 @@ bool Reader::copy_compact(std::string* out) {
             enter();
             out->push_back('{');
             std::string key;
-            for (bool comma = false; next_key(&key, &first); comma = true) {
-                if (comma) out->push_back(',');
+            for (std::size_t members = 0; next_key(&key, &first); ++members) {
+                if (budget_ != nullptr && !budget_->draw_key(members, key))
+                    return fail(budget_->reason());
+                if (members > 0) out->push_back(',');
                 append_json_string(out, key);
                 out->push_back(':');
                 copy_compact(out);

@@ -86,7 +86,7 @@ class Builder {
     bool object(json::object* out) {
         if (!reader_.enter()) return false;
         for (bool first = true; reader_.next_key(&text_, &first);) {
-            if (budget_ != nullptr && !budget_->draw_key(out->size())) {
+            if (budget_ != nullptr && !budget_->draw_key(out->size(), text_)) {
                 why_ = budget_->reason();
                 return false;
             }

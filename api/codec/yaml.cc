@@ -235,7 +235,7 @@ class Builder {
         } else if (!in.has_key) {
             in.key = key_text(v);
             in.has_key = true;
-            budget_->draw_key(in.value.get_object().size());
+            budget_->draw_key(in.value.get_object().size(), in.key);
             if (duplicates_ != nullptr && duplicates_->size() < kMaxProblems &&
                 in.value.get_object().contains(in.key) && in.inherited.erase(in.key) == 0)
                 duplicates_->push_back(fmt::format("line {}: key \"{}\" already set in map", line_,

@@ -133,13 +133,13 @@ struct Converted {
 base::Task<Converted> yaml_to_json(base::WorkerPool* workers, std::string body,
                                    api::Budget budget) {
     // Most of what comes as YAML is JSON: kubectl's configurations are.
-    if (api::Budget counted = budget;
-        api::codec::Reader(body, api::kMaxJsonDepth, &counted).skip()) {
+    api::Budget counted = budget;
+    api::codec::Reader reader(body, api::kMaxJsonDepth, &counted);
+    if (std::string json; reader.copy_compact(&json) && reader.at_end()) {
         // Duplicate keys are reported with their lines, which only the YAML parser counts.
         api::JsonProblems duplicates;
         api::find_duplicates(body, &duplicates);
-        if (auto json = api::compact_json(body); json && duplicates.empty())
-            co_return Converted{std::move(*json), {}};
+        if (duplicates.empty()) co_return Converted{std::move(json), {}};
     } else if (counted.exceeded()) {
         co_return counted.error();
     }
