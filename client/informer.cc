@@ -38,8 +38,7 @@ bool can_resume_after(const base::Error& error) {
            (error.code == base::Code::kUnavailable || error.code == base::Code::kDeadlineExceeded);
 }
 
-// If that is quarantined, no handler of this process ever sees the object. It stays in the cache,
-// so that no controller takes it for deleted.
+// If that is quarantined, the object stays in the cache, so that no controller takes it for deleted.
 base::Activity handling_of(const ResourceInfo& resource, const Message& object) {
     const auto& m = meta_of(object);
     return base::Activity("handling a change of ", resource.kind, " ", m.namespace_(),
@@ -90,6 +89,16 @@ void Informer::on_change(Handler handler) {
         if (!base::is_quarantined()) handler(nullptr, object);
     });
     handlers_.push_back(std::move(handler));
+}
+
+void Informer::on_quarantined(Handler handler) {
+    if (base::g_quarantined_activities.empty()) return;
+    const base::ActivityPause pause;
+    for_each([&](const ObjectPtr& object) {
+        const base::Activity activity = handling_of(resource_, *object);
+        if (base::is_quarantined()) handler(nullptr, object);
+    });
+    quarantine_handlers_.push_back(std::move(handler));
 }
 
 void Informer::start() {
@@ -223,7 +232,9 @@ base::Task<void> Informer::watch_on() {
 
 ObjectPtr Informer::transformed(ObjectPtr object, bool filtered) const {
     if (options_.filter != nullptr && !filtered) object = options_.filter->filter_decoded(*object);
-    return options_.transform ? options_.transform(std::move(object)) : object;
+    if (!options_.transform) return object;
+    const base::Activity activity = handling_of(resource_, *object);
+    return base::is_quarantined() ? object : options_.transform(std::move(object));
 }
 
 void Informer::put(ObjectPtr object) {
@@ -250,8 +261,7 @@ void Informer::erase(const std::string& key, const ObjectPtr& last) {
 
 void Informer::notify(const ObjectPtr& before, const ObjectPtr& now) {
     const base::Activity activity = handling_of(resource_, now != nullptr ? *now : *before);
-    if (base::is_quarantined()) return;
-    for (const auto& handler : handlers_)
+    for (const auto& handler : base::is_quarantined() ? quarantine_handlers_ : handlers_)
         handler(before, now);
 }
 

@@ -62,6 +62,9 @@ class Informer {
     void index_by_controller();
     // A handler added late is told of what is in the cache as new.
     void on_change(Handler handler);
+    // Such handlers never see an object that has crashed them (base/quarantine.h). This one gets it
+    // instead, without the transform, and does the least that keeps other objects safe.
+    void on_quarantined(Handler handler);
 
     void start();
     // Ends the watch and waits for it.
@@ -118,6 +121,7 @@ class Informer {
     std::unique_ptr<WriteBarrier> barrier_;
     base::Timer pack_timer_;
     std::vector<Handler> handlers_;
+    std::vector<Handler> quarantine_handlers_;
     std::shared_ptr<WatchStream> stream_;
     std::string version_;  // where the next watch begins; "" means that a list is due
     bool started_ = false;

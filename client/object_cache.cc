@@ -2,11 +2,15 @@
 
 #include "api/shared_spec.h"
 #include "api/util.h"
+#include "base/quarantine.h"
 
 namespace api {
 
 ObjectPtr ObjectCache::put(std::string key, ObjectPtr object) {
-    if (prototype_ == nullptr) prototype_.reset(object->New());
+    if (prototype_ == nullptr) {
+        prototype_.reset(object->New());
+        kind_ = object->GetDescriptor()->name();
+    }
     const auto [it, is_new] = entries_.try_emplace(std::move(key));
     Entry& entry = it->second;
     ObjectPtr before = is_new ? nullptr : peek(entry);
@@ -37,11 +41,14 @@ void ObjectCache::add_index(std::string_view name, IndexFunction function) {
     if (indexes_.contains(name)) return;
     Index& added = indexes_[std::string(name)];
     added.function = std::move(function);
+    const base::ActivityPause pause;
     for (auto& [key, entry] : entries_)
         reindex(&added, &entry, nullptr, peek(entry).get());
 }
 
 void ObjectCache::reindex(Index* index, Entry* entry, const Message* before, const Message* now) {
+    const base::Activity activity("indexing ", kind_, " ", entry->key);
+    if (base::is_quarantined()) return;
     auto old_values = before == nullptr ? std::vector<std::string>() : index->function(*before);
     auto new_values = now == nullptr ? std::vector<std::string>() : index->function(*now);
     if (old_values == new_values) return;

@@ -85,10 +85,12 @@ class ObjectCache {
     void pack_oldest() const;
     const Index& index(std::string_view name) const;
     const Bucket& bucket(std::string_view name, const std::string& value) const;
-    static void reindex(Index* index, Entry* entry, const Message* before, const Message* now);
+    // An object that has crashed an index function is in no index.
+    void reindex(Index* index, Entry* entry, const Message* before, const Message* now);
 
     const std::size_t max_decoded_;
     std::unique_ptr<Message> prototype_;
+    std::string_view kind_;
     mutable std::map<std::string, Entry, std::less<>> entries_;
     mutable boost::intrusive::list<Entry> decoded_;  // the least recently used first
     mutable std::size_t decoded_bytes_ = 0;

@@ -82,6 +82,24 @@ std::optional<Change::Kind> kind_of_change(const api::Message& object) {
     return std::nullopt;
 }
 
+// A claim that only occupies the devices of `object`, each one entirely. Null for null.
+api::ObjectPtr occupied_devices(const api::ObjectPtr& object) {
+    if (object == nullptr) return nullptr;
+    const auto& claim = api::as<devices::ResourceClaim>(*object);
+    auto out = std::make_shared<devices::ResourceClaim>();
+    *out->mutable_metadata() = claim.metadata();
+    // No pod can refer to this name, so the claim's own pods wait.
+    out->mutable_metadata()->mutable_name()->append(" (quarantined)");
+    auto* results = out->mutable_status()->mutable_allocation()->mutable_devices();
+    for (const auto& result : claim.status().allocation().devices().results()) {
+        auto* kept = results->add_results();
+        kept->set_driver(result.driver());
+        kept->set_pool(result.pool());
+        kept->set_device(result.device());
+    }
+    return out;
+}
+
 bool same_pod(const PodInfo& a, const PodInfo& b) {
     return a.uid() == b.uid();
 }
@@ -100,6 +118,10 @@ View::View(api::Informers* informers, Queue* queue, TrimOptions trim, Hooks hook
         follow(*resource, &View::on_object);
     follow(api::resource_of<Node>(), &View::on_node);
     follow(api::resource_of<Pod>(), &View::on_pod);
+    informers->of<devices::ResourceClaim>().on_quarantined(
+        [this](const auto& before, const auto& now) {
+            on_object(occupied_devices(before), occupied_devices(now));
+        });
 }
 
 bool View::waits(const PodInfo& pod) const {

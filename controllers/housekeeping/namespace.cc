@@ -92,7 +92,12 @@ class Namespaces final : public api::Controller {
                 !api::same(api::as<Namespace>(*before).spec(), api::as<Namespace>(*now).spec()))
                 queue().add_after(api::key_of(*now), kLateWriteGrace);
         });
-        follow(informers.of<api::apiextensions::CustomResourceDefinition>(), &custom_);
+        auto& definitions = informers.of<api::apiextensions::CustomResourceDefinition>();
+        follow(definitions, &custom_);
+        definitions.on_quarantined([this](const auto& before, const auto& now) {
+            if (before != nullptr) quarantined_.erase(api::key_of(*before));
+            if (now != nullptr) quarantined_.insert(api::key_of(*now));
+        });
     }
 
   private:
@@ -134,6 +139,9 @@ class Namespaces final : public api::Controller {
         co_await aggregated_.discover();
         if (auto complete = aggregated_.check_complete(); !complete)
             left.discovery_failure = complete.error().message;
+        // Its objects would reappear in a later namespace of this name.
+        if (!quarantined_.empty())
+            left.discovery_failure = "the CRD " + *quarantined_.begin() + " is quarantined";
         auto resources = aggregated_.resources();
         for (const auto* resource : custom_.preferred())
             resources.push_back(resource);
@@ -241,6 +249,7 @@ class Namespaces final : public api::Controller {
     std::shared_ptr<api::Client> client_;
     AggregatedApis aggregated_;
     api::CustomResources custom_;
+    std::set<std::string> quarantined_;  // CRDs that custom_ lacks
 };
 
 }  // namespace

@@ -25,7 +25,7 @@ class NodeRanges final : public api::Controller {
           nodes_(informers.of<Node>()),
           blocks_(std::move(blocks)) {
         // Before the first one is given, all nodes that are there have been seen.
-        nodes_.on_change([this](const auto& before, const auto& now) {
+        const auto track = [this](const api::ObjectPtr& before, const api::ObjectPtr& now) {
             const auto& node = api::as<Node>(now != nullptr ? *now : *before);
             if (now == nullptr || !node.spec().podcidrs().empty())
                 if (const auto reserved = reserved_.extract(node.metadata().name()))
@@ -35,7 +35,9 @@ class NodeRanges final : public api::Controller {
                     now != nullptr ? each.take(range) : each.free(range);
             if (now != nullptr && node.spec().podcidrs().empty())
                 queue().add(node.metadata().name());
-        });
+        };
+        nodes_.on_change(track);
+        nodes_.on_quarantined(track);  // its CIDRs must not go to another node
     }
 
   private:

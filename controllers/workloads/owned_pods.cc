@@ -35,6 +35,10 @@ OwnedPods::OwnedPods(const api::ResourceInfo& owners, std::shared_ptr<api::Clien
       options_(std::move(options)) {
     pods_.index_by_controller();
     pods_.on_change([this](const auto& before, const auto& now) { on_pod(before, now); });
+    pods_.on_quarantined([this](const auto& before, const auto& now) {
+        const api::ObjectPtr& pod = now != nullptr ? now : before;
+        if (const auto* owner = owner_of(pod)) on_pod_of(*owner, *pod);
+    });
 }
 
 void OwnedPods::on_owner(const api::ObjectPtr& before, const api::ObjectPtr& now,

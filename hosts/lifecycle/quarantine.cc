@@ -22,15 +22,8 @@ base::Task<bool> create_expiring(kvstore::Client* store, std::string key,
 }
 
 bool can_skip(std::string_view activity) {
-    constexpr std::string_view kHandling = "handling a change of ";
-    if (!activity.starts_with(kHandling))
-        return activity.starts_with("scheduling Pod ") ||
-               activity.find(": syncing ") != activity.npos;
-    // Without the changes of these, a pod CIDR or a device could be allocated twice, or a healthy
-    // node be taken for dead.
-    activity.remove_prefix(kHandling.size());
-    return activity.find('/') != activity.npos && !activity.starts_with("Lease kube-node-lease/") &&
-           !activity.starts_with("ResourceClaim ");
+    return activity.starts_with("handling a change of ") || activity.starts_with("indexing ") ||
+           activity.starts_with("scheduling Pod ") || activity.find(": syncing ") != activity.npos;
 }
 
 }  // namespace

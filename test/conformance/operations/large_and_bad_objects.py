@@ -13,11 +13,13 @@ from host_cluster import Node, start
 
 a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
 CRASHES = [f"handling a change of {kind} default/poison" for kind in ("Pod", "Deployment", "Service")]
-os.environ["COXSWAIN_FAILPOINT"] = ";".join("abort:" + crash for crash in CRASHES)
+HOLDERS = ["handling a change of " + name for name in ("Node bad", "ResourceClaim default/bad", "Pod default/db-0")]
+HOLDERS += ["indexing Pod default/unindexed"]
+os.environ["COXSWAIN_FAILPOINT"] = ";".join("abort:" + crash for crash in CRASHES + HOLDERS)
 
 
 def doctor_keeps_its_time_without_a_warning() -> None:
-    start(nodes)
+    start(nodes, "--set=allocate-node-cidrs: true", "--set=cluster-cidr: 10.244.0.0/16")
     for _ in range(20):
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"generateName": "s"}}
         secrets = [json.dumps({**secret, "data": {"a": os.urandom(200_000).hex()}}) for _ in range(30)]
@@ -53,6 +55,42 @@ def handlers_skip_an_object_and_its_dependents_stay() -> None:
     a.is_healthy()
 
 
+def skipped_objects_keep_what_they_hold() -> None:
+    def create(kind, name, version="v1", **spec):
+        body = {"apiVersion": version, "kind": kind, "metadata": {"name": name}, "spec": spec}
+        a.kubectl("create", "-f-", stdin=json.dumps(body))
+
+    def field(name, path):
+        return eventually(f"{name} has {path}", lambda: a.kubectl("get", name, f"-o=jsonpath={{{path}}}"), 60)
+
+    def set_status(name, **status):
+        a.kubectl("patch", name, "--subresource=status", "-p", json.dumps({"status": status}))
+
+    dra, pod = "resource.k8s.io/v1", {"containers": [{"name": "a", "image": "a"}]}
+    create("Node", "bad", podCIDR="10.244.0.0/24")
+    create("DeviceClass", "any", dra)
+    pool = {"name": "p", "generation": 1, "resourceSliceCount": 1}
+    create("ResourceSlice", "s", dra, driver="d", pool=pool, allNodes=True, devices=[{"name": "x"}, {"name": "y"}])
+    for name in "bad", "good":
+        create("ResourceClaim", name, dra, devices={"requests": [{"name": "r", "exactly": {"deviceClassName": "any"}}]})
+    held = {"request": "r", "driver": "d", "pool": "p", "device": "x"}
+    set_status("resourceclaim/bad", allocation={"devices": {"results": [held]}})
+    template = {"metadata": {"labels": {"a": "db"}}, "spec": pod}
+    create("StatefulSet", "db", "apps/v1", selector={"matchLabels": {"a": "db"}}, template=template)
+    create("Pod", "unindexed", **pod)
+    eventually("all else works", lambda: equal({f["subject"] for f in a.findings()}, set(HOLDERS)) is None, 120)
+
+    uid = field("pod/db-0", ".metadata.uid")
+    a.kubectl("delete", "pod/db-0")
+    equal(field("pod/db-0", ".metadata.uid") == uid, False)
+    create("Node", "good")
+    equal(field("node/good", ".spec.podCIDR"), "10.244.1.0/24")
+    set_status("node/good", allocatable={"pods": 9})
+    claims = [{"name": "c", "resourceClaimName": "good"}]
+    create("Pod", "good", resourceClaims=claims, tolerations=[{"operator": "Exists"}], **pod)
+    equal(field("resourceclaim/good", ".status.allocation.devices.results[0].device"), "y")
+
+
 def a_skipped_service_keeps_its_endpoints() -> None:
     a.kubectl("create", "-f-", stdin='{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}}')
     a.kubectl("run", "web", "--image=a", '--overrides={"spec": {"nodeName": "n"}}')
@@ -68,6 +106,7 @@ main(
     [
         doctor_keeps_its_time_without_a_warning,
         handlers_skip_an_object_and_its_dependents_stay,
+        skipped_objects_keep_what_they_hold,
         a_skipped_service_keeps_its_endpoints,
     ]
 )
