@@ -16,6 +16,14 @@ namespace {
 // kLaterResources and kLaterAdmissionPlugins: those that kOldestRelease lacks.
 #include "api/later.inc"
 
+constexpr struct {
+    std::string_view kind;
+    StorageVersion version;
+    ReleaseRange releases;
+} kBetaStorage[] = {
+#include "api/beta_storage.inc"
+};
+
 Release g_chosen_release = kDefaultRelease;
 std::bitset<std::size(kFeatureGates)> g_switched_gates;
 
@@ -80,6 +88,14 @@ bool is_served(const ResourceInfo& resource, std::string_view subresource) {
     fmt::format_to(fmt::appender(name), "{}/{}/{}/{}", resource.group, resource.version,
                    resource.plural, subresource);
     return has_appeared(kLaterResources, {name.data(), name.size()});
+}
+
+StorageVersion storage_version_of(const ResourceInfo& resource) {
+    for (const auto& row : kBetaStorage)
+        if (row.kind == resource.kind && resource.has_own_message() &&
+            row.releases.contains(emulated_release()))
+            return row.version;
+    return {.api_version = resource.storage_version, .hash = resource.storage_version_hash};
 }
 
 bool has_admission_plugin(std::string_view name) {

@@ -84,6 +84,14 @@ bool is_switched(FeatureGate gate);
 // False only for a built-in resource, subresource or admission plugin of a later release.
 bool is_served(const ResourceInfo& resource, std::string_view subresource = "");
 bool has_admission_plugin(std::string_view name);
+
+struct StorageVersion {
+    std::string_view api_version;
+    std::string_view hash;
+};
+// What writes are labeled with. Upstream stores a new stable resource as beta for a release or two.
+StorageVersion storage_version_of(const ResourceInfo& resource);
+
 // The part of all_resources() that clients see. Storage must know the rest too, because another
 // member may already emulate a later release.
 const std::vector<std::reference_wrapper<const ResourceInfo>>& served_resources();

@@ -8,6 +8,7 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/equal.h"
+#include "api/release.h"
 #include "api/util.h"
 #include "kinds/columns.h"
 #include "kinds/groups.h"
@@ -60,8 +61,8 @@ class BuiltInRules final : public KindRules {
     explicit BuiltInRules(const BuiltIn& own) : KindRules(own.facts), own_(own) {}
 
     std::string encode(const Resource& resource, const api::Message& object) const override {
-        return api::encode_envelope(
-            {std::string(resource.storage_version), std::string(resource.kind)}, object);
+        const std::string version(api::storage_version_of(resource).api_version);
+        return api::encode_envelope({version, std::string(resource.kind)}, object);
     }
 
     // Who decodes it tells what a message does not know.

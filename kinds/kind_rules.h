@@ -51,6 +51,8 @@ struct Facts {
     // No default of the spec depends on the rest of the object or the other way round, and a status
     // update never writes to the spec. It can then share the stored one (api/shared_spec.h).
     bool independent_status = false;
+    // An update raises the generation even if it only sets fields that a feature gate drops.
+    bool counts_dropped_fields = false;
     // An update gets back annotations that it omits, so it may turn out to change nothing.
     bool restores_annotations = false;
     // Objects are deleted after --event-ttl.

@@ -107,7 +107,8 @@ json::object api_resource(const api::ResourceInfo& r) {
     out["verbs"] = strings(r.verbs);
     if (!r.short_names.empty()) out["shortNames"] = strings(r.short_names);
     if (!r.categories.empty()) out["categories"] = strings(r.categories);
-    if (!r.storage_version_hash.empty()) out["storageVersionHash"] = text(r.storage_version_hash);
+    if (const auto hash = api::storage_version_of(r).hash; !hash.empty())
+        out["storageVersionHash"] = text(hash);
     return out;
 }
 

@@ -3,6 +3,7 @@
 #include "api/codec/envelope.h"
 #include "api/codec/equal.h"
 #include "api/codec/wire.h"
+#include "api/release.h"
 #include "api/shared_spec.h"
 #include "api/util.h"
 #include "kinds/kind_rules.h"
@@ -65,7 +66,8 @@ void Draft::encode(const api::ResourceInfo& resource) {
     }
     meta()->set_allocated_resourceversion(version.release());
     value_ = api::encode_envelope_raw(
-        {.api_version = std::string(resource.storage_version), .kind = std::string(resource.kind)},
+        {.api_version = std::string(api::storage_version_of(resource).api_version),
+         .kind = std::string(resource.kind)},
         message);
     sections_ = api::Sections::of_message(*object_->GetDescriptor(), message);
     if (sections_ && sections_->spec() != nullptr) sections_->spec()->note_defaults();

@@ -339,8 +339,11 @@ base::Task<void> Registry::Write::draft_update(const Transform* transform) {
     CO_TRY_VOID(co_await registry_.admission().admit(resource_, request_, context_));
     name_owners_once(draft_.meta(), context_, kAfterMutation);
     if (drops_managed_fields_) draft_.meta()->clear_managedfields();
-    warn(kinds::drop_gated(object, &old), context_);
+    const kinds::Warnings dropped = kinds::drop_gated(object, &old);
+    warn(dropped, context_);
     kinds::prepare_update(resource_, object, old, subresource);
+    if (!dropped.empty() && kinds::rules_of(resource_).facts().counts_dropped_fields)
+        draft_.meta()->set_generation(api::meta_of(old).generation() + 1);
     co_return co_await validate();
 }
 

@@ -52,8 +52,7 @@ def surface(api):
     out = {path: api.get(path)["status"] for path in ("/statusz", "/flagz")}
     out["version"] = {k: v for k, v in api.get("/version")["body"].items() if k.startswith("emulation")}
     for root in "/api/v1", *("/apis/" + version for version in versions):
-        # Coxswain stores stable versions, where upstream stores a few beta ones.
-        out[root] = {one["name"]: one | {"storageVersionHash": ""} for one in api.get(root)["body"]["resources"]}
+        out[root] = {one["name"]: one for one in api.get(root)["body"]["resources"]}
         schemas = api.expect(200, "GET", "/openapi/v3" + root)["components"]["schemas"].values()
         kinds = (kinds[0] for schema in schemas if len(kinds := schema.get("x-kubernetes-group-version-kind", ())) == 1)
         out["OpenAPI " + root] = {kind["kind"]: True for kind in kinds if kind["kind"].endswith("List")}

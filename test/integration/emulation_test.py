@@ -131,6 +131,31 @@ def a_gate_overrides_its_release():
     equal(observe()[35], [False, False, True, False])
 
 
+def a_new_resource_is_stored_as_beta():
+    rule = {"apiGroups": ["x"], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["x"]}
+    policy = {
+        "matchConstraints": {"resourceRules": [rule]},
+        "reinvocationPolicy": "Never",
+        "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": "[]"}}],
+    }
+    devices = {"driver": "d", "nodeName": "n", "pool": {"name": "p", "resourceSliceCount": 1}}
+    for minor, group, plural, digest, body in (
+        (34, "resource", "resourceslices", "z6Bc9vgk6yE=", {"spec": devices}),
+        (35, "storage", "volumeattributesclasses", "Bl3MtjZ/n/s=", {"driverName": "d", "parameters": LABELS}),
+        (36, "admissionregistration", "mutatingadmissionpolicies", "LYmCf+UMVdg=", {"spec": policy}),
+    ):
+        api.configure(f"--emulated-version=1.{minor}")
+        root = f"/apis/{group}.k8s.io/v1"
+        contains(str(api.get(root)), digest)
+        created = api.expect(201, "POST", f"{root}/{plural}", {"metadata": {"name": "a"}, **body})
+        equal(api.expect(200, "PUT", f"{root}/{plural}/a", created), created)
+        if group == "resource":
+            equal(len(api.expect(200, "GET", f"{root}/{plural}?fieldSelector=spec.driver=d")["items"]), 1)
+        api.configure()
+        equal(api.expect(200, "GET", f"{root}/{plural}/a"), created)
+        equal(api.expect(200, "PUT", f"{root}/{plural}/a", created) == created, False, "it is rewritten as v1")
+
+
 def shards_divide_a_list_once_their_gate_is_on():
     def get(selector, status=200):
         return api.expect(status, "GET", "/api/v1/services?shardSelector=" + urllib.parse.quote(selector))
@@ -193,6 +218,7 @@ OURS = [
     an_earlier_release_keeps_what_a_later_one_stored,
     an_earlier_release_accepts_what_its_clusters_do,
     flags_are_checked_against_the_release,
+    a_new_resource_is_stored_as_beta,
     shards_divide_a_list_once_their_gate_is_on,
     an_envtest_archive_names_its_release,
     only_coxctl_upgrade_changes_the_version_of_a_cluster,

@@ -69,6 +69,14 @@ def dropped_fields() -> Iterator[str]:
             yield f'{{"{gate}", "{field}", {release_range(name, dropped)}}},'
 
 
+def beta_storage() -> Iterator[str]:
+    """The beta version must have the wire format of the stable one."""
+    for row, releases in dated_rows("resources"):
+        if "beta" in row["storage_version"]:
+            cells = ", ".join(f'"{row[column]}"' for column in ("storage_version", "storage_version_hash"))
+            yield f'{{"{row["kind"]}", {{{cells}}}, {release_range(row["kind"], releases)}}},'
+
+
 def fact_table(name: str, facts: Presence) -> Iterator[str]:
     yield f"inline constexpr ReleaseFact {name}[] = {{"
     yield from (f'{{"{fact}", {release_range(fact, releases)}}},' for fact, releases in sorted(facts.items()))
@@ -89,4 +97,5 @@ if __name__ == "__main__":
     write("api/feature_gates.inc", [ends], fact_table("kFeatureGates", enabled_gates()))
     plugins = fact_table("kLaterAdmissionPlugins", later(presence("admission", "plugin")))
     write("api/later.inc", fact_table("kLaterResources", later(resources())), plugins)
+    write("api/beta_storage.inc", beta_storage())
     write("kinds/gated.inc", dropped_fields())
