@@ -76,6 +76,7 @@ def only_a_balancer_may_send_the_header_and_it_must() -> None:
     for lines, reason in (
         ("proxy-protocol-port: 1", "requires --proxy-protocol-sources"),
         ("proxy-protocol-sources: ::1", "requires --proxy-protocol-port"),
+        ("proxy-protocol-port: " + a.flag("listen-peer").split(":")[-1].strip('"'), "is already used by"),
         ("proxy-protocol-sources: lb1", "lb1 is not an IP address"),
     ):
         with replaced(SPEC, lines):

@@ -50,8 +50,12 @@ base::Status configure_proxy_protocol(const Config& config, net::ServerOptions* 
         if (balancers.configured.empty()) return {};
         return base::invalid_argument("--proxy-protocol-sources requires --proxy-protocol-port");
     }
-    if (http->proxy_protocol_port == http->port)
-        return base::invalid_argument("--proxy-protocol-port must not be the port of --listen-api");
+    std::vector<std::string> taken = config.store.listen_client;
+    taken.insert(taken.end(), {config.api.listen_api, config.store.listen_peer});
+    for (const std::string& address : taken)
+        if (const auto other = net::Endpoint::parse(address);
+            other && other->port == http->proxy_protocol_port)
+            return base::invalid_argument("--proxy-protocol-port is already used by " + address);
     if (!config.store.vip.empty() && !config.host_dir.empty()) {
         add_network(http->address, &balancers.configured);
         balancers.peers_file = host_files(config).path(kKnownPeersFile);

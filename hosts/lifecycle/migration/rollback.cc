@@ -40,8 +40,11 @@ base::Status check_credentials(const MigratingNode& node, const MasterHost& host
     if (keyring.secrets.mode != hosts::SecretKeys::Mode::kOff)
         return base::invalid_argument(
             "kube-apiserver lacks the keys for Secrets; run coxctl secrets disable first");
-    if (keyring.api_cas().front().pair.key != node.kubeadm.keyring.api_cas().front().pair.key ||
-        keyring.accounts != node.kubeadm.keyring.accounts)
+    // An external CA has no private key here.
+    TRY(const auto ca, net::parse_certificate(keyring.api_cas().front().pair.certificate));
+    TRY(const auto old_ca,
+        net::parse_certificate(node.kubeadm.keyring.api_cas().front().pair.certificate));
+    if (ca.public_key != old_ca.public_key || keyring.accounts != node.kubeadm.keyring.accounts)
         return base::invalid_argument("the CA was replaced, so kubeadm's files no longer work");
     if (!keyring.revoked.empty() && !node.options.force)
         return base::invalid_argument(
