@@ -285,6 +285,16 @@ def what_is_stored_has_a_bounded_decoded_size():
     )
 
 
+def a_map_that_cannot_be_stored_is_rejected_while_it_is_parsed():
+    """The namespace does not exist, so a body that reaches admission gets a 404."""
+    keys = {f"k{i}": "" for i in range(120_000)}
+    maps, things = (path.replace("/default/", "/absent/") for path in (NS + "/configmaps", define("Wide", ANY)))
+    rejected(413, BYTES, "POST", maps, {"data": keys})
+    rejected(413, BYTES, "POST", things, {"spec": keys})
+    entries = b"".join(field(2, field(1, key.encode())) for key in keys)
+    rejected(413, BYTES, "POST", maps, b"k8s\0" + field(2, entries), PROTOBUF)
+
+
 def an_object_stored_above_the_limits_can_be_read_and_deleted():
     path = define("Old", ANY)
     stored = custom(
@@ -359,6 +369,7 @@ main(
         cel_values_are_bounded,
         policies_and_match_conditions_have_a_total_cost,
         what_is_stored_has_a_bounded_decoded_size,
+        a_map_that_cannot_be_stored_is_rejected_while_it_is_parsed,
         an_object_stored_above_the_limits_can_be_read_and_deleted,
         an_object_at_the_limit_cannot_grow_through_its_status,
         variables_beyond_the_limit_can_be_kept_but_not_changed,
