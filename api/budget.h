@@ -46,11 +46,11 @@ class Budget {
     // One element with `bytes` of text. It also pays for its indentation in a response.
     bool draw(std::size_t depth, std::size_t bytes);
     bool draw_bytes(std::size_t bytes);
-    // The key of a new member, in an object that has `members`. Only a map has very many. Its
-    // entries are messages, and managedFields repeats each key, so every parser of a body stops
-    // where the stored object would no longer fit.
+    // The key of a new member, in an object that has `members`, for its repetition in
+    // managedFields. Only a map has very many, and its entries are messages. So a parser without
+    // types stops about where the stored object would no longer fit.
     bool draw_key(std::size_t members, std::string_view key) {
-        return members < 1000 || draw(0, (3 * kElementBytes) + key.size());
+        return draw(0, key.size() + (members < 1000 ? 0 : 3 * kElementBytes));
     }
     // A copy of `value`.
     bool draw_value(const boost::json::value& value, std::size_t depth = 0);

@@ -364,6 +364,10 @@ bool Decoder::list(Message* m, const Reflection& r, const FieldInfo& f) {
     in_.enter();
     bool first = true;
     for (std::size_t i = 0; in_.next_element(&first); ++i) {
+        // managedFields has the element's key, and the element and its key field below that.
+        if (budget_ != nullptr && !f.patch_merge_key.empty())
+            for (const std::string_view key : {"k:", ".", "f:"})
+                if (!budget_->draw_key(0, key)) return fail(budget_->reason());
         path_.index(i);
         const bool ok = element(m, r, f);
         path_.pop();

@@ -24,7 +24,7 @@ namespace {
 
 // More than anybody waits for, and no more than a timer can count.
 constexpr std::int64_t kMaxWatchSeconds = 365 * 24 * 3600;
-base::Result<CacheWatch::Options> watch_options(const Worker& server, const RequestContext& context,
+base::Result<CacheWatch::Options> watch_options(const RequestContext& context,
                                                 std::int64_t* version) {
     const auto& info = context.info;
     CacheWatch::Options out;
@@ -97,7 +97,7 @@ base::Task<void> handle_watch(Worker& server, std::shared_ptr<RequestContext> co
         co_return api::not_acceptable(streams);
     }
     std::int64_t version = 0;
-    CO_TRY(auto options, watch_options(server, *context, &version));
+    CO_TRY(auto options, watch_options(*context, &version));
     options.convert = server.registry().converter().for_watch(*context->resource);
     CO_TRY(std::int64_t seconds,
            parse_number(context->info.param("timeoutSeconds"), "timeoutSeconds"));

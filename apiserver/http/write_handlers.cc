@@ -124,6 +124,8 @@ base::Task<std::string> receive_body(std::shared_ptr<RequestContext> context) {
     co_return co_await context->exchange->read_body(kMaxBody);
 }
 
+constexpr std::size_t kMaxUncountedBody = 512 << 10;
+
 struct Converted {
     std::string json;
     api::JsonProblems duplicates;
@@ -172,6 +174,12 @@ base::Task<std::string> read_write(std::shared_ptr<RequestContext> context) {
                co_await yaml_to_json(context->workers, std::move(*body), context->budget));
         context->body_problems = std::move(converted.duplicates);
         *body = std::move(converted.json);
+    } else if (body->size() > kMaxUncountedBody) {
+        // Counting is ten times faster than building.
+        api::Budget counted = context->budget;
+        std::string unused;
+        api::codec::Reader(*body, api::kMaxJsonDepth, &counted).copy_compact(&unused);
+        if (counted.exceeded()) co_return counted.error();
     }
     if (context->trail && context->info.verb == Verb::kPatch) context->trail->received_patch(*body);
     co_return body;

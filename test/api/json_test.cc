@@ -507,11 +507,11 @@ TEST(Json, ParsersCountTheKeysOfALargeMap) {
     boost::json::object map;
     for (int i = 0; i < 3000; ++i)
         map[std::to_string(i)] = 0;
-    for (const std::size_t limit : {4000, 6000}) {
+    for (const std::size_t limit : {4000, 7000}) {
         api::Budget json({.elements = limit, .bytes = 1 << 20});
         api::Budget yaml = json;
-        EXPECT_EQ(api::parse_json(api::json_text(map), nullptr, &json).has_value(), limit == 6000);
-        EXPECT_EQ(api::parse_yaml(api::json_text(map), nullptr, &yaml).has_value(), limit == 6000);
+        EXPECT_EQ(api::parse_json(api::json_text(map), nullptr, &json).has_value(), limit == 7000);
+        EXPECT_EQ(api::parse_yaml(api::json_text(map), nullptr, &yaml).has_value(), limit == 7000);
     }
 }
 
