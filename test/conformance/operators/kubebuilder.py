@@ -12,6 +12,8 @@ from harness import BUILD, KUBECTL, Cluster, contains, equal, eventually, free_p
 VERSION = "v4.16.0"
 NAMESPACE = "garden-system"
 PROJECT = CACHE / f"garden-{VERSION}"
+PINNED_VERSION = "v4.10.1"  # its go.mod names Kubernetes 1.34
+PINNED = CACHE / f"garden-{PINNED_VERSION}"
 KINDS = [("v1", "Flower"), ("v1", "Tree"), ("v2", "Tree")]
 WEBHOOKS = [("v1", "Flower", "--defaulting", "--programmatic-validation"), ("v1", "Tree", "--conversion", "--spoke=v2")]
 
@@ -42,6 +44,18 @@ def make_project():
     (PROJECT / "made").touch()
 
 
+def make_pinned_project():
+    program = installed("sigs.k8s.io/kubebuilder/v4", PINNED_VERSION, "kubebuilder")
+    if (PINNED / "made").exists():
+        return
+    shutil.rmtree(PINNED, ignore_errors=True)
+    PINNED.mkdir(parents=True)
+    for command in (f"{program} init --domain=example.com --repo=example.com/garden --project-name=garden",
+                    f"{program} create api --group=garden --version=v1 --kind=Flower --resource --controller", "make envtest"):
+        run(*command.split(), cwd=PINNED, timeout=LONG_S)
+    (PINNED / "made").touch()
+
+
 def its_own_tests_pass():
     """Those of controllers and webhooks, by envtest; there is one more, for none of webhooks comes with a project."""
     shutil.copy(pathlib.Path(__file__).parent / "kubebuilder_project/asked_test.go", PROJECT / "internal/webhook/v1")
@@ -53,11 +67,11 @@ def its_own_tests_pass():
 def make_test_passes_with_the_archives():
     """The Makefile takes ENVTEST_K8S_VERSION from go.mod, and uses an archive that setup-envtest has already installed."""
     Program(sys.executable, "-m", "http.server", 8000, "--bind", "127.0.0.1", "-d", BUILD / "envtest")
-    run(PROJECT / "bin/setup-envtest", "cleanup", "--bin-dir", PROJECT / "bin", "<2.0")
-    for minor in ("1.34", "1.37"):
-        use = (PROJECT / "bin/setup-envtest", "use", minor, "--bin-dir", PROJECT / "bin", "--index", "http://127.0.0.1:8000/index.yaml", "-p", "path")
+    for minor, project in ("1.34", PINNED), ("1.37", PROJECT):
+        run(project / "bin/setup-envtest", "cleanup", "--bin-dir", project / "bin", "<2.0")
+        use = (project / "bin/setup-envtest", "use", minor, "--bin-dir", project / "bin", "--index", "http://127.0.0.1:8000/index.yaml", "-p", "path")
         equal(pathlib.Path(eventually("the index is served", lambda: run(*use)), "emulated-version").read_text(), minor + "\n")
-        contains(make("test", ENVTEST_K8S_VERSION=minor), "ok  \texample.com/garden/internal/controller")
+        contains(run("make", "test", cwd=project, timeout=LONG_S), "ok  \texample.com/garden/internal/controller")
 
 
 def its_manifests_are_applied():
@@ -98,7 +112,7 @@ def its_versions_are_converted():
 
 
 running = []
-apart(lambda: (make_project(), module(CERT_MANAGER, CERT_MANAGER_VERSION)))
+apart(lambda: (make_project(), make_pinned_project(), module(CERT_MANAGER, CERT_MANAGER_VERSION)))
 c = Cluster("--members", "1", "--hollow-nodes", "1")
 main([
     its_own_tests_pass,
