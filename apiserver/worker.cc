@@ -22,7 +22,7 @@ Worker::Worker(ApiServer& server, base::Loop& loop, std::shared_ptr<kvstore::Cli
       flow_(std::make_unique<flow::FlowControl>(loop, caches_, *server.limits_)),
       registry_(*store_, caches_),
       authorization_file_(
-          std::make_unique<ReloadedFile>(loop, "--authorization-config", leader() == nullptr)),
+          std::make_unique<ReloadedFile>(loop, "--authorization-config", ReloadMetrics{"authorization"}, leader() == nullptr)),
       definitions_(loop, registry_),
       proxy_clients_(loop, options().egress.cluster),
       api_services_(std::make_unique<ApiServices>(loop, registry_, proxy_clients_,

@@ -119,7 +119,7 @@ ExternalTokens::ExternalTokens(base::Loop& loop, const AuthenticationOptions& op
     : loop_(loop),
       options_(options),
       own_(own),
-      file_(loop, "--authentication-config", true),
+      file_(loop, "--authentication-config", {"authentication"}, true),
       timer_(loop),
       tasks_(loop) {}
 

@@ -50,10 +50,15 @@ api::cel::Program compile_config_expression(const std::string& text,
     return program ? std::move(*program) : api::cel::Program();
 }
 
-base::Status ReloadedFile::follow(std::string path, Apply apply) {
+base::Result<std::string> ReloadedFile::contents() const {
+    return read_ ? read_(path_) : base::read_file(path_);
+}
+
+base::Status ReloadedFile::follow(std::string path, Apply apply, Read read) {
+    read_ = std::move(read);
     path_ = std::move(path);
     apply_ = std::move(apply);
-    const auto text = base::read_file(path_);
+    const auto text = contents();
     if (!text) return text.error().with_context(flag_);
     if (const auto applied = apply_(*text); !applied)
         return applied.error().with_context(flag_ + " " + path_);
@@ -64,8 +69,8 @@ base::Status ReloadedFile::follow(std::string path, Apply apply) {
 }
 
 void ReloadedFile::poll() {
-    const auto file = base::read_file(path_);
-    const std::string text = file ? *file : "";
+    const auto file = contents();
+    const std::string text = file ? *file : file.error().message;
     // A file that is half written may be valid, so it must be the same twice in a row.
     if (std::exchange(last_read_, text) != text) return;
     const auto ended_with = [this](base::Code code) {
@@ -75,7 +80,9 @@ void ReloadedFile::poll() {
     const bool is_reported = is_same && ended_with(base::Code::kUnavailable);
     if (is_same && !is_reported && !ended_with(base::Code::kAborted)) return;
     last_result_ = file ? apply_(text) : base::Status(file.error());
-    if (last_result_ || (!is_reported && !ended_with(base::Code::kAborted))) report(last_result_);
+    if (!last_result_ && (is_reported || ended_with(base::Code::kAborted))) return;
+    report(last_result_);
+    if (reports_) metrics_.count_reload(last_result_.has_value());
 }
 
 void ReloadedFile::report(const base::Status& applied) const {
@@ -91,7 +98,8 @@ void ReloadedFile::report(const base::Status& applied) const {
         return;
     }
     LOG_INFO("apiserver", "loaded {} {}", flag_, path_);
-    warn_of_extra_documents(path_, last_tried_);
+    metrics_.set_current(last_tried_);
+    if (!read_) warn_of_extra_documents(path_, last_tried_);
 }
 
 }  // namespace apiserver

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "api/codec/json.h"
+#include "apiserver/config/reload_metrics.h"
 #include "base/loop.h"
 #include "kinds/place.h"
 #include "schema/cel/program.h"
@@ -37,23 +38,28 @@ class ReloadedFile {
     // Must change nothing if it fails. It is called again every second after Unavailable, and after
     // Aborted, which means that it is still in progress.
     using Apply = std::function<base::Status(const std::string& text)>;
+    // Returns the contents of a path that is not a single file.
+    using Read = std::function<base::Result<std::string>(const std::string& path)>;
 
     // Every API loop follows the file, but only one `reports` reloads in the log and the metrics.
-    ReloadedFile(base::Loop& loop, std::string flag, bool reports)
-        : flag_(std::move(flag)), reports_(reports), timer_(loop) {}
+    ReloadedFile(base::Loop& loop, std::string flag, ReloadMetrics metrics, bool reports)
+        : flag_(std::move(flag)), metrics_(std::move(metrics)), reports_(reports), timer_(loop) {}
 
     // Applies the file now, and then follows it. Errors name the flag and the file.
-    base::Status follow(std::string path, Apply apply);
+    base::Status follow(std::string path, Apply apply, Read read = nullptr);
     void stop() { timer_.cancel(); }
 
   private:
+    base::Result<std::string> contents() const;
     void poll();
     void report(const base::Status& applied) const;
 
     const std::string flag_;
+    const ReloadMetrics metrics_;
     const bool reports_;
     std::string path_;
     Apply apply_;
+    Read read_;
     std::string last_read_;
     std::string last_tried_;
     base::Status last_result_;

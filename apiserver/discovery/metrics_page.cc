@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/release.h"
+#include "apiserver/config/reload_metrics.h"
 #include "apiserver/proxy/availability.h"
 #include "apiserver/worker.h"
 #include "base/metrics.h"
@@ -51,6 +52,7 @@ CacheCensus take_census(Worker& server) {
 std::string render_census(const CacheCensus& census, const std::string& version) {
     base::Registry registry;
     api::add_build_info(version, &registry);
+    add_config_info(&registry);
     for (const auto& [name, size] : census.objects) {
         const auto& [group, resource] = name;
         const auto& [count, bytes] = size;

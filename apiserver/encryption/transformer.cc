@@ -4,29 +4,17 @@
 
 #include "apiserver/config/config_file.h"
 #include "apiserver/encryption/readability.h"
-#include "base/bytes.h"
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "base/metrics.h"
-#include "base/sha256.h"
 
 namespace apiserver::encryption {
 namespace {
 
 constexpr base::Millis kReloadInterval{1000};
 
-std::string config_hash(const std::string& text) {
-    return "sha256:" + base::hex_encode(base::sha256(text));
-}
-
-void mark_config(const std::string& text, bool is_in_use) {
-    base::metrics()
-        .gauge("apiserver_encryption_config_controller_last_config_info",
-               "1 for the hash of the encryption configuration that is in use.",
-               {{"hash", config_hash(text)}})
-        .set(is_in_use ? 1 : 0);
+ReloadMetrics encryption_reloads() {
+    return {"encryption"};
 }
 
 void warn_of_ineffective_settings(const std::string& path, const std::string& text,
@@ -41,17 +29,6 @@ void warn_of_ineffective_settings(const std::string& path, const std::string& te
                          path, name);
 }
 
-void count_reload(const char* status) {
-    base::metrics()
-        .counter("apiserver_encryption_config_controller_automatic_reloads_total",
-                 "Number of attempts to reload the encryption configuration.", {{"status", status}})
-        .add();
-    base::metrics()
-        .gauge("apiserver_encryption_config_controller_automatic_reload_last_timestamp_seconds",
-               "Time of the last attempt to reload the encryption configuration.",
-               {{"status", status}})
-        .set(std::chrono::system_clock::to_time_t(base::system_now()));
-}
 
 }  // namespace
 
@@ -94,10 +71,9 @@ base::Result<Transformer::File> Transformer::parse(std::string text, DekCaches d
 }
 
 void Transformer::adopt(File file) {
-    if (!is_worker() && !file_.text.empty()) mark_config(file_.text, false);
     file_ = std::move(file);
     if (!is_worker()) {
-        mark_config(file_.text, true);
+        encryption_reloads().set_current(file_.text);
         warn_of_ineffective_settings(options_.file, file_.text, file_.rules);
     }
     rebuild();
@@ -136,7 +112,7 @@ base::Task<bool> Transformer::reload() {
 base::Awaitable<void> Transformer::reload_for(const std::vector<Transformer*>* workers) {
     const auto changed = co_await reload();
     if (!changed) {
-        count_reload("failure");
+        encryption_reloads().count_reload(false);
         if (std::exchange(reload_error_, changed.error().message) != changed.error().message)
             LOG_ERROR("encryption", "cannot reload {}; the previous configuration stays in use: {}",
                       options_.file, reload_error_);
@@ -150,8 +126,8 @@ base::Awaitable<void> Transformer::reload_for(const std::vector<Transformer*>* w
             CHECK(file.has_value(), "the sequencer has accepted the same text");
             worker->adopt(std::move(*file));
         });
-    count_reload("success");
-    LOG_INFO("encryption", "reloaded {} ({})", options_.file, config_hash(file_.text));
+    encryption_reloads().count_reload(true);
+    LOG_INFO("encryption", "reloaded {} ({})", options_.file, hash_label(file_.text));
 }
 
 base::Awaitable<void> Transformer::run(std::vector<Transformer*> workers) {

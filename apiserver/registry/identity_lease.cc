@@ -84,6 +84,10 @@ base::Awaitable<void> delete_expired(Registry* registry, std::int64_t now) {
 
 }  // namespace
 
+std::string api_server_id() {
+    return lease_name(boost::asio::ip::host_name());
+}
+
 base::Awaitable<void> keep_identity_lease(Registry* registry, const base::TaskGroup* tasks) {
     constexpr base::Millis kRetry{1000};
     constexpr base::Millis kRenewEvery{10'000};
