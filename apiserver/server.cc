@@ -1,6 +1,8 @@
 #include "apiserver/server.h"
 
+#include "apiserver/admission/config.h"
 #include "apiserver/admission/service_repair.h"
+#include "apiserver/admission/static_manifests.h"
 #include "apiserver/audit/log.h"
 #include "apiserver/auth/request_header.h"
 #include "apiserver/discovery/metrics_page.h"
@@ -35,6 +37,11 @@ base::Status ApiServer::configure() {
     }
     // The unread bodies of queued requests must not use up the window of those that execute.
     options_.http.connection_window = 96 << 20;
+    if (options_.admission)
+        for (const auto& [plugin, directory] : options_.admission->manifest_directories) {
+            if (!manifests_) manifests_ = std::make_unique<StaticManifests>();
+            TRY_VOID(manifests_->follow(sequencer_.loop(), plugin, directory));
+        }
     TRY_VOID(sequencer_.configure());
     const bool allows_all = sequencer_.authorizer().has(AuthorizerStep::Type::kAlwaysAllow);
     TRY_VOID(authentication_.start(allows_all));

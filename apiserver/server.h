@@ -21,6 +21,8 @@ namespace flow {
 struct Limits;
 }
 
+class StaticManifests;
+
 class ApiServer {
   public:
     // `loop` outlives it. `store` is used on the loop.
@@ -68,6 +70,7 @@ class ApiServer {
     base::SharedCache<AccessDecision> webhook_decisions_{4 << 20};
     base::FairLimit impersonating_{kWaitingBytes};  // requests that wait for a webhook
     std::unique_ptr<audit::Log> audit_log_;         // null: there is none
+    std::unique_ptr<StaticManifests> manifests_;    // likewise
     std::vector<Worker*> serving_{&sequencer_};
     bool is_configured_ = false;
     std::atomic<bool> is_bootstrapped_ = false;  // the sequencer is

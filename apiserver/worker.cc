@@ -76,6 +76,7 @@ base::Status Worker::configure() {
     admission.mount_tokens = !options().service_accounts.signing_key.empty();
     admission.service_ranges = options().service_ranges;
     if (options().admission) admission.config = options().admission;
+    admission.manifests = server_.manifests_.get();
     registry_.converter().calls().set_egress(options().egress);
     registry_.set_event_ttl(options().event_ttl);
     TRY_VOID(configure_authorizer(loop_, options().authorization, options().egress.control_plane,

@@ -13,6 +13,7 @@
 #include "apiserver/admission/plugin.h"
 #include "apiserver/admission/policies.h"
 #include "apiserver/admission/service_index.h"
+#include "apiserver/admission/static_manifests.h"
 #include "apiserver/admission/webhooks.h"
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/custom/definitions.h"
@@ -160,6 +161,9 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
         LOG_WARN("apiserver",
                  "the limits for EventRateLimit in --admission-control-config-file have no effect: "
                  "add the plugin to --enable-admission-plugins");
+    for (const auto& [name, directory] : config->manifest_directories)
+        if (disabled_.contains(name))
+            LOG_WARN("apiserver", "the manifests in {} have no effect, because {} is disabled", directory, name);
     plugins_by_type_.clear();
     return {};
 }
@@ -175,7 +179,12 @@ bool Admission::asks_others() const {
     return webhooks_->are_there();
 }
 
+StaticManifests::Objects Admission::static_objects() const {
+    return manifests != nullptr ? manifests->objects() : nullptr;
+}
+
 bool Admission::is_configured() const {
+    if (manifests != nullptr) return true;
     return std::ranges::any_of(configurations_,
                                [](const auto* cache) { return !cache->objects().empty(); });
 }

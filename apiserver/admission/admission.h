@@ -21,6 +21,7 @@ class MutatingPolicies;
 struct Plugin;
 class Policies;
 class ServiceIndex;
+class StaticManifests;
 class Webhooks;
 
 // Keys of the store that are there for one object only, such as a service's address.
@@ -38,6 +39,9 @@ class Admission {
     std::vector<api::AddressRange> service_ranges = *api::parse_ranges(api::kDefaultServiceRange);
     // Not null. To be replaced only before choose().
     std::shared_ptr<const AdmissionConfig> config;
+    // Null unless a plugin has a staticManifestsDir.
+    StaticManifests* manifests = nullptr;
+    std::shared_ptr<const std::vector<api::ObjectPtr>> static_objects() const;
     // Null: there are no custom resources.
     Definitions* definitions = nullptr;
     // The built-in or custom resource that serves this type; null if there is none.

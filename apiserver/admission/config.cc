@@ -4,6 +4,7 @@
 
 #include "api/codec/yaml.h"
 #include "api/names.h"
+#include "api/release.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/admission/event_rate_limit.h"
 #include "apiserver/config/config_file.h"
@@ -113,15 +114,34 @@ base::Result<std::map<std::string, NodeLabels>> read_node_selectors(const std::s
     return out;
 }
 
-base::Status read_webhook_users(const std::string& text, api::KubeconfigUsers* out) {
+base::Status set_manifest_directory(const std::string& plugin, const std::string& directory, AdmissionConfig* out) {
+    if (directory.empty()) return {};
+    if (!api::is_enabled("ManifestBasedAdmissionControlConfig"))
+        return base::invalid_argument("staticManifestsDir: requires the feature gate ManifestBasedAdmissionControlConfig");
+    if (!directory.starts_with('/')) return base::invalid_argument("staticManifestsDir: must be an absolute path");
+    out->manifest_directories[plugin] = directory;
+    return {};
+}
+
+base::Status read_policy_config(const std::string& plugin, const std::string& text, AdmissionConfig* out) {
+    files::PolicyAdmissionConfiguration file;
+    const auto parsed = parse_config(text, {{"apiserver.config.k8s.io/v1", plugin + "Configuration"}}, &file);
+    if (parsed) return set_manifest_directory(plugin, file.staticmanifestsdir(), out);
+    // Earlier releases ignored the entry, but ignoring a directory would admit what it denies.
+    if (text.find("staticManifest") != std::string::npos) return parsed;
+    LOG_WARN("config", "{}: the entry of the plugin {} is ignored: {}", out->options.config_file, plugin, parsed.error().message);
+    return {};
+}
+
+base::Status read_webhook_config(const std::string& plugin, const std::string& text, AdmissionConfig* out) {
     files::WebhookAdmissionConfiguration file;
     auto types = config_versions("WebhookAdmission");
     types.front().kind = "WebhookAdmissionConfiguration";
     TRY_VOID(parse_config(text, types, &file));
-    if (!file.staticmanifestsdir().empty())
-        return base::invalid_argument("staticManifestsDir is not supported");
+    TRY_VOID(set_manifest_directory(plugin, file.staticmanifestsdir(), out));
     if (file.kubeconfigfile().empty()) return {};
-    TRY(*out, api::read_kubeconfig_users(file.kubeconfigfile()));
+    auto& users = plugin.starts_with("Mutating") ? out->mutating_webhook_users : out->validating_webhook_users;
+    TRY(users, api::read_kubeconfig_users(file.kubeconfigfile()));
     return {};
 }
 
@@ -148,19 +168,9 @@ base::Status read_plugin_config(const files::Plugin& plugin, AdmissionConfig* ou
         return {};
     }
     if (name == "ResourceQuota") return read_limited_resources(text, out);
-    if (name == "MutatingAdmissionWebhook")
-        return read_webhook_users(text, &out->mutating_webhook_users);
-    if (name == "ValidatingAdmissionWebhook")
-        return read_webhook_users(text, &out->validating_webhook_users);
-    // Ignoring it would admit what the policies in that directory deny.
-    if (name.ends_with("AdmissionPolicy")) {
-        TRY(const auto settings, api::parse_yaml(text));
-        boost::json::error_code missing;
-        if (const auto* path = settings.find_pointer("/staticManifestsDir", missing);
-            path != nullptr && !path->is_null() && *path != "")
-            return base::invalid_argument("staticManifestsDir is not supported");
-    }
     if (!known_plugins().contains(name)) return base::invalid_argument("no such plugin");
+    if (name.ends_with("AdmissionWebhook")) return read_webhook_config(name, text, out);
+    if (name.ends_with("AdmissionPolicy")) return read_policy_config(name, text, out);
     LOG_WARN("config", "{}: the plugin {} takes no configuration, so its entry is ignored",
              out->options.config_file, name);
     return {};

@@ -40,6 +40,7 @@ struct AdmissionConfig {
     PodSecurityConfig pod_security;
     api::KubeconfigUsers mutating_webhook_users;
     api::KubeconfigUsers validating_webhook_users;
+    std::map<std::string, std::string> manifest_directories;  // staticManifestsDir, by plugin
     // Null unless they are configured.
     std::shared_ptr<EventRateLimiter> event_limiter;
     std::shared_ptr<const files::ResourceQuotaConfiguration> quota;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/util.h"
+#include "apiserver/admission/admission.h"
 #include "apiserver/admission/changed.h"
 #include "apiserver/admission/review.h"
 #include "apiserver/admission/seen_as.h"
@@ -56,14 +57,15 @@ base::Task<bool> MutatingPolicies::mutate_by(const MutatingPolicy& policy, const
 
 base::Task<bool> MutatingPolicies::mutate(AdmittedWrite write, Round* round,
                                           const WriteContext& context) {
-    if (is_exempt_from_policies(write) || write.object == nullptr) co_return false;
-    const auto all = bound_.current();
+    if (is_exempt_from_policies(write, true) || write.object == nullptr) co_return false;
+    const auto all = bound_.current(registry_.admission().static_objects());
     if (all->empty()) co_return false;
     // Others have changed nothing since.
     if (round->is_second && round->left_as == api::stable_bytes(*write.object)) co_return false;
     bool again = false;
     bool has_changed = false;
     for (const auto& [policy, binding] : *all) {
+        if (is_exempt_from_policies(write, binding.is_static)) continue;
         if (round->is_second && !round->asked.contains(binding.name)) continue;
         const auto changed = co_await mutate_by(*policy, binding, write, context);
         if (!changed)

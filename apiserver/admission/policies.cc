@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/status.h"
+#include "apiserver/admission/admission.h"
 #include "apiserver/admission/review.h"
 #include "apiserver/admission/seen_as.h"
 #include "apiserver/audit/trail.h"
@@ -76,11 +77,12 @@ base::Task<Judgement> Policies::ask(const ValidatingPolicy& policy, const Bindin
 }
 
 base::Task<void> Policies::judge(AdmittedWrite write, const WriteContext& context) {
-    if (is_exempt_from_policies(write)) co_return base::Status();
-    const auto all = bound_.current();
+    if (is_exempt_from_policies(write, true)) co_return base::Status();
+    const auto all = bound_.current(registry_.admission().static_objects());
     base::Status outcome;
     AuditNotes notes;
     for (const auto& [policy, binding] : *all) {
+        if (is_exempt_from_policies(write, binding.is_static)) continue;
         CO_TRY(const Judgement judgement, co_await ask(*policy, binding, write, context));
         const auto has = [&actions = binding.actions](std::string_view action) {
             return std::find(actions.begin(), actions.end(), action) != actions.end();

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "apiserver/admission/policy.h"
+#include "apiserver/admission/static_manifests.h"
 #include "apiserver/registry/registry.h"
 
 namespace apiserver {
@@ -17,6 +18,7 @@ struct Binding {
     std::optional<api::admissionregistration::ParamRef> params;
     std::vector<std::string> actions;  // Deny, Warn, Audit; of validating ones
     WriteFilter filter;
+    bool is_static = false;
 };
 
 // The built-in or custom resource that stores a paramKind; null if there is none.
@@ -50,32 +52,44 @@ class PolicyBindings {
 
     explicit PolicyBindings(CacheSet& caches) : caches_(caches) {}
 
-    // In the order of the bindings' names; read anew when a policy or a binding changes.
-    All current() {
+    // The static ones first, then by the bindings' names. Compiled again after a change.
+    All current(const StaticManifests::Objects& manifests) {
         std::vector<CachedPtr> now;
         auto& policies = caches_.of(api::resource_of<PolicyObject>());
         auto& bindings = caches_.of(api::resource_of<BindingObject>());
         for (const auto* cache : {&policies, &bindings})
             for (const auto& [key, object] : cache->objects())
                 now.push_back(object);
-        if (all_ != nullptr && now == read_from_) return all_;
+        if (all_ != nullptr && now == read_from_ && manifests == manifests_) return all_;
         read_from_ = std::move(now);
-        std::map<std::string, std::shared_ptr<const P>> read;
-        for (const auto& [key, object] : policies.objects()) {
-            auto policy = std::make_shared<const P>(api::as<PolicyObject>(*object->object()));
-            read.emplace(policy->name(), policy);
-        }
+        manifests_ = manifests;
         auto all = std::make_shared<std::vector<Bound>>();
-        for (const auto& [key, object] : bindings.objects()) {
-            const auto held = api::as<BindingObject>(object->object());
-            if (const auto policy = read.find(held->spec().policyname()); policy != read.end())
-                all->push_back({policy->second, read_binding(*held, *policy->second)});
-        }
+        bind(manifests_of_kind<PolicyObject>(manifests), manifests_of_kind<BindingObject>(manifests), all.get());
+        for (Bound& one : *all)
+            one.binding.is_static = true;
+        bind(decoded<PolicyObject>(policies), decoded<BindingObject>(bindings), all.get());
         all_ = std::move(all);
         return all_;
     }
 
   private:
+    template <class T>
+    static std::vector<api::Ptr<T>> decoded(const ObjectCache& cache) {
+        std::vector<api::Ptr<T>> out;
+        for (const auto& [key, object] : cache.objects())
+            out.push_back(api::as<T>(object->object()));
+        return out;
+    }
+
+    static void bind(const std::vector<api::Ptr<PolicyObject>>& policies, const std::vector<api::Ptr<BindingObject>>& bindings, std::vector<Bound>* out) {
+        std::map<std::string, std::shared_ptr<const P>> read;
+        for (const auto& policy : policies)
+            read.emplace(policy->metadata().name(), std::make_shared<const P>(*policy));
+        for (const auto& binding : bindings)
+            if (const auto policy = read.find(binding->spec().policyname()); policy != read.end())
+                out->push_back({policy->second, read_binding(*binding, *policy->second)});
+    }
+
     static Binding read_binding(const BindingObject& from, const P& policy) {
         const auto& spec = from.spec();
         Binding out{from.metadata().name(), std::nullopt, {}, read_filter(spec.matchresources())};
@@ -89,6 +103,7 @@ class PolicyBindings {
 
     CacheSet& caches_;
     std::vector<CachedPtr> read_from_;
+    StaticManifests::Objects manifests_;
     All all_;
 };
 

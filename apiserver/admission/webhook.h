@@ -20,6 +20,7 @@ struct Webhook {
     bool ignores_failure = false;
     bool has_side_effects = true;  // in a dry run, too
     bool is_mutating = false;
+    bool is_static = false;
     bool reinvoked = false;        // called again when others changed the object after it
     base::Millis timeout{};
     std::string review_version;  // of AdmissionReview; "": none that is spoken here

@@ -13,6 +13,7 @@
 #include "apiserver/admission/changed.h"
 #include "apiserver/admission/config.h"
 #include "apiserver/admission/seen_as.h"
+#include "apiserver/admission/static_manifests.h"
 #include "apiserver/audit/trail.h"
 #include "apiserver/flow/phase.h"
 #include "base/clock.h"
@@ -115,11 +116,10 @@ const std::vector<std::shared_ptr<const Webhook>>& Webhooks::current(List* list)
     const bool same =
         std::equal(objects.begin(), objects.end(), list->read_from.begin(), list->read_from.end(),
                    [](const auto& entry, const CachedPtr& read) { return entry.second == read; });
-    if (same) return list->webhooks;
-    *list = {};
-    for (const auto& [key, object] : objects) {
-        list->read_from.push_back(object);
-        const auto configuration = api::as<Configuration>(object->object());
+    const auto manifests = registry_.admission().static_objects();
+    if (same && manifests == list->manifests) return list->webhooks;
+    *list = {.manifests = manifests};
+    const auto add = [&](const api::Ptr<Configuration>& configuration, bool is_static) {
         for (const auto& entry : configuration->webhooks()) {
             auto webhook = std::make_shared<Webhook>(read_webhook(entry));
             webhook->configuration = configuration->metadata().name();
@@ -127,9 +127,16 @@ const std::vector<std::shared_ptr<const Webhook>>& Webhooks::current(List* list)
             webhook->server.users = list == &mutating_ ? &config.mutating_webhook_users
                                                        : &config.validating_webhook_users;
             webhook->is_mutating = list == &mutating_;
+            webhook->is_static = is_static;
             webhook->index = list->webhooks.size();
             list->webhooks.push_back(std::move(webhook));
         }
+    };
+    for (const auto& configuration : manifests_of_kind<Configuration>(manifests))
+        add(configuration, true);
+    for (const auto& [key, object] : objects) {
+        list->read_from.push_back(object);
+        add(api::as<Configuration>(object->object()), false);
     }
     return list->webhooks;
 }
@@ -193,13 +200,13 @@ base::Task<std::optional<Verdict>> Webhooks::ask(std::shared_ptr<const Webhook> 
 }
 
 base::Task<bool> Webhooks::mutate(AdmittedWrite write, Round* round, const WriteContext& context) {
-    if (is_exempt_from_webhooks(write)) co_return false;
     // A copy: configurations may change while one is asked.
     const auto all = current<MutatingWebhookConfiguration>(&mutating_);
     if (round->output != nullptr && !api::same(*round->output, *write.object))
         round->again = round->asked;
     bool changed = false;
     for (const auto& webhook : all) {
+        if (is_exempt_from_webhooks(write, webhook->is_static)) continue;
         if (round->is_second && !round->again.contains(webhook.get())) continue;
         const auto* shown = webhook->filter.wanted_as(write);
         CO_TRY(const AdmittedWrite seen, co_await seen_as(write, shown, registry_.converter()));
@@ -244,12 +251,11 @@ base::Task<void> Webhooks::validate_one(std::shared_ptr<const Webhook> webhook, 
 }
 
 base::Task<void> Webhooks::validate(AdmittedWrite write, const WriteContext& context) {
-    if (is_exempt_from_webhooks(write)) co_return base::Status();
     const auto& all = current<ValidatingWebhookConfiguration>(&validating_);
     if (all.empty()) co_return base::Status();
     std::vector<base::Task<void>> asked;
     for (const auto& webhook : all)
-        if (webhook->filter.wanted_as(write) != nullptr)
+        if (!is_exempt_from_webhooks(write, webhook->is_static) && webhook->filter.wanted_as(write) != nullptr)
             asked.push_back(validate_one(webhook, write, context));
     if (asked.empty()) co_return base::Status();
     for (const auto& result : co_await api::run_all(std::move(asked)))

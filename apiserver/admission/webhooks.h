@@ -43,6 +43,7 @@ class Webhooks {
     // Those of one kind of configuration, read anew when these change.
     struct List {
         std::vector<CachedPtr> read_from;
+        std::shared_ptr<const std::vector<api::ObjectPtr>> manifests;
         std::vector<std::shared_ptr<const Webhook>> webhooks;
     };
     template <class Configuration>

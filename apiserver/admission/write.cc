@@ -73,8 +73,8 @@ bool in_namespaces(const api::LabelSelector& selector, const AdmittedWrite& writ
 
 }  // namespace
 
-bool is_exempt_from_webhooks(const AdmittedWrite& write) {
-    return write.asked->group == "admissionregistration.k8s.io" ||
+bool is_exempt_from_webhooks(const AdmittedWrite& write, bool is_static) {
+    return (!is_static && write.asked->group == "admissionregistration.k8s.io") ||
            (write.subresource == "binding" && write.old != nullptr);
 }
 
@@ -83,9 +83,9 @@ void AdmittedWrite::replace_object(const api::Message& by) const {
     object->CopyFrom(by);
 }
 
-bool is_exempt_from_policies(const AdmittedWrite& write) {
+bool is_exempt_from_policies(const AdmittedWrite& write, bool is_static) {
     if (is_review(*write.asked)) return true;
-    return is_exempt_from_webhooks(write) && !write.asked->kind.ends_with("WebhookConfiguration");
+    return is_exempt_from_webhooks(write, is_static) && !write.asked->kind.ends_with("WebhookConfiguration");
 }
 
 const api::ResourceInfo* WriteFilter::wanted_as(const AdmittedWrite& write) const {

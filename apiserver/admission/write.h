@@ -42,9 +42,10 @@ struct AdmittedWrite {
 
 // Policies do not apply to policies and their bindings, so that a broken one can be repaired. They
 // do apply to webhook configurations. Webhooks apply to none of these. Both skip the pod update
-// that carries out a Binding, because they have seen the Binding.
-bool is_exempt_from_policies(const AdmittedWrite& write);
-bool is_exempt_from_webhooks(const AdmittedWrite& write);
+// that carries out a Binding, because they have seen the Binding. Static ones are repaired on
+// disk, so they apply to policies and webhook configurations too.
+bool is_exempt_from_policies(const AdmittedWrite& write, bool is_static);
+bool is_exempt_from_webhooks(const AdmittedWrite& write, bool is_static);
 
 // Which writes somebody asks for.
 struct WriteFilter {
