@@ -118,11 +118,15 @@ TokenClaims legacy_claims(const Message& account, const Message& secret) {
     return out;
 }
 
+std::string claims_json(const TokenClaims& claims) {
+    return json::serialize(claims.legacy() ? flat_claims(claims) : bound_claims(claims));
+}
+
 base::Result<std::string> sign_token(const base::JwsKey& key, const TokenClaims& claims) {
     const json::object header = {{"alg", key.method()}, {"kid", key.id()}};
     return base::make_jws(
         key, json::serialize(header),
-        json::serialize(claims.legacy() ? flat_claims(claims) : bound_claims(claims)));
+        claims_json(claims));
 }
 
 base::Result<TokenClaims> parse_claims(std::string_view payload) {

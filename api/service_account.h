@@ -63,6 +63,8 @@ struct TokenClaims {
 
 // What a token in `secret` claims.
 TokenClaims legacy_claims(const Message& account, const Message& secret);
+// A token's payload.
+std::string claims_json(const TokenClaims& claims);
 // FailedPrecondition when the key cannot sign.
 base::Result<std::string> sign_token(const base::JwsKey& key, const TokenClaims& claims);
 // Reads a token's payload and checks nothing. InvalidArgument when it is no service account's.

@@ -73,7 +73,7 @@ void Worker::mount(std::string prefix, Handler handler) {
 base::Status Worker::configure() {
     Admission& admission = registry_.admission();
     admission.webhooks().calls().set_egress(options().egress);
-    admission.mount_tokens = !options().service_accounts.signing_key.empty();
+    admission.mount_tokens = !options().service_accounts.signing_key.empty() || !options().service_accounts.signing_endpoint.empty();
     admission.service_ranges = options().service_ranges;
     if (options().admission) admission.config = options().admission;
     admission.manifests = server_.manifests_.get();
@@ -119,7 +119,7 @@ base::Status Worker::start() {
 base::Awaitable<void> Worker::bootstrap() {
     for (bool has_logged = false; !tasks_.stopping();) {
         base::Status done = base::unavailable("the caches are not loaded");
-        const bool is_trying = caches_.ready() && (leader() == nullptr || server_.is_bootstrapped_);
+        const bool is_trying = caches_.ready() && tokens().is_ready() && (leader() == nullptr || server_.is_bootstrapped_);
         if (is_trying) done = base::Status();
         if (is_trying && leader() == nullptr) {
             // After a reload this enqueues the CRDs, also where no request asks for one.

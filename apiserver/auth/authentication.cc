@@ -7,6 +7,7 @@
 #include "api/service_account.h"
 #include "api/status.h"
 #include "api/util.h"
+#include "apiserver/auth/external_signer.h"
 #include "apiserver/auth/external_tokens.h"
 #include "apiserver/auth/request_header.h"
 #include "apiserver/flow/phase.h"
@@ -73,13 +74,16 @@ bool is_inconclusive(const base::Error& error) {
 
 Authentication::Authentication(base::Loop& loop, const ApiServerOptions& options)
     : options_(options),
-      external_tokens_(std::make_unique<ExternalTokens>(loop, options.authentication, tokens_.settings())) {}
+      external_tokens_(std::make_unique<ExternalTokens>(loop, options.authentication, tokens_.settings())) {
+    if (!options.service_accounts.signing_endpoint.empty())
+        signer_ = std::make_unique<ExternalSigner>(loop, options.service_accounts);
+}
 
 Authentication::~Authentication() = default;
 
 base::Status Authentication::start(bool allows_all) {
     TRY_VOID(authenticator_.load_tokens(options_.tokens_csv));
-    TRY(tokens_, ServiceAccountTokens::open(options_.service_accounts));
+    TRY(tokens_, ServiceAccountTokens::open(options_.service_accounts, signer_.get()));
     TRY_VOID(external_tokens_->start(options_.egress));
     const bool is_configured = external_tokens_->configures_anonymous();
     if (is_configured && !options_.anonymous)
@@ -89,15 +93,18 @@ base::Status Authentication::start(bool allows_all) {
     authenticator_.allow_anonymous =
         is_configured ||
         (options_.anonymous && !allows_all);
+    if (signer_) signer_->start();
     return {};
 }
 
 void Authentication::close() {
     external_tokens_->close();
+    if (signer_) signer_->close();
 }
 
 base::Awaitable<void> Authentication::join() {
-    return external_tokens_->join();
+    if (signer_) co_await signer_->join();
+    co_await external_tokens_->join();
 }
 
 // Once a day for each secret, so that whoever cleans up sees which tokens are still needed.
@@ -128,7 +135,13 @@ base::Task<Authenticated> Authentication::authenticate_service_account(Worker* w
     std::string token, std::vector<std::string> audiences, Waiter waiter) {
     const auto& own = tokens_.settings().audiences;
     if (audiences.empty()) audiences = own;
-    CO_TRY(const auto claims, tokens_.read(token));
+    auto read = tokens_.read(token);
+    if (!read && signer_ && read.error().code == base::Code::kNotFound) {
+        const auto fetched = co_await signer_->refresh(waiter);
+        if (!fetched && fetched.error().code == base::Code::kResourceExhausted) co_return fetched.error();
+        read = tokens_.read(token);
+    }
+    CO_TRY(const auto claims, std::move(read));
     Authenticated out;
     out.audiences =
         common_audiences(claims->audiences.empty() ? own : claims->audiences, audiences);

@@ -52,6 +52,7 @@ class Authentication {
 
     const ApiServerOptions& options_;
     Authenticator authenticator_;
+    std::unique_ptr<ExternalSigner> signer_;  // may be null
     ServiceAccountTokens tokens_;
     std::unique_ptr<ExternalTokens> external_tokens_;
     // The Secrets that have been labeled as used, by day and key.

@@ -10,6 +10,7 @@
 #include "api/proto/core_v1_config.pb.h"
 #include "api/proto/core_v1_node.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "apiserver/auth/external_signer.h"
 #include "base/sha256.h"
 
 namespace apiserver {
@@ -43,8 +44,20 @@ std::string key_id(const std::string& header) {
 
 }  // namespace
 
-base::Result<ServiceAccountTokens> ServiceAccountTokens::open(TokenSettings settings) {
+bool TokenKeys::contains(std::string_view id) const {
+    return std::ranges::count(all, id, &Key::id) > 0;
+}
+
+std::shared_ptr<const TokenKeys> ServiceAccountTokens::keys() const {
+    return external_ != nullptr ? external_->keys() : keys_;
+}
+
+base::Result<ServiceAccountTokens> ServiceAccountTokens::open(TokenSettings settings, ExternalSigner* external) {
+    if (external != nullptr && !(settings.signing_key.empty() && settings.keys.empty()))
+        return base::invalid_argument("--service-account-signing-endpoint cannot be combined with --service-account-signing-key-file or --service-account-key-file");
     ServiceAccountTokens out;
+    out.external_ = external;
+    auto& all = out.keys_->all;
     if (!settings.signing_key.empty()) {
         auto keys = base::JwsKey::read_all(settings.signing_key);
         if (!keys) return keys.error().with_context("--service-account-signing-key-file");
@@ -56,10 +69,11 @@ base::Result<ServiceAccountTokens> ServiceAccountTokens::open(TokenSettings sett
     for (const auto& pem : settings.keys) {
         auto keys = base::JwsKey::read_all(pem);
         if (!keys) return keys.error().with_context("--service-account-key-file");
-        out.keys_.insert(out.keys_.end(), keys->begin(), keys->end());
+        for (const auto& key : *keys)
+            all.push_back({key.id(), key});
     }
-    if (out.keys_.empty() && out.signer_) out.keys_.push_back(*out.signer_);
-    if (!out.keys_.empty() && settings.issuers.empty())
+    if (all.empty() && out.signer_) all.push_back({out.signer_->id(), *out.signer_});
+    if ((out.can_sign() || !all.empty()) && settings.issuers.empty())
         return base::invalid_argument(
             "--service-account-issuer is required when service account keys are set");
     if (settings.audiences.empty()) settings.audiences = settings.issuers;
@@ -75,10 +89,17 @@ base::Result<std::string> ServiceAccountTokens::sign(api::TokenClaims claims) co
     return api::sign_token(*signer_, claims);
 }
 
+base::Task<std::string> ServiceAccountTokens::issue(api::TokenClaims claims) const {
+    if (external_ == nullptr) co_return sign(std::move(claims));
+    claims.issuer = settings_.issuers.front();
+    co_return co_await external_->sign(api::claims_json(claims));
+}
+
 base::Result<std::shared_ptr<const api::TokenClaims>> ServiceAccountTokens::read(
     std::string_view token) {
-    if (keys_.empty()) return refused("service account tokens are not enabled");
-    const std::string digest = base::sha256(token);
+    const auto current = keys();
+    if (current->all.empty() && external_ == nullptr) return refused("service account tokens are not enabled");
+    const std::string digest = base::sha256(token) + current->digest;
     if (const auto known = known_.find(digest)) return *known;
 
     const auto parts = base::split_jws(token);
@@ -88,8 +109,10 @@ base::Result<std::shared_ptr<const api::TokenClaims>> ServiceAccountTokens::read
         std::ranges::find(settings_.issuers, claims.issuer) == settings_.issuers.end())
         return refused(fmt::format("token issuer \"{}\" is invalid", claims.issuer));
     const std::string id = key_id(parts->header);
-    const bool good = std::ranges::any_of(keys_, [&](const base::JwsKey& key) {
-        return (id.empty() || id == key.id()) && key.verifies(parts->signed_text, parts->signature);
+    if (current->all.empty()) return base::unavailable("the external signer has not returned its keys yet");
+    if (external_ != nullptr && !id.empty() && !current->contains(id)) return base::not_found("invalid signature: unknown key ID");
+    const bool good = std::ranges::any_of(current->all, [&](const TokenKeys::Key& one) {
+        return (id.empty() || id == one.id) && one.key.verifies(parts->signed_text, parts->signature);
     });
     if (!good) return refused("invalid signature");
     const std::size_t bytes =
@@ -100,10 +123,11 @@ base::Result<std::shared_ptr<const api::TokenClaims>> ServiceAccountTokens::read
 }
 
 std::string ServiceAccountTokens::openid_configuration(std::string_view address) const {
-    if (keys_.empty() || !settings_.issuers.front().starts_with("https://")) return {};
+    const auto current = keys();
+    if (current->all.empty() || !settings_.issuers.front().starts_with("https://")) return {};
     std::set<std::string> methods;
-    for (const auto& key : keys_)
-        methods.insert(key.method());
+    for (const auto& one : current->all)
+        if (one.is_published) methods.insert(one.key.method());
     json::object out;
     out["issuer"] = settings_.issuers.front();
     out["jwks_uri"] = settings_.jwks_uri.empty() ? fmt::format("https://{}/openid/v1/jwks", address)
@@ -115,11 +139,12 @@ std::string ServiceAccountTokens::openid_configuration(std::string_view address)
 }
 
 std::string ServiceAccountTokens::openid_keys() const {
-    if (keys_.empty() || !settings_.issuers.front().starts_with("https://")) return {};
-    std::string out;
-    for (const auto& key : keys_)
-        out += (out.empty() ? "" : ",") + key.to_jwk();
-    return "{\"keys\":[" + out + "]}";
+    const auto current = keys();
+    if (current->all.empty() || !settings_.issuers.front().starts_with("https://")) return {};
+    json::array out;
+    for (const auto& one : current->all)
+        if (one.is_published) out.emplace_back(json::parse(one.key.to_jwk())).at("kid") = one.id;
+    return json::serialize(json::object{{"keys", std::move(out)}});
 }
 
 std::vector<std::string> common_audiences(const std::vector<std::string>& audiences,

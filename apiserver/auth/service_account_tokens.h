@@ -11,6 +11,7 @@
 
 #include "api/service_account.h"
 #include "apiserver/auth/user.h"
+#include "base/coro.h"
 #include "base/jws.h"
 #include "base/shared_cache.h"
 
@@ -26,22 +27,48 @@ struct TokenSettings {
     std::int64_t max_expiration_seconds = 0;  // 0: none
     // Tokens that are mounted by default hold a year, for clients that read them only once.
     bool extend_expiration = true;
+    std::string signing_endpoint;  // a Unix socket, instead of signing_key and keys
 };
+
+// The keys that verify tokens.
+struct TokenKeys {
+    struct Key {
+        std::string id;
+        base::JwsKey key;
+        bool is_published = true;  // in OIDC discovery
+    };
+    std::vector<Key> all;
+    // An external signer sets these.
+    std::string digest;  // of `all`
+    std::optional<base::SteadyTime> refresh_at;
+    std::int64_t max_token_seconds = INT64_MAX;
+
+    bool contains(std::string_view id) const;
+};
+
+class ExternalSigner;
 
 class ServiceAccountTokens {
   public:
     // Without keys: takes and signs none.
     ServiceAccountTokens() = default;
-    // InvalidArgument says what is wrong with the keys or missing.
-    static base::Result<ServiceAccountTokens> open(TokenSettings settings);
+    // InvalidArgument says what is wrong with the keys or missing. `external` is that of
+    // signing_endpoint, and outlives the result.
+    static base::Result<ServiceAccountTokens> open(TokenSettings settings, ExternalSigner* external = nullptr);
 
-    bool can_sign() const { return signer_.has_value(); }
+    bool can_sign() const { return signer_ || external_ != nullptr; }
+    std::shared_ptr<const TokenKeys> keys() const;
+    // False until an external signer has returned its keys.
+    bool is_ready() const { return external_ == nullptr || !keys()->all.empty(); }
     const TokenSettings& settings() const { return settings_; }
     // Signs `claims` as the first issuer.
     base::Result<std::string> sign(api::TokenClaims claims) const;
+    // The same, but with the external signer if there is one.
+    base::Task<std::string> issue(api::TokenClaims claims) const;
 
     // The claims of a token that one of the keys signed for one of the issuers. Errors say what is
     // wrong. Claims that were found good are kept, as checking a signature takes long.
+    // NotFound if an external signer has not listed the key, and Unavailable unless is_ready().
     base::Result<std::shared_ptr<const api::TokenClaims>> read(std::string_view token);
 
     // OpenID Connect discovery, for those who check tokens by themselves. "" where the issuer is no
@@ -54,8 +81,9 @@ class ServiceAccountTokens {
 
     TokenSettings settings_;
     std::optional<base::JwsKey> signer_;
-    std::vector<base::JwsKey> keys_;
-    // By the token's digest.
+    ExternalSigner* external_ = nullptr;
+    std::shared_ptr<TokenKeys> keys_ = std::make_shared<TokenKeys>();  // without external_
+    // By the digests of the token and the keys.
     base::SharedCache<std::shared_ptr<const api::TokenClaims>> known_{kCacheBytes};
 };
 

@@ -1,6 +1,7 @@
 // OpenID Connect discovery: with it, others can check service accounts' tokens by themselves.
 
 #include "apiserver/worker.h"
+#include "base/clock.h"
 
 namespace apiserver {
 
@@ -18,8 +19,12 @@ bool serve_openid(Worker& server, RequestContext& context) {
         type = "application/jwk-set+json";
     }
     if (body.empty()) return false;
+    std::chrono::seconds age{3600};
+    if (const auto due = server.tokens().keys()->refresh_at)
+        age = std::max(std::chrono::floor<std::chrono::seconds>(*due - base::steady_now()), age.zero());
+    const std::string caching = "public, max-age=" + std::to_string(age.count());
     net::Response response;
-    response.headers = {{"content-type", type}, {"cache-control", "public, max-age=3600"}};
+    response.headers = {{"content-type", type}, {"cache-control", caching}};
     response.body = net::share(std::move(body));
     context.exchange->respond(std::move(response));
     return true;

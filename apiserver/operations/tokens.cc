@@ -120,12 +120,14 @@ void set_times(const ServiceAccountTokens& tokens, TokenRequest* request,
                std::vector<std::string>* warnings, api::TokenClaims* claims) {
     const auto& settings = tokens.settings();
     std::int64_t seconds = request->spec().expirationseconds();
-    if (settings.max_expiration_seconds > 0 && seconds > settings.max_expiration_seconds) {
+    const std::int64_t signer_limit = tokens.keys()->max_token_seconds;
+    const std::int64_t limit = settings.max_expiration_seconds > 0 ? settings.max_expiration_seconds : signer_limit;
+    if (seconds > limit) {
         if (warnings != nullptr)
             warnings->push_back(
                 fmt::format("requested expiration of {} seconds shortened to {} seconds", seconds,
-                            settings.max_expiration_seconds));
-        seconds = settings.max_expiration_seconds;
+                            limit));
+        seconds = limit;
         request->mutable_spec()->set_expirationseconds(seconds);
     }
     const auto now = api::wall_now();
@@ -135,7 +137,7 @@ void set_times(const ServiceAccountTokens& tokens, TokenRequest* request,
         common_audiences(claims->audiences, settings.audiences).size() == claims->audiences.size();
     if (settings.extend_expiration && claims->pod && seconds == kMountedSeconds && own_audiences) {
         claims->warn_after = claims->expires;
-        claims->expires = claims->issued + kExtendedSeconds;
+        claims->expires = claims->issued + std::min(kExtendedSeconds, signer_limit);
     }
     *request->mutable_status()->mutable_expirationtimestamp() =
         api::to_time(now + std::chrono::seconds(seconds));
@@ -178,8 +180,9 @@ base::Task<api::ObjectPtr> request_token(Registry& registry, ServiceAccountToken
     // The caches may have been reset while a webhook was called.
     if (!registry.caches().ready()) CO_TRY_VOID(co_await registry.caches().wait_fresh());
     CO_TRY_VOID(bind_token(registry, request.get(), &claims));
+    if (!tokens.is_ready()) co_return api::service_unavailable("the external signer has not returned its keys yet");
     set_times(tokens, request.get(), context.warnings, &claims);
-    auto token = tokens.sign(std::move(claims));
+    auto token = co_await tokens.issue(std::move(claims));
     if (!token) co_return api::internal("failed to generate token: " + token.error().message);
     request->mutable_status()->set_token(std::move(*token));
     co_return api::ObjectPtr(std::move(request));

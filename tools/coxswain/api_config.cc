@@ -16,6 +16,8 @@ void add_token_flags(CLI::App& app, ApiConfig& c) {
          "all are accepted.");
     flag(app, "service-account-signing-key-file", c.service_account_signing_key,
          "RSA or EC private key (PEM) that signs service account tokens.");
+    flag(app, "service-account-signing-endpoint", c.service_account_signing_endpoint,
+         "Unix socket (a path or @NAME) of an external signer of service account tokens. It replaces the key files.");
     flag(app, "service-account-key-file", c.service_account_keys,
          "Keys (PEM) that verify service account tokens. Default: the signing key.");
     flag(app, "api-audiences", c.api_audiences,
@@ -176,7 +178,7 @@ void add_authorization_flags(CLI::App& app, apiserver::AuthorizationOptions& c) 
 
 void add_admission_flags(CLI::App& app, apiserver::AdmissionOptions& c) {
     flag(app, "admission-control-config-file", c.config_file,
-         "AdmissionConfiguration file for PodSecurity, EventRateLimit, ResourceQuota and the "
+         "AdmissionConfiguration file for PodSecurity, EventRateLimit, ResourceQuota, static manifests and the "
          "credentials for admission webhooks.");
     flag(app, "service-node-port-range", c.node_port_range,
          "Range of node ports, including both ends.");

@@ -56,6 +56,7 @@ struct ApiConfig {
     // Tokens of service accounts; the names are kube-apiserver's.
     std::vector<std::string> service_account_issuers;
     std::string service_account_signing_key;
+    std::string service_account_signing_endpoint;
     std::vector<std::string> service_account_keys;
     std::vector<std::string> api_audiences;
     std::string service_account_jwks_uri;

@@ -52,12 +52,13 @@ base::Result<apiserver::TokenSettings> token_settings(const Config& config) {
     apiserver::TokenSettings out;
     out.issuers = config.api.service_account_issuers;
     out.audiences = config.api.api_audiences;
+    out.signing_endpoint = config.api.service_account_signing_endpoint;
     out.jwks_uri = config.api.service_account_jwks_uri;
     out.extend_expiration = config.api.service_account_extend_expiration;
     TRY(out.max_expiration_seconds, max_expiration(config.api.service_account_max_expiration));
     if (!config.api.service_account_signing_key.empty()) {
         TRY(out.signing_key, base::read_file(config.api.service_account_signing_key));
-    } else {
+    } else if (out.signing_endpoint.empty()) {
         LOG_WARN("api",
                  "service account tokens are disabled, and none are mounted into pods: set "
                  "--service-account-signing-key-file and --service-account-issuer");

@@ -27,7 +27,8 @@ void use_host_files(Config* c) {
     use(&c->api.client_ca, files.users_authority());
     if (c->api.kubelet_certificate.empty() && c->api.kubelet_key.empty())
         c->api.kubelet_certificate = c->api.kubelet_key = files.kubelet_client();
-    use(&c->api.service_account_signing_key, files.accounts());
+    if (c->api.service_account_signing_endpoint.empty())
+        use(&c->api.service_account_signing_key, files.accounts());
 }
 
 }  // namespace
