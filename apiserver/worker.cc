@@ -10,9 +10,34 @@
 #include "apiserver/operations/watch.h"
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/server.h"
+#include "base/file.h"
 #include "base/log.h"
 
 namespace apiserver {
+
+namespace {
+
+// The contents of the files that the ConfigMap extension-apiserver-authentication publishes.
+std::string read_client_cas(const net::ServerTls& tls) {
+    auto sources = tls.client_ca;
+    sources.push_back(tls.front_proxy_ca);
+    std::string out;
+    for (const auto& source : sources)
+        if (const auto pem = base::read_file(source.file)) out += *pem;
+    return out;
+}
+
+// Sleeps for `pause`, or until the CAs differ from `published`. `tls` may be null.
+base::Task<void> wait_for_new_cas(base::Millis pause, const net::ServerTls* tls, std::string published) {
+    constexpr base::Millis kCheckEvery{1000};
+    for (; tls != nullptr && pause > kCheckEvery; pause -= kCheckEvery) {
+        CO_TRY_VOID(co_await base::sleep_for(kCheckEvery));
+        if (read_client_cas(*tls) != published) co_return base::Status();
+    }
+    co_return co_await base::sleep_for(pause);
+}
+
+}  // namespace
 
 Worker::Worker(ApiServer& server, base::Loop& loop, std::shared_ptr<kvstore::Client> store)
     : server_(server),
@@ -117,9 +142,12 @@ base::Status Worker::start() {
 }
 
 base::Awaitable<void> Worker::bootstrap() {
+    const auto& serving = options().http.tls;
+    const net::ServerTls* const tls = leader() == nullptr && serving ? &*serving : nullptr;
     for (bool has_logged = false; !tasks_.stopping();) {
         base::Status done = base::unavailable("the caches are not loaded");
         const bool is_trying = caches_.ready() && tokens().is_ready() && (leader() == nullptr || server_.is_bootstrapped_);
+        const std::string cas = is_trying && tls != nullptr ? read_client_cas(*tls) : "";
         if (is_trying) done = base::Status();
         if (is_trying && leader() == nullptr) {
             // After a reload this enqueues the CRDs, also where no request asks for one.
@@ -140,7 +168,7 @@ base::Awaitable<void> Worker::bootstrap() {
                      done.error().message);
         const auto pause =
             bootstrapped_ ? options().bootstrap_interval : base::Millis(is_trying ? 250 : 10);
-        if (auto slept = co_await base::sleep_for(pause); !slept) co_return;
+        if (auto slept = co_await wait_for_new_cas(pause, tls, cas); !slept) co_return;
     }
 }
 
