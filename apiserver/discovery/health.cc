@@ -75,8 +75,8 @@ base::Awaitable<std::string> store_trouble(Worker& server, std::string cluster) 
     co_return fresh ? "" : fresh.error().message;
 }
 
-// "[+]ping ok" lines, the verdict last; a failure says that it is one and keeps the reason to the
-// log.
+// "[+]ping ok" lines, the verdict last; only the path of a single check gives the reason of a
+// failure.
 base::Awaitable<void> respond_checks(Worker& server, std::shared_ptr<RequestContext> request,
                                      std::string_view which, std::string only) {
     auto& context = *request;
@@ -90,6 +90,8 @@ base::Awaitable<void> respond_checks(Worker& server, std::shared_ptr<RequestCont
         if (key == "exclude") excluded.insert(value);
         if (key == "cluster") cluster = value;
     }
+    // The path of one check needs a permission, except while the server starts.
+    const bool shows_reason = !only.empty() && server.ready();
     api::HealthReport report(which, &health_slis());
     for (const auto& [name, check] : checks) {
         if (!only.empty() && name != only) continue;
@@ -101,6 +103,8 @@ base::Awaitable<void> respond_checks(Worker& server, std::shared_ptr<RequestCont
         if (which == "readyz" && name == "etcd" && wrong.empty())
             wrong = co_await store_trouble(server, cluster);
         report.add(name, wrong.empty());
+        if (shows_reason && !wrong.empty())
+            co_return respond_page(context, {500, "internal server error: " + wrong + "\n"});
     }
     auto page = report.page(context.info.flag("verbose"));
     // Before the verdict, on a page that lists the checks.

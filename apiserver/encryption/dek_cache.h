@@ -2,6 +2,8 @@
 // DekCache: the decrypted seeds and data encryption keys of one KMS provider. All API loops share
 // it, so that each can read what another has written while the plugin is down. Any thread.
 
+#include <atomic>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -24,10 +26,30 @@ class DekCache {
         keys_.put(id, key, key.size());
     }
 
+    // What all loops encrypt with. It is empty until a probe has succeeded.
+    struct Seed {
+        std::string key_id;
+        std::string plaintext;
+        std::string envelope;  // a serialized EncryptedObject without data
+    };
+    std::shared_ptr<const Seed> seed() {
+        const std::lock_guard lock(mutex_);
+        return seed_;
+    }
+    void set_seed(Seed seed) {
+        const std::lock_guard lock(mutex_);
+        seed_ = std::make_shared<Seed>(std::move(seed));
+    }
+    // One caller at a time replaces the seed. False if another one has not ended yet.
+    bool begin_replacement() { return !is_replacing_.exchange(true); }
+    void end_replacement() { is_replacing_ = false; }
+
   private:
     static constexpr std::size_t kMaxBytes = 16 << 20;
 
+    std::atomic<bool> is_replacing_ = false;
     std::mutex mutex_;
+    std::shared_ptr<const Seed> seed_ = std::make_shared<Seed>();
     base::LruCache<std::string> keys_{kMaxBytes};
 };
 

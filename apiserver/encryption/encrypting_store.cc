@@ -171,7 +171,7 @@ bool EncryptingStore::has_health_check() const {
 }
 
 std::string EncryptingStore::health() const {
-    return transformer_->is_kms_healthy() ? "" : "a KMS plugin is unhealthy; see the log";
+    return transformer_->kms_errors();
 }
 
 bool EncryptingStore::needs_transformation(const pb::RangeRequest& request) const {

@@ -1,5 +1,6 @@
 #include "apiserver/encryption/kms_plugin.h"
 
+#include <absl/cleanup/cleanup.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -154,13 +155,20 @@ base::Task<void> KmsPlugin::check_status() {
         co_return failure("its API version changed from " + version_ + " to " + status.version());
     if (!is_valid_key_id(status.key_id()))
         co_return failure("the key ID must have 1 to 1024 bytes");
-    if (status.key_id() != key_id_) CO_TRY_VOID(co_await replace_seed(status.key_id()));
+    if (status.key_id() != deks_->seed()->key_id) CO_TRY_VOID(co_await replace_seed(status.key_id()));
     seed_expires_ = base::steady_now() + kSeedLifetime;
     if (status.healthz() != "ok") co_return failure("it reports the status " + status.healthz());
     co_return base::Status();
 }
 
 base::Task<void> KmsPlugin::replace_seed(std::string key_id) {
+    const auto deadline = base::steady_now() + config_.timeout;
+    while (!deks_->begin_replacement()) {
+        if (base::steady_now() > deadline) co_return failure("Encrypt has not returned a seed");
+        CO_TRY_VOID(co_await base::sleep_for(base::Millis(5)));
+    }
+    const absl::Cleanup end = [deks = deks_] { deks->end_replacement(); };
+    if (deks_->seed()->key_id == key_id) co_return base::Status();
     messages::EncryptRequest request;
     request.set_plaintext(base::random_bytes(kSeedBytes));
     request.set_uid(base::random_uuid());
@@ -174,23 +182,22 @@ base::Task<void> KmsPlugin::replace_seed(std::string key_id) {
     *object.mutable_annotations() = response.annotations();
     object.set_dek_source_type(kHkdfSeed);
     if (const char* error = envelope_error(object)) co_return failure(error);
-    key_id_ = std::move(key_id);
-    seed_ = request.plaintext();
-    envelope_ = object.SerializeAsString();
-    deks_->add(dek_source_id(object), seed_);
+    deks_->add(dek_source_id(object), request.plaintext());
+    deks_->set_seed({std::move(key_id), request.plaintext(), object.SerializeAsString()});
     co_return base::Status();
 }
 
 base::Task<std::string> KmsPlugin::encrypt(std::string context, std::string plaintext) {
     // The first write may come before the first probe has returned.
-    if (seed_.empty() && is_probe_due()) co_await probe();
+    if (seed_expires_ == base::SteadyTime() && is_probe_due()) co_await probe();
     if (base::steady_now() >= seed_expires_)
         co_return health_ ? failure("its last status is too old") : health_.error();
-    count_key_use("to_storage", config_.name, key_id_);
+    const auto seed = deks_->seed();
+    count_key_use("to_storage", config_.name, seed->key_id);
     std::string value;
     api::wire::append_field(&value, EncryptedObject::kDataFieldNumber,
-                            derived_gcm_encrypt(seed_, context, plaintext));
-    value += envelope_;
+                            derived_gcm_encrypt(seed->plaintext, context, plaintext));
+    value += seed->envelope;
     co_return value;
 }
 
@@ -236,7 +243,7 @@ base::Task<Decrypted> KmsPlugin::decrypt(std::string context, std::string value)
     const auto open = is_seed ? derived_gcm_decrypt : gcm_decrypt;
     Decrypted out;
     CO_TRY(out.plaintext, open(*dek, context, object.data()));
-    out.stale = !is_seed || object.key_id() != key_id_;
+    out.stale = !is_seed || object.key_id() != deks_->seed()->key_id;
     co_return out;
 }
 

@@ -56,13 +56,9 @@ class KmsPlugin {
     base::SteadyTime next_probe_{};
     std::string version_;  // of the plugin's API; it must not change
 
-    // For writes. All are empty until a probe has succeeded.
-    std::string key_id_;
-    std::string seed_;
-    std::string envelope_;  // a serialized EncryptedObject without data
-    base::SteadyTime seed_expires_{};
+    base::SteadyTime seed_expires_{};  // zero until a probe has succeeded
 
-    std::shared_ptr<DekCache> deks_;  // for reads
+    std::shared_ptr<DekCache> deks_;
 };
 
 }  // namespace apiserver::encryption

@@ -149,8 +149,10 @@ base::Awaitable<void> Transformer::run(std::vector<Transformer*> workers) {
 }
 
 void Transformer::update_health() {
-    kms_healthy_ = std::ranges::all_of(
-        file_.plugins, [](const auto& entry) { return entry.second->health().has_value(); });
+    std::string errors;
+    for (const auto& [name, plugin] : file_.plugins)
+        if (!plugin->health()) errors += (errors.empty() ? "" : "; ") + plugin->health().error().message;
+    *kms_errors_.lock() = std::move(errors);
 }
 
 base::Task<void> Transformer::load_stored_keys(bool serializable) {

@@ -3,7 +3,6 @@
 // which it reloads, and from the keys that the cluster keeps in its datastore. Only the sequencer's
 // reads the file, and it passes each new version to those of the workers. Used on its loop.
 
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -11,6 +10,7 @@
 
 #include "apiserver/encryption/options.h"
 #include "apiserver/encryption/providers.h"
+#include "base/guarded.h"
 #include "kvstore/client.h"
 
 namespace apiserver::encryption {
@@ -32,8 +32,8 @@ class Transformer {
     const std::shared_ptr<const Providers>& providers() const { return providers_; }
     // Grows whenever a value that could not be decrypted may have become readable.
     std::uint64_t generation() const { return generation_; }
-    // Whether all KMS plugins passed the sequencer's last probe, so that all workers agree.
-    bool is_kms_healthy() const { return sequencer_->kms_healthy_; }
+    // The errors of the sequencer's last KMS probes, so that all workers agree; "" if none.
+    std::string kms_errors() const { return *sequencer_->kms_errors_.lock(); }
 
     // Whether the stored keys apply to the datastore key.
     bool uses_stored_keys(std::string_view key) const {
@@ -73,7 +73,7 @@ class Transformer {
     kvstore::Client& store_;
     Options options_;
     const Transformer* sequencer_ = this;
-    std::atomic<bool> kms_healthy_ = true;  // read by the workers
+    mutable base::Guarded<std::string> kms_errors_;  // read by the workers
     File file_;
     std::string reload_error_;  // the last one that was logged
     std::string blocking_key_;  // the object that the last rejected file could not decrypt
