@@ -1,5 +1,7 @@
 #include "apiserver/auth/impersonation.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 #include "api/names.h"
@@ -8,6 +10,7 @@
 #include "api/status.h"
 #include "apiserver/auth/claim_rules.h"
 #include "apiserver/auth/request_header.h"
+#include "base/metrics.h"
 
 namespace apiserver {
 
@@ -26,6 +29,19 @@ User named(const net::Headers& headers) {
         out.groups.emplace_back(group);
     add_extra_headers(headers, kExtraPrefix, &out);
     return out;
+}
+
+// Upstream's message, which shows the identity in Go's syntax.
+base::Error missing_username(const User& wanted) {
+    const auto list = [](const std::vector<std::string>& items) {
+        return items.empty() ? "[]string(nil)" : fmt::format("[]string{{{:?}}}", fmt::join(items, ", "));
+    };
+    std::string extra;
+    for (const auto& [key, values] : wanted.extra)
+        extra += fmt::format("{}{:?}:{}", extra.empty() ? "{" : ", ", key, list(values));
+    return api::bad_request(fmt::format(
+        "requested &user.DefaultInfo{{Name:\"\", UID:{:?}, Groups:{}, Extra:map[string][]string{}}} without impersonating a user name",
+        wanted.uid, list(wanted.groups), extra.empty() ? "(nil)" : extra + "}"));
 }
 
 // The node that a username stands for; "" if none.
@@ -151,9 +167,7 @@ base::Result<Impersonated> impersonate(AccessChecks& checks, const User& user,
                                        const AccessRequest& request, const net::Headers& headers) {
     User wanted = named(headers);
     if (wanted == User()) return Impersonated{user};
-    if (wanted.name.empty())
-        return api::bad_request(
-            "requested groups, a uid or extra fields without impersonating a user");
+    if (wanted.name.empty()) return missing_username(wanted);
     base::Status first;  // the error of the narrowest mode
     for (const auto& name : modes_for(user, wanted)) {
         const ImpersonationMode mode(checks, user, name);
@@ -169,6 +183,17 @@ base::Result<Impersonated> impersonate(AccessChecks& checks, const User& user,
         return (first ? allowed : first).error();
     complete(&wanted);
     return Impersonated{std::move(wanted)};
+}
+
+void record_impersonation(const base::Result<Impersonated>& result, std::chrono::nanoseconds time) {
+    std::string mode;
+    if (result) {
+        const std::string& verb = result->constraint;
+        mode = verb.empty() ? "legacy" : verb.substr(verb.find(':') + 1);
+    }
+    const base::Labels labels{{"decision", result ? "allowed" : "denied"}, {"mode", mode}};
+    base::metrics().counter("apiserver_impersonation_attempts_total", "Number of requests that tried to impersonate a user.", labels).add();
+    base::metrics().histogram("apiserver_impersonation_attempts_duration_seconds", "Duration of authorizing an impersonation.", base::exponential_bounds(0.001, 2, 15), labels).observe(time);
 }
 
 }  // namespace apiserver

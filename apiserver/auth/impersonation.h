@@ -20,4 +20,7 @@ bool has_impersonation(const net::Headers& headers);
 base::Result<Impersonated> impersonate(AccessChecks& checks, const User& user,
                                        const AccessRequest& request, const net::Headers& headers);
 
+// Counts the final result of impersonate() in the metrics.
+void record_impersonation(const base::Result<Impersonated>& result, std::chrono::nanoseconds time);
+
 }  // namespace apiserver

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "api/codec/scalars.h"
 #include "api/release.h"
 #include "api/status.h"
 #include "apiserver/audit/log.h"
@@ -82,6 +83,8 @@ class Worker::Request {
 
     // After an error, the caller sends the response.
     base::Task<void> dispatch();
+    // Tells the audit log where the time of a slow request went.
+    void audit_latency(std::chrono::nanoseconds total) const;
 
   private:
     // Authenticates and impersonates. Afterwards the context has the user that it acts as.
@@ -94,6 +97,7 @@ class Worker::Request {
 
     Worker& worker_;
     const std::shared_ptr<RequestContext> context_;
+    std::chrono::nanoseconds impersonation_time_{0};
 };
 
 base::Awaitable<void> Worker::serve_mounted(std::shared_ptr<net::Exchange> exchange) {
@@ -125,6 +129,7 @@ base::Awaitable<void> Worker::serve(std::shared_ptr<net::Exchange> exchange, Use
         context->ticket.get(), [](flow::Ticket* ticket) { ticket->finish(); });
     Request request(*this, context);
     auto done = co_await request.dispatch();
+    if (context->trail) request.audit_latency(base::steady_now() - began);
     if (!done) respond_error(*context, done.error());
     // As upstream, a request holds no seat while it waits for the audit webhook.
     if (context->trail && context->trail->is_blocking()) context->ticket->release_seats();
@@ -135,6 +140,22 @@ base::Awaitable<void> Worker::serve(std::shared_ptr<net::Exchange> exchange, Use
     request_metrics_.observe(*context, base::steady_now() - began);
     // A watch outlasts its handler.
     if (!exchange->closed()) net::release_request(*exchange);
+}
+
+void Worker::Request::audit_latency(std::chrono::nanoseconds total) const {
+    if (total <= base::Millis(500) || context_->info.verb == Verb::kWatch) return;
+    const auto note = [this](const std::string& name, std::chrono::nanoseconds time) {
+        if (time.count() > 0)
+            context_->trail->annotate("apiserver.latency.k8s.io/" + name, api::codec::go_duration(time.count()));
+    };
+    const flow::Ticket& ticket = *context_->ticket;
+    note("total", total);
+    note("apf-queue-wait", ticket.time_in(flow::Phase::kQueue));
+    note("authentication", ticket.time_in(flow::Phase::kAuthentication));
+    note("impersonation", impersonation_time_);
+    note("etcd", ticket.time_in(flow::Phase::kStore));
+    note("serialize-response-object", ticket.time_in(flow::Phase::kEncoding));
+    note("response-write", ticket.time_in(flow::Phase::kClient));
 }
 
 base::Task<void> Worker::Request::dispatch() {
@@ -218,9 +239,14 @@ base::Task<void> Worker::Request::apply_impersonation() {
         return impersonate(checks, context_->user, access_request(context_->info),
                            context_->exchange->request().headers);
     };
-    CO_TRY(Impersonated result, co_await checks.run(attempt));
+    const auto began = base::steady_now();
+    auto outcome = co_await checks.run(attempt);
+    impersonation_time_ = base::steady_now() - began;
+    const bool names_user = !context_->exchange->header("impersonate-user").empty();
+    if (names_user) record_impersonation(outcome, impersonation_time_);
+    CO_TRY(Impersonated result, std::move(outcome));
     context_->user = std::move(result.user);
-    if (context_->trail && !context_->exchange->header("impersonate-user").empty())
+    if (context_->trail && names_user)
         context_->trail->impersonates(context_->user, result.constraint);
     co_return base::Status();
 }
