@@ -5,6 +5,7 @@
 #include <re2/re2.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <filesystem>
 #include <fstream>
 #include <set>
@@ -12,6 +13,7 @@
 #include "api/util.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/loop.h"
 #include "net/gzip.h"
 
 namespace apiserver::audit {
@@ -40,19 +42,23 @@ std::set<fs::path> backups_of(const fs::path& log) {
     return out;
 }
 
-// Replaces the file with PATH.gz, which it holds in memory meanwhile.
-base::Status compress_backup(const std::string& path) {
+// Replaces the file with PATH.gz, which it holds in memory meanwhile. Does nothing once `stop` is set.
+base::Status compress_backup(const std::string& path, const std::atomic<bool>& stop) {
     std::ifstream file(path, std::ios::binary);
     std::string out(net::Gzip::kHeader), buffer(1 << 20, '\0');
     net::Gzip gzip;
     while (file.read(buffer.data(), std::ssize(buffer)).gcount() > 0) {
+        if (stop) return {};
         const std::string_view piece(buffer.data(), std::size_t(file.gcount()));
         gzip.add(net::Gzip::checksum(piece), piece.size());
         out += net::Gzip::compress(piece);
     }
     if (file.bad() || !file.eof()) return base::unavailable("cannot read " + path);
     TRY_VOID(base::write_file_atomic(path + ".gz", out.append(gzip.trailer()), 0600));
-    return ::unlink(path.c_str()) == 0 ? base::Status() : base::errno_error(errno, path);
+    if (::unlink(path.c_str()) == 0) return {};
+    if (errno != ENOENT) return base::errno_error(errno, path);
+    ::unlink((path + ".gz").c_str());  // a rotation has expired the backup meanwhile
+    return {};
 }
 
 // False where a crash has cut the last one short.
@@ -62,6 +68,35 @@ bool ends_with_line(int fd, off_t size) {
 }
 
 }  // namespace
+
+class LogFile::Compressor {
+  public:
+    ~Compressor() { stop_ = true; }
+
+    // Compresses every backup that needs it. At most one such pass waits.
+    void schedule(const std::string& log) {
+        if (is_scheduled_.exchange(true)) return;
+        thread_.submit([this, log] {
+            is_scheduled_ = false;
+            std::error_code ec;
+            for (const auto& backup : backups_of(fs::absolute(log, ec)))
+                if (fs::exists(backup, ec))
+                    if (const auto done = compress_backup(backup, stop_); !done)
+                        LOG_WARN("audit", "--audit-log-compress: {}", done.error().message);
+        });
+    }
+
+  private:
+    std::atomic<bool> is_scheduled_ = false;
+    std::atomic<bool> stop_ = false;
+    base::WorkerPool thread_{"audit-gzip", 1};
+};
+
+LogFile::LogFile(Options options) : options_(std::move(options)) {
+    if (!options_.compress || options_.path == "-") return;
+    compressor_ = std::make_shared<Compressor>();
+    compressor_->schedule(options_.path);
+}
 
 base::Status LogFile::rotate() const {
     std::error_code ec;
@@ -79,9 +114,7 @@ base::Status LogFile::rotate() const {
             (options_.max_age_days > 0 && one < oldest))
             for (const char* suffix : {"", ".gz"})
                 fs::remove(one.string() + suffix, ec);
-    if (!options_.compress) return {};
-    if (const auto done = compress_backup(backup_of(log, now)); !done)
-        LOG_WARN("audit", "--audit-log-compress: {}", done.error().message);
+    if (compressor_) compressor_->schedule(options_.path);
     return {};
 }
 
