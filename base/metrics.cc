@@ -13,6 +13,7 @@
 #include <set>
 
 #include "base/check.h"
+#include "base/metric_filter.h"
 
 namespace base {
 namespace {
@@ -57,6 +58,24 @@ void render_histogram(std::string_view name, std::string_view labels, const Hist
         out->append(start).append(bounds[i]).append("\"} ").append(std::to_string(total)) += '\n';
     }
     *out += fmt::format("{0}_sum{1} {2}\n{0}_count{1} {3}\n", name, labels, histogram.sum(), total);
+}
+
+MetricFilter& metric_filter() {
+    static auto* filter = new MetricFilter;
+    return *filter;
+}
+
+Counter g_unexpected_labels;
+
+void constrain_labels(std::string_view metric, Labels* labels) {
+    const auto& allowed = metric_filter().allowed_values;
+    if (allowed.empty()) return;
+    for (auto& [name, value] : *labels) {
+        const auto values = allowed.find({std::string(metric), name});
+        if (values == allowed.end() || values->second.contains(value)) continue;
+        value = "unexpected";
+        g_unexpected_labels.add();
+    }
 }
 
 thread_local Registry* t_component_metrics = nullptr;
@@ -153,6 +172,7 @@ struct Registry::Impl {
             family.help = help;
         }
         CHECK(family.type == type, "metric {} is a {} and a {}", name, family.type, type);
+        constrain_labels(name, &labels);
         return family.series[label_text(labels)];
     }
 
@@ -218,7 +238,7 @@ std::string Registry::render(std::string_view prefix) const {
     {
         const std::lock_guard lock(impl_->mutex);
         for (const auto& [name, family] : impl_->families)
-            if (name.starts_with(prefix))
+            if (name.starts_with(prefix) && !metric_filter().disabled.contains(name))
                 for (const auto& [labels, s] : family.series)
                     rows.push_back({name, &family, labels, s.counter.get(), s.gauge.get(),
                                     s.histogram.get(), s.read});
@@ -276,6 +296,14 @@ Registry& metrics() {
         return r;
     }();
     return *registry;
+}
+
+void set_metric_filter(MetricFilter filter) {
+    metric_filter() = std::move(filter);
+    if (metric_filter().allowed_values.empty()) return;
+    metrics().counter_callback("cardinality_enforcement_unexpected_categorizations_total",
+        "Number of label values that --allow-metric-labels replaced when a series was looked up.",
+        [] { return static_cast<double>(g_unexpected_labels.value()); });
 }
 
 Registry& component_metrics() {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/metric_filter.h"
 #include "hosts/host_files.h"
 #include "hosts/lifecycle/role_serving.h"
 #include "hosts/upstream_flags/arguments.h"
@@ -22,6 +23,7 @@ namespace tools {
 struct Config {
     std::string name = "default";
     std::string log_level = "info";
+    base::MetricFilter metric_filter;
     std::string logging_format = "text";
     std::string emulated_version = api::kDefaultRelease.text();
     std::vector<std::string> feature_gates;

@@ -2,6 +2,8 @@
 
 #include <fmt/ranges.h>
 
+#include "api/codec/yaml.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/log_format.h"
 #include "client/diagnostics/pages.h"
@@ -96,6 +98,45 @@ void add_serving_flags(CLI::App& app, Config& c, FlagGroups groups) {
     flag(app, "client-ca-file", c.api.client_ca, "CA file (PEM) for the clients of --secure-port.");
 }
 
+// `rule` is METRIC,LABEL=VALUE,VALUE.
+void allow_label_values(const std::string& source, const std::string& rule, base::MetricFilter* filter) {
+    const std::size_t equals = rule.find('=');
+    const auto key = CLI::detail::split(rule.substr(0, equals), ',');
+    if (std::ranges::count(rule, '=') != 1 || key.size() != 2 || key[0].empty() || key[1].empty())
+        throw CLI::ValidationError(source, "expected METRIC,LABEL=VALUE,VALUE, not " + rule);
+    const auto values = CLI::detail::split(rule.substr(equals + 1) + ",", ',');
+    filter->allowed_values[{key[0], key[1]}] = {values.begin(), values.end()};
+}
+
+void read_label_manifest(const std::string& path, base::MetricFilter* filter) {
+    if (path.empty() || !filter->allowed_values.empty()) return;
+    const std::string source = "--allow-metric-labels-manifest " + path;
+    const auto text = base::read_file(path);
+    const auto rules = text ? api::parse_yaml(*text) : text.error();
+    if (!rules || !rules->is_object())
+        throw CLI::ValidationError(source, rules ? "expected a mapping" : rules.error().message);
+    for (const auto& [key, values] : rules->get_object()) {
+        if (!values.is_string()) throw CLI::ValidationError(source, std::string(key) + ": expected a string");
+        allow_label_values(source, std::string(key) + "=" + std::string(values.get_string()), filter);
+    }
+}
+
+void add_metric_flags(CLI::App& app, base::MetricFilter* filter) {
+    const auto read_rules = [filter](const std::vector<std::string>& all) {
+        for (const std::string& quoted : all)
+            for (const std::string& rule : CLI::detail::split(quoted, '"'))
+                if (!rule.empty() && rule != ",") allow_label_values("--allow-metric-labels", rule, filter);
+    };
+    app.add_option_function<std::vector<std::string>>("--allow-metric-labels", read_rules,
+           "Allowed values of a metric's label, as METRIC,LABEL=VALUE,VALUE. Other values become \"unexpected\". Repeat the flag for several labels.")
+        ->envname(variable_of("allow-metric-labels"));
+    app.add_option_function<std::string>("--allow-metric-labels-manifest",
+           [filter](const std::string& path) { read_label_manifest(path, filter); },
+           "YAML file that maps METRIC,LABEL to VALUE,VALUE. --allow-metric-labels overrides it.")
+        ->envname(variable_of("allow-metric-labels-manifest"));
+    flag(app, "disabled-metrics", filter->disabled, "Names of metrics to leave out.")->delimiter(',');
+}
+
 }  // namespace
 
 void apply_diagnostics(const CLI::App& app, const Config& c, const std::string& log_name) {
@@ -103,6 +144,7 @@ void apply_diagnostics(const CLI::App& app, const Config& c, const std::string& 
     base::parse_log_level(c.log_level, &level);
     base::set_log_level(level);
     base::set_log_name(log_name);
+    base::set_metric_filter(c.metric_filter);
     if (c.logging_format == "json") base::set_log_format(base::LogFormat::kJson);
     std::map<std::string, std::string> flags;
     for (const CLI::Option* one : app.get_options())
@@ -138,6 +180,7 @@ void add_flags(CLI::App& app, Config& c, FlagGroups groups) {
              "Feature gates to turn on or off, as NAME=true or NAME=false.")
             ->delimiter(',');
     }
+    if (groups.api || groups.election) add_metric_flags(app, &c.metric_filter);
     if (groups.store) add_flags(app, c.store);
     if (groups.store && groups.api) add_host_flags(app, c);
     if (groups.store || groups.api)
