@@ -196,6 +196,10 @@ def patch_tests(p):
     path = "test/integration/controlplane/kube_apiserver_test.go"
     p.replace(path, r"^package \w+", r'\g<0>; import order "sort"')
     p.begin(path, "verifyEndpointsWithIPs", "order.Strings(ips)")
+    # These tests expect metrics with the hash of the host name that they set.
+    for file in "admissionwebhook/static_manifest", "cel/static_policy", "oidc/oidc":
+        if (path := f"test/integration/apiserver/{file}_test.go") in p.files:
+            p.replace(path, r"SetHostnameFuncForTests\((.*)\)$", r'\g<0>; os.Setenv("SHIM_HOSTNAME", \1)')
     # A name under kubernetes.io/ is that of an in-tree plugin.
     p.replace("test/integration/volume/persistent_volumes_test.go", '"kubernetes.io/mock-', '"example.com/mock-')
 

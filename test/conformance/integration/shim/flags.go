@@ -76,7 +76,10 @@ func serverFlags(o *options.ServerRunOptions) flagValues {
 	maps.DeleteFunc(flags, func(name string, values []string) bool {
 		return slices.Equal(values, defaults[name]) || slices.Equal(values, unbound[name])
 	})
-	// This flag prints its values in another form than it parses.
+	// These flags print their values in another form than they parse.
+	for i, text := range flags["allow-metric-labels"] {
+		flags["allow-metric-labels"][i] = strings.Trim(text, "[]")
+	}
 	delete(flags, "tls-sni-cert-key")
 	for _, one := range o.SecureServing.SNICertKeys {
 		flags["tls-sni-cert-key"] = append(flags["tls-sni-cert-key"], one.String())

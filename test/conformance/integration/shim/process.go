@@ -22,6 +22,10 @@ type process struct {
 func start(program string, flags ...string) *process {
 	fmt.Println("shim: started", program, flags)
 	p := &process{command: exec.Command(program, flags...), exited: make(chan struct{})}
+	if host := os.Getenv("SHIM_HOSTNAME"); host != "" {
+		wrapper := []string{"--uts", "sh", "-c", `hostname "$0" && exec "$@"`, host, program}
+		p.command = exec.Command("unshare", append(wrapper, flags...)...)
+	}
 	p.command.Stderr = io.MultiWriter(os.Stderr, &p.output)
 	check(p.command.Start())
 	go func() {
