@@ -28,7 +28,8 @@ std::string read_client_cas(const net::ServerTls& tls) {
 }
 
 // Sleeps for `pause`, or until the CAs differ from `published`. `tls` may be null.
-base::Task<void> wait_for_new_cas(base::Millis pause, const net::ServerTls* tls, std::string published) {
+base::Task<void> wait_for_new_cas(base::Millis pause, const net::ServerTls* tls,
+                                  std::string published) {
     constexpr base::Millis kCheckEvery{1000};
     for (; tls != nullptr && pause > kCheckEvery; pause -= kCheckEvery) {
         CO_TRY_VOID(co_await base::sleep_for(kCheckEvery));
@@ -46,8 +47,8 @@ Worker::Worker(ApiServer& server, base::Loop& loop, std::shared_ptr<kvstore::Cli
       caches_(loop, *store_, leader() != nullptr ? &leader()->caches_ : nullptr),
       flow_(std::make_unique<flow::FlowControl>(loop, caches_, *server.limits_)),
       registry_(*store_, caches_),
-      authorization_file_(
-          std::make_unique<ReloadedFile>(loop, "--authorization-config", ReloadMetrics{"authorization"}, leader() == nullptr)),
+      authorization_file_(std::make_unique<ReloadedFile>(
+          loop, "--authorization-config", ReloadMetrics{"authorization"}, leader() == nullptr)),
       definitions_(loop, registry_),
       proxy_clients_(loop, options().egress.cluster),
       api_services_(std::make_unique<ApiServices>(loop, registry_, proxy_clients_,
@@ -98,7 +99,8 @@ void Worker::mount(std::string prefix, Handler handler) {
 base::Status Worker::configure() {
     Admission& admission = registry_.admission();
     admission.webhooks().calls().set_egress(options().egress);
-    admission.mount_tokens = !options().service_accounts.signing_key.empty() || !options().service_accounts.signing_endpoint.empty();
+    admission.mount_tokens = !options().service_accounts.signing_key.empty() ||
+                             !options().service_accounts.signing_endpoint.empty();
     admission.service_ranges = options().service_ranges;
     if (options().admission) admission.config = options().admission;
     admission.manifests = server_.manifests_.get();
@@ -146,7 +148,8 @@ base::Awaitable<void> Worker::bootstrap() {
     const net::ServerTls* const tls = leader() == nullptr && serving ? &*serving : nullptr;
     for (bool has_logged = false; !tasks_.stopping();) {
         base::Status done = base::unavailable("the caches are not loaded");
-        const bool is_trying = caches_.ready() && tokens().is_ready() && (leader() == nullptr || server_.is_bootstrapped_);
+        const bool is_trying = caches_.ready() && tokens().is_ready() &&
+                               (leader() == nullptr || server_.is_bootstrapped_);
         const std::string cas = is_trying && tls != nullptr ? read_client_cas(*tls) : "";
         if (is_trying) done = base::Status();
         if (is_trying && leader() == nullptr) {

@@ -114,33 +114,41 @@ base::Result<std::map<std::string, NodeLabels>> read_node_selectors(const std::s
     return out;
 }
 
-base::Status set_manifest_directory(const std::string& plugin, const std::string& directory, AdmissionConfig* out) {
+base::Status set_manifest_directory(const std::string& plugin, const std::string& directory,
+                                    AdmissionConfig* out) {
     if (directory.empty()) return {};
     if (!api::is_enabled("ManifestBasedAdmissionControlConfig"))
-        return base::invalid_argument("staticManifestsDir: requires the feature gate ManifestBasedAdmissionControlConfig");
-    if (!directory.starts_with('/')) return base::invalid_argument("staticManifestsDir: must be an absolute path");
+        return base::invalid_argument(
+            "staticManifestsDir: requires the feature gate ManifestBasedAdmissionControlConfig");
+    if (!directory.starts_with('/'))
+        return base::invalid_argument("staticManifestsDir: must be an absolute path");
     out->manifest_directories[plugin] = directory;
     return {};
 }
 
-base::Status read_policy_config(const std::string& plugin, const std::string& text, AdmissionConfig* out) {
+base::Status read_policy_config(const std::string& plugin, const std::string& text,
+                                AdmissionConfig* out) {
     files::PolicyAdmissionConfiguration file;
-    const auto parsed = parse_config(text, {{"apiserver.config.k8s.io/v1", plugin + "Configuration"}}, &file);
+    const auto parsed =
+        parse_config(text, {{"apiserver.config.k8s.io/v1", plugin + "Configuration"}}, &file);
     if (parsed) return set_manifest_directory(plugin, file.staticmanifestsdir(), out);
     // Earlier releases ignored the entry, but ignoring a directory would admit what it denies.
     if (text.find("staticManifest") != std::string::npos) return parsed;
-    LOG_WARN("config", "{}: the entry of the plugin {} is ignored: {}", out->options.config_file, plugin, parsed.error().message);
+    LOG_WARN("config", "{}: the entry of the plugin {} is ignored: {}", out->options.config_file,
+             plugin, parsed.error().message);
     return {};
 }
 
-base::Status read_webhook_config(const std::string& plugin, const std::string& text, AdmissionConfig* out) {
+base::Status read_webhook_config(const std::string& plugin, const std::string& text,
+                                 AdmissionConfig* out) {
     files::WebhookAdmissionConfiguration file;
     auto types = config_versions("WebhookAdmission");
     types.front().kind = "WebhookAdmissionConfiguration";
     TRY_VOID(parse_config(text, types, &file));
     TRY_VOID(set_manifest_directory(plugin, file.staticmanifestsdir(), out));
     if (file.kubeconfigfile().empty()) return {};
-    auto& users = plugin.starts_with("Mutating") ? out->mutating_webhook_users : out->validating_webhook_users;
+    auto& users = plugin.starts_with("Mutating") ? out->mutating_webhook_users
+                                                 : out->validating_webhook_users;
     TRY(users, api::read_kubeconfig_users(file.kubeconfigfile()));
     return {};
 }

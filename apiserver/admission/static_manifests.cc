@@ -24,7 +24,8 @@ base::Result<ManifestFiles> read_manifest_files(const std::string& directory) {
         const auto has_suffix = [&](std::string_view suffix) {
             return net::equals_ignoring_case(it->path().extension().string(), suffix);
         };
-        if (!(has_suffix(".yaml") || has_suffix(".yml") || has_suffix(".json")) || it->is_directory(ec))
+        if (!(has_suffix(".yaml") || has_suffix(".yml") || has_suffix(".json")) ||
+            it->is_directory(ec))
             continue;
         TRY(out[it->path().filename()], base::read_file(it->path()));
     }
@@ -48,11 +49,13 @@ std::string manifest_text(const boost::json::value& value, std::string_view poin
 base::Status check_self_contained(const boost::json::value& manifest) {
     for (const std::string field : {"paramKind", "paramRef"})
         if (!manifest_field(manifest, "/spec/" + field).is_null())
-            return base::invalid_argument("spec." + field + ": a static manifest cannot have parameters");
+            return base::invalid_argument("spec." + field +
+                                          ": a static manifest cannot have parameters");
     if (const auto webhooks = manifest_field(manifest, "/webhooks"); webhooks.is_array())
         for (const auto& webhook : webhooks.get_array())
             if (!manifest_field(webhook, "/clientConfig/service").is_null())
-                return base::invalid_argument("clientConfig.service: a static webhook must use clientConfig.url");
+                return base::invalid_argument(
+                    "clientConfig.service: a static webhook must use clientConfig.url");
     return {};
 }
 
@@ -60,15 +63,18 @@ base::Status check_self_contained(const boost::json::value& manifest) {
 class ManifestParser {
   public:
     explicit ManifestParser(const std::string& plugin)
-        : kind_(plugin.ends_with("Policy") ? plugin : plugin.substr(0, plugin.find("Admission")) + "WebhookConfiguration") {}
+        : kind_(plugin.ends_with("Policy")
+                    ? plugin
+                    : plugin.substr(0, plugin.find("Admission")) + "WebhookConfiguration") {}
 
     base::Result<std::vector<api::ObjectPtr>> parse(const ManifestFiles& files) {
         for (const auto& [name, text] : files)
             if (const auto added = add_file(text); !added) return added.error().with_context(name);
         for (const auto& [binding, policy] : policy_names_)
             if (!objects_.contains({kind_, policy}))
-                return base::invalid_argument(fmt::format(
-                    "{}Binding {:?}: spec.policyName: {:?} is not in this directory", kind_, binding, policy));
+                return base::invalid_argument(
+                    fmt::format("{}Binding {:?}: spec.policyName: {:?} is not in this directory",
+                                kind_, binding, policy));
         std::vector<api::ObjectPtr> out;
         out.reserve(objects_.size());
         for (const auto& [key, object] : objects_)
@@ -85,7 +91,8 @@ class ManifestParser {
             const std::size_t end = std::min(text.find("\n---"), text.size() - 1) + 1;
             api::JsonProblems repeated;
             TRY(const auto document, api::parse_yaml(text.substr(0, end), &repeated));
-            if (!repeated.empty()) return base::invalid_argument(api::strict_decoding_error(repeated));
+            if (!repeated.empty())
+                return base::invalid_argument(api::strict_decoding_error(repeated));
             if (!document.is_null()) TRY_VOID(add_document(document));
             text.remove_prefix(end);
         }
@@ -97,7 +104,8 @@ class ManifestParser {
         if (!kind.ends_with("List")) {
             const auto added = add_object(document, kind);
             if (added) return {};
-            return added.error().with_context(fmt::format("{} {:?}", kind, manifest_text(document, "/metadata/name")));
+            return added.error().with_context(
+                fmt::format("{} {:?}", kind, manifest_text(document, "/metadata/name")));
         }
         auto items = manifest_field(document, "/items");
         if (!items.is_array()) return base::invalid_argument(kind + ": items: must be a list");
@@ -115,7 +123,7 @@ class ManifestParser {
         const api::ResourceInfo* resource = api::find_kind(kVersion, kind);
         if (resource == nullptr || !kind.starts_with(kind_))
             return base::invalid_argument("kind: this directory is for " + kind_);
-        auto object = api::clone(*resource->prototype);
+        auto object = api::clone(resource->prototype());
         TRY_VOID(api::read_settings(api::json_text(manifest), {kVersion, kind}, object.get()));
         const std::string name = api::meta_of(*object).name();
         if (!name.ends_with(".static.k8s.io"))
@@ -124,7 +132,8 @@ class ManifestParser {
         kinds::set_defaults(*resource, object.get());
         auto errors = kinds::validate_create(*resource, *object);
         std::erase_if(errors, [](const api::FieldError& error) {
-            return error.path == "metadata.name" && error.detail.find("reserved") != std::string::npos;
+            return error.path == "metadata.name" &&
+                   error.detail.find("reserved") != std::string::npos;
         });
         TRY_VOID(first_error(errors));
         if (!objects_.emplace(std::pair(kind, name), std::move(object)).second)
@@ -140,7 +149,8 @@ class ManifestParser {
 
 }  // namespace
 
-base::Status StaticManifests::follow(base::Loop& loop, const std::string& plugin, const std::string& directory) {
+base::Status StaticManifests::follow(base::Loop& loop, const std::string& plugin,
+                                     const std::string& directory) {
     const auto files = std::make_shared<ManifestFiles>();  // as last read
     const auto read = [files](const std::string& path) -> base::Result<std::string> {
         TRY(*files, read_manifest_files(path));
@@ -158,8 +168,10 @@ base::Status StaticManifests::follow(base::Loop& loop, const std::string& plugin
         return {};
     };
     const ReloadMetrics metrics{"manifest_admission", plugin};
-    TRY_VOID(directories_.emplace_back(loop, plugin + " staticManifestsDir", metrics, true).follow(directory, apply, read));
-    metrics.count_reload(true);  // upstream counts the first load of manifests, but of no other file
+    TRY_VOID(directories_.emplace_back(loop, plugin + " staticManifestsDir", metrics, true)
+                 .follow(directory, apply, read));
+    metrics.count_reload(
+        true);  // upstream counts the first load of manifests, but of no other file
     return {};
 }
 

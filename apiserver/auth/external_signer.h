@@ -1,7 +1,7 @@
 #pragma once
 // ExternalSigner: the gRPC server on --service-account-signing-endpoint, which holds the keys of
-// service account tokens. Any worker may call keys(), refresh() and sign(). All else runs on `loop`,
-// including the calls to the signer.
+// service account tokens. Any worker may call keys(), refresh() and sign(). All else runs on
+// `loop`, including the calls to the signer.
 
 #include <memory>
 #include <string>

@@ -36,7 +36,8 @@ void ReloadMetrics::count_reload(bool succeeded) const {
     const std::chrono::duration<double> now = base::system_now().time_since_epoch();
     base::metrics().gauge_callback(
         "apiserver_" + subject + "_config_controller_automatic_reload_last_timestamp_seconds",
-        "Time of the last attempt to reload the configuration.", [now] { return now.count(); }, labels);
+        "Time of the last attempt to reload the configuration.", [now] { return now.count(); },
+        labels);
     base::metrics()
         .counter("apiserver_" + subject + "_config_controller_automatic_reloads_total",
                  "Number of attempts to reload the configuration.", labels)
@@ -44,7 +45,8 @@ void ReloadMetrics::count_reload(bool succeeded) const {
 }
 
 void ReloadMetrics::set_current(std::string_view text) const {
-    (*config_info_labels().lock())[{subject, plugin}] = reload_labels(plugin, {"hash", hash_label(text)});
+    (*config_info_labels().lock())[{subject, plugin}] =
+        reload_labels(plugin, {"hash", hash_label(text)});
 }
 
 void add_config_info(base::Registry* registry) {

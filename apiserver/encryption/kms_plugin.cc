@@ -155,7 +155,8 @@ base::Task<void> KmsPlugin::check_status() {
         co_return failure("its API version changed from " + version_ + " to " + status.version());
     if (!is_valid_key_id(status.key_id()))
         co_return failure("the key ID must have 1 to 1024 bytes");
-    if (status.key_id() != deks_->seed()->key_id) CO_TRY_VOID(co_await replace_seed(status.key_id()));
+    if (status.key_id() != deks_->seed()->key_id)
+        CO_TRY_VOID(co_await replace_seed(status.key_id()));
     seed_expires_ = base::steady_now() + kSeedLifetime;
     if (status.healthz() != "ok") co_return failure("it reports the status " + status.healthz());
     co_return base::Status();

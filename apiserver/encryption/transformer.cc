@@ -29,7 +29,6 @@ void warn_of_ineffective_settings(const std::string& path, const std::string& te
                          path, name);
 }
 
-
 }  // namespace
 
 Transformer::Transformer(base::Loop& loop, kvstore::Client& store, Options options)
@@ -151,7 +150,8 @@ base::Awaitable<void> Transformer::run(std::vector<Transformer*> workers) {
 void Transformer::update_health() {
     std::string errors;
     for (const auto& [name, plugin] : file_.plugins)
-        if (!plugin->health()) errors += (errors.empty() ? "" : "; ") + plugin->health().error().message;
+        if (!plugin->health())
+            errors += (errors.empty() ? "" : "; ") + plugin->health().error().message;
     *kms_errors_.lock() = std::move(errors);
 }
 

@@ -146,7 +146,8 @@ void Worker::Request::audit_latency(std::chrono::nanoseconds total) const {
     if (total <= base::Millis(500) || context_->info.verb == Verb::kWatch) return;
     const auto note = [this](const std::string& name, std::chrono::nanoseconds time) {
         if (time.count() > 0)
-            context_->trail->annotate("apiserver.latency.k8s.io/" + name, api::codec::go_duration(time.count()));
+            context_->trail->annotate("apiserver.latency.k8s.io/" + name,
+                                      api::codec::go_duration(time.count()));
     };
     const flow::Ticket& ticket = *context_->ticket;
     note("total", total);
