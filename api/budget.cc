@@ -146,7 +146,10 @@ void Budget::allow_for(const ResourceInfo& resource) {
 }
 
 void Budget::allow_for(const google::protobuf::Message& stored) {
-    if (stored.ByteSizeLong() >= kLargeObjectBytes) extend(size_of(stored));
+    if (stored.ByteSizeLong() < kLargeObjectBytes) return;
+    // Parsers also draw each key, even those in managedFields.
+    const Size size = size_of(stored);
+    extend({.elements = 3 * size.elements, .bytes = 3 * size.bytes});
 }
 
 std::string Budget::reason() const {
