@@ -51,8 +51,10 @@ def make_pinned_project():
     shutil.rmtree(PINNED, ignore_errors=True)
     PINNED.mkdir(parents=True)
     for command in (f"{program} init --domain=example.com --repo=example.com/garden --project-name=garden",
-                    f"{program} create api --group=garden --version=v1 --kind=Flower --resource --controller", "make envtest"):
+                    f"{program} create api --group=garden --version=v1 --kind=Flower --resource --controller"):
         run(*command.split(), cwd=PINNED, timeout=LONG_S)
+    # Its Makefile would install this tool from a branch, which is not a fixed version.
+    (PINNED / "bin/setup-envtest").symlink_to(shutil.copy(PROJECT / "bin/setup-envtest", PINNED / "bin/setup-envtest-release-0.22"))
     (PINNED / "made").touch()
 
 
