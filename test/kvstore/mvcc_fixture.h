@@ -1,16 +1,28 @@
 #pragma once
 // A store on LevelDB in a directory of its own, with short ways to say what a test does.
 
+#include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
 #include <filesystem>
 
 #include "base/random.h"
+#include "kvstore/mvcc/record.h"
 #include "kvstore/mvcc/store.h"
 #include "kvstore/proto/rpc.pb.h"
 #include "resting_env.h"
 
 namespace kvstore {
+
+inline etcdserverpb::TxnRequest txn(const std::string& text) {
+    etcdserverpb::TxnRequest out;
+    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &out)) << text;
+    return out;
+}
+
+inline std::string value_of(const std::string& record) {
+    return record.empty() ? "" : std::string(RecordView::parse(record)->value);
+}
 
 class MvccTest : public testing::Test {
   protected:
