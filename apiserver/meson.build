@@ -3,6 +3,7 @@ subdir('audit')
 subdir('auth')
 subdir('config')
 subdir('encryption')
+subdir('tracing')
 dep_absl_btree = dependency('absl_btree', static: true, include_type: 'system')
 sources = files(
   'aggregated_client.cc',
@@ -38,10 +39,10 @@ sources += files(
   'worker.cc', 'flow/overload.cc', 'auth/authentication_config.cc', 'auth/authorization_config.cc', 'auth/claim_rules.cc', 'auth/external_tokens.cc',
   'auth/issuer_keys.cc', 'auth/request_header.cc', 'auth/webhook_authorizer.cc', 'config/config_file.cc', 'external/webhook_client.cc',
   'auth/waiter.cc', 'external/egress.cc', 'registry/identity_lease.cc', 'discovery/local_api_services.cc', 'admission/toleration_restriction.cc', 'admission/node_selector.cc',
-  'config/reload_metrics.cc', 'admission/static_manifests.cc', 'auth/external_signer.cc')
+  'config/reload_metrics.cc', 'admission/static_manifests.cc', 'auth/external_signer.cc', 'tracing/tracer.cc')
 apiserver_lib = static_library('apiserver', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
-  audit_policy[1], config_files[1], encryption_messages[1], signer_messages[1],
+  audit_policy[1], config_files[1], encryption_messages[1], signer_messages[1], otlp_messages[1],
   cpp_pch: 'pch/apiserver_pch.h',
-  link_with: [audit_proto_lib, config_proto_lib, encryption_proto_lib, signer_proto_lib, secretbox_lib],
+  link_with: [audit_proto_lib, config_proto_lib, encryption_proto_lib, signer_proto_lib, otlp_proto_lib, secretbox_lib],
   dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep, dep_absl_btree])
 apiserver_dep = declare_dependency(link_with: apiserver_lib, dependencies: [kinds_dep, client_dep, kv_core_dep, net_dep, base_dep, dep_absl_btree])

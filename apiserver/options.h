@@ -48,6 +48,7 @@ struct ApiServerOptions {
     KubeletOptions kubelets;
     Egress egress;
     audit::Options audit;
+    std::string tracing_file;  // a TracingConfiguration, if any
     flow::Options flow;
     std::string version = api::kKubernetesVersion;
     // How often it restores the default roles and its other bootstrap objects.

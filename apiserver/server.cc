@@ -10,6 +10,7 @@
 #include "apiserver/flow/flow_control.h"
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/registry/identity_lease.h"
+#include "apiserver/tracing/tracer.h"
 #include "base/log.h"
 
 namespace apiserver {
@@ -46,6 +47,9 @@ base::Status ApiServer::configure() {
     const bool allows_all = sequencer_.authorizer().has(AuthorizerStep::Type::kAlwaysAllow);
     TRY_VOID(authentication_.start(allows_all));
     TRY(audit_log_, audit::Log::open(options_.audit, options_.egress.control_plane));
+    auto tracer = Tracer::open(sequencer_.loop(), options_.tracing_file, options_.egress);
+    if (!tracer) return tracer.error().with_context("--tracing-config-file " + options_.tracing_file);
+    tracer_ = std::move(*tracer);
     is_configured_ = true;
     return {};
 }

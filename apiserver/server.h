@@ -22,6 +22,7 @@ struct Limits;
 }
 
 class StaticManifests;
+class Tracer;
 
 class ApiServer {
   public:
@@ -71,6 +72,7 @@ class ApiServer {
     base::FairLimit impersonating_{kWaitingBytes};  // requests that wait for a webhook
     std::unique_ptr<audit::Log> audit_log_;         // null: there is none
     std::unique_ptr<StaticManifests> manifests_;    // likewise
+    std::unique_ptr<Tracer> tracer_;                // likewise
     std::vector<Worker*> serving_{&sequencer_};
     bool is_configured_ = false;
     std::atomic<bool> is_bootstrapped_ = false;  // the sequencer is

@@ -32,12 +32,27 @@ METRIC_GROUPS = {
     "process": "Process",
     **dict.fromkeys(("kube", "scheduler"), "Scheduler"),
     **dict.fromkeys(("cronjob", "job", "node"), "Controllers"),
-    **dict.fromkeys(("aggregator", "kubernetes", "leader", "rest", "workqueue"), "Other Kubernetes metrics"),
+    **dict.fromkeys(
+        ("aggregator", "cardinality", "kubernetes", "leader", "rest", "workqueue"), "Other Kubernetes metrics"
+    ),
 }
 # Metrics whose labels are built in a variable. docs_test.py compares all labels with a running server's.
 GRPC_LABELS = ("grpc_method", "grpc_service", "grpc_type")
 FLOW_LABELS = ("flow_schema", "priority_level")
+RELOAD_SUBJECTS = {"authentication": (), "authorization": (), "encryption": (), "manifest_admission": ("plugin",)}
+RELOAD_LABELS = {
+    "automatic_reload_last_timestamp_seconds": "status",
+    "automatic_reloads_total": "status",
+    "last_config_info": "hash",
+}
 INDIRECT_LABELS = {
+    **{
+        f"apiserver_{subject}_config_controller_{name}": tuple(sorted(("apiserver_id_hash", label, *more)))
+        for subject, more in RELOAD_SUBJECTS.items()
+        for name, label in RELOAD_LABELS.items()
+    },
+    "apiserver_impersonation_attempts_duration_seconds": ("decision", "mode"),
+    "apiserver_impersonation_attempts_total": ("decision", "mode"),
     "apiserver_flowcontrol_current_executing_requests": FLOW_LABELS,
     "apiserver_flowcontrol_current_executing_seats": FLOW_LABELS,
     "apiserver_flowcontrol_current_inqueue_requests": FLOW_LABELS,
@@ -166,6 +181,8 @@ def read_metrics() -> dict[str, Metric]:
     directories = [top for top in ROOT.iterdir() if not re.match(r"\.|build|test|bench|examples|subprojects", top.name)]
     for path in sorted(path for top in directories for pattern in ("*.cc", "*.h") for path in top.rglob(pattern)):
         source = path.read_text()
+        if path.name == "reload_metrics.cc":
+            source = "".join(re.sub(r'(?<=_)"\s+\+\s+\S+\s+\+\s+"', subject, source) for subject in RELOAD_SUBJECTS)
         definitions = list(DEFINITION.finditer(source))
         if len(CALL.findall(source)) > len(definitions):
             raise ValueError(f"{path}: a metric's name and help must be string literals")

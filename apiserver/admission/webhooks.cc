@@ -16,6 +16,7 @@
 #include "apiserver/admission/static_manifests.h"
 #include "apiserver/audit/trail.h"
 #include "apiserver/flow/phase.h"
+#include "apiserver/tracing/tracer.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/random.h"
@@ -66,14 +67,10 @@ base::Error failed(const Webhook& webhook, const std::string& why) {
 
 // The request's W3C trace context, unless its traceparent is malformed.
 net::Headers trace_headers(const WriteContext& context) {
-    constexpr std::string_view kShape = "xx-xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx-xxxxxxxxxxxxxxxx-xx";
     constexpr std::size_t kMaxStateBytes = 8192;
     if (context.exchange == nullptr) return {};
-    const std::string_view parent = context.exchange->header("traceparent");
-    const auto fits = [](char c, char shape) {
-        return shape == '-' ? c == '-' : (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
-    };
-    if (!std::ranges::equal(parent, kShape, fits)) return {};
+    const std::string_view parent = context.traceparent.empty() ? context.exchange->header("traceparent") : context.traceparent;
+    if (!is_traceparent(parent)) return {};
     net::Headers out{{"traceparent", parent}};
     const std::string_view state = context.exchange->header("tracestate");
     if (!state.empty() && state.size() <= kMaxStateBytes) out.add("tracestate", state);

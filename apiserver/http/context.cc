@@ -33,6 +33,7 @@ WriteContext RequestContext::write_context() {
     out.webhook_time = &webhook_time;
     out.webhook_calls = &webhook_calls;
     out.exchange = exchange.get();
+    out.traceparent = traceparent;
     out.is_patch = info.verb == Verb::kPatch;
     out.term = api::LeaseTerm::parse(exchange->header(api::LeaseTerm::kHeader));
     return out;

@@ -35,6 +35,7 @@ struct RequestContext {
     api::JsonProblems body_problems;              // keys that its YAML has twice
     base::WorkerPool* workers = nullptr;          // for what would hold the API loop up
     std::shared_ptr<flow::Ticket> ticket;
+    std::string traceparent;                   // of its span; empty unless it is sampled
     std::string failure;                       // the message of its error response
     std::shared_ptr<audit::Trail> trail;       // null when it is in no audit log
     std::chrono::nanoseconds webhook_time{0};  // spent waiting for admission webhooks

@@ -16,6 +16,7 @@
 #include "apiserver/operations/reviews.h"
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/server.h"
+#include "apiserver/tracing/tracer.h"
 #include "base/activity.h"
 #include "base/clock.h"
 #include "kinds/kind_rules.h"
@@ -138,6 +139,8 @@ base::Awaitable<void> Worker::serve(std::shared_ptr<net::Exchange> exchange, Use
     context->queue_time = context->ticket->time_in(flow::Phase::kQueue);
     flow_->request_log().observe(*context->ticket);
     request_metrics_.observe(*context, base::steady_now() - began);
+    if (!context->traceparent.empty())
+        server_.tracer_->record(*context, base::steady_now() - began);
     // A watch outlasts its handler.
     if (!exchange->closed()) net::release_request(*exchange);
 }
@@ -219,6 +222,8 @@ base::Task<void> Worker::Request::identify() {
         user = User{"system:anonymous", "", {std::string(kUnauthenticatedGroup)}};
     if (user) context_->user = std::move(*user);
     context_->ticket->identify(context_->user.name);
+    if (const auto& tracer = worker_.server_.tracer_)
+        context_->traceparent = tracer->sample(*context_);
     // If that check waited for a slow webhook, the load balancer would drop every server.
     if (audit::Log* const log = worker_.server_.audit_log_.get();
         log && !(log->is_blocking() && is_balancer_check(context_->info)))

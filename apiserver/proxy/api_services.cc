@@ -367,6 +367,7 @@ base::Task<void> ApiServices::pass_on(std::shared_ptr<RequestContext> context,
     passage.rejects_redirects = true;
     passage.front_proxy = &front_proxy_.options();
     add_user(context->user, &passage.headers);
+    if (!context->traceparent.empty()) passage.headers.set("traceparent", context->traceparent);
     const bool is_stream =
         context->info.verb == Verb::kWatch || !net::wanted_upgrade(exchange->request()).empty();
     if (!is_stream) passage.patience = kRequestTimeout;

@@ -51,6 +51,7 @@ struct WriteContext {
     std::vector<std::pair<std::string, std::chrono::nanoseconds>>* webhook_calls = nullptr;
     // The HTTP request, whose trace context webhooks get. Null if there is none.
     const net::Exchange* exchange = nullptr;
+    std::string_view traceparent = {};  // of its span, if it is sampled
     // For a caller that needs the written object only as a protobuf envelope. create() and update()
     // may then put that here and return null, which saves encoding the object a second time.
     std::string* envelope = nullptr;

@@ -284,6 +284,7 @@ void add_flags(CLI::App& app, ApiConfig& c) {
     add_audit_flags(app, c.audit);
     add_encryption_flags(app, c.encryption);
     add_flow_flags(app, c.flow);
+    flag(app, "tracing-config-file", c.tracing_file, "TracingConfiguration file with an OpenTelemetry collector and a sampling rate.");
     toggle(app, "anonymous-auth", c.anonymous,
            "Treat requests without credentials as system:anonymous. If false, they are rejected.");
     flag(app, "enable-admission-plugins", c.enabled_admission,

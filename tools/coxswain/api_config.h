@@ -39,6 +39,7 @@ struct ApiConfig {
     apiserver::AuthorizationOptions authorization;
     apiserver::AdmissionOptions admission;
     std::string egress_file;
+    std::string tracing_file;
     std::string https_proxy;
     std::vector<std::string> no_proxy;
     std::uint16_t proxy_protocol_port = 0;

@@ -140,6 +140,7 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     if (!options.egress.control_plane) options.egress.control_plane = *proxy;
     TRY_VOID(configure_proxy_protocol(config, &options.http));
     options.audit = config.api.audit;
+    options.tracing_file = config.api.tracing_file;
     options.flow = config.api.flow;
     options.anonymous = config.api.anonymous;
     options.reconciles_endpoints = config.api.endpoint_reconciler != "none";
