@@ -155,6 +155,14 @@ def full_files_are_renamed_and_old_ones_go():
     contains(run("zcat", *log.parent.glob("*.gz")), "x" * 300_000)
 
 
+def logs_that_were_left_uncompressed_are_compressed():
+    left = log.with_name("audit-2999-01-01T00-00-00.000.log")
+    left.write_text("left")
+    events(*large()), events(*large())
+    eventually("it is replaced", lambda: not left.exists())
+    equal(run("zcat", f"{left}.gz"), "left")
+
+
 def a_full_disk_loses_events_and_no_requests():
     code, said = run("mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", log.parent, check=False)
     if code != 0:
@@ -180,4 +188,4 @@ def a_wrong_policy_is_named():
 
 
 main([metadata_says_who_did_what_and_shows_no_secret, the_first_rule_that_applies_counts, objects_are_shown, refusals_and_watches_are_told, webhooks_annotate, policies_annotate,
-      pod_security_annotates, full_files_are_renamed_and_old_ones_go, *(() if sys.argv[1:] else (a_full_disk_loses_events_and_no_requests, a_wrong_policy_is_named))])
+      pod_security_annotates, full_files_are_renamed_and_old_ones_go, logs_that_were_left_uncompressed_are_compressed, *(() if sys.argv[1:] else (a_full_disk_loses_events_and_no_requests, a_wrong_policy_is_named))])

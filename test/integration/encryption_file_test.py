@@ -177,8 +177,9 @@ def a_new_key_id_makes_objects_stale():
 def a_hanging_plugin_affects_only_the_values_that_need_it():
     a.start()
     a.wait("/readyz")
-    seeds = 'Service/Encrypt",provider_name="fake"} 3'
-    eventually("each loop has its seed", lambda: seeds in a.send("GET", "/metrics")[1])
+    probes = 'Service/Status",provider_name="fake"} 3'
+    eventually("each loop has probed", lambda: probes in a.send("GET", "/metrics")[1])
+    contains(a.send("GET", "/metrics")[1], 'Service/Encrypt",provider_name="fake"} 1\n')
     secrets, maps = b.watch(SECRETS), b.watch(MAPS)
     kms.hangs = True
     a.create("three")
@@ -186,6 +187,7 @@ def a_hanging_plugin_affects_only_the_values_that_need_it():
     equal(b.send("GET", SECRETS + "/three")[0], 500)
     equal(b.send("GET", SECRETS + "/two")[0], 200)
     b.wait("/readyz/kms-providers", 500)
+    contains(b.send("GET", "/readyz/kms-providers")[1], "internal server error: KMS provider fake: ")
     equal([b.send("GET", path)[0] for path in ("/healthz", "/livez", "/api/v1/configmaps")], [500, 200, 200])
     kms.hangs = False
     b.wait(SECRETS + "/three")

@@ -1,4 +1,7 @@
-"""A KMS v2 plugin with just enough HTTP/2 and protobuf for one client. It only inverts bits."""
+"""A KMS v2 plugin with just enough HTTP/2 and protobuf for one client. It only inverts bits.
+
+Other gRPC servers override respond().
+"""
 
 import contextlib
 import socket
@@ -17,15 +20,26 @@ def header(name, value):
     return b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value
 
 
+def varint(number):
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+
 def message(*values):
-    """Fields 1, 2, ..., each shorter than 128 bytes."""
-    return b"".join(bytes([number << 3 | 2, len(value)]) + value for number, value in enumerate(values, 1))
+    """Fields 1, 2, ..., each bytes or an integer."""
+    return b"".join(
+        varint(number << 3) + varint(value)
+        if isinstance(value, int)
+        else varint(number << 3 | 2) + varint(len(value)) + value
+        for number, value in enumerate(values, 1)
+    )
 
 
 def fields(data):
+    """Of a message that has only bytes, each shorter than 16 KiB."""
     out = {}
     while data:
-        out[data[0] >> 3], data = data[2 : 2 + data[1]], data[2 + data[1] :]
+        start, size = (2, data[1]) if data[1] < 128 else (3, data[1] & 127 | data[2] << 7)
+        out[data[0] >> 3], data = data[start : start + size], data[start + size :]
     return out
 
 
