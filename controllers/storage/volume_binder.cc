@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 #include "api/node_affinity.h"
 #include "api/proto/core_v1_pod.pb.h"
@@ -29,6 +30,7 @@ using api::storage::StorageClass;
 using ClaimPtr = api::Ptr<Claim>;
 
 constexpr int kWorkers = 4;
+constexpr std::chrono::seconds kRecycleRetry(30);
 constexpr const char* kByVolumeName = "volumeName";
 constexpr const char* kPreResizeCapacity = "volume.alpha.kubernetes.io/pre-resize-capacity";
 
@@ -86,6 +88,11 @@ class VolumeBinder final : public api::Controller {
             else if (now != nullptr)
                 wake_waiting(&volume);
         });
+        pods_.on_change([this](const auto& before, const auto& now) {
+            const auto& pod = api::meta_of(now != nullptr ? *now : *before);
+            if (pod.name().starts_with(kRecyclerPrefix) && pod.namespace_() == kRecyclerNamespace)
+                queue().add(kVolume + pod.name().substr(kRecyclerPrefix.size()));
+        });
         classes_.on_change([this](const auto&, const auto&) { wake_waiting(nullptr); });
     }
 
@@ -108,8 +115,11 @@ class VolumeBinder final : public api::Controller {
         if (key.starts_with(kClaim)) {
             const auto claim = claims_.get_as<Claim>(name);
             if (claim != nullptr) co_return co_await sync_claim(claim);
-        } else if (const auto volume = volumes_.get_as<Volume>(name)) {
-            co_return co_await sync_volume(volume);
+        } else {
+            const auto volume = volumes_.get_as<Volume>(name);
+            if (volume == nullptr || !needs_recycling(*volume))
+                CO_TRY_VOID(co_await stop_recycler(name, volume != nullptr));
+            if (volume != nullptr) co_return co_await sync_volume(volume);
         }
         co_return base::Status();
     }
@@ -370,6 +380,7 @@ class VolumeBinder final : public api::Controller {
     // External provisioners delete the PVs that are Released.
     base::Task<void> release(VolumePtr volume) {
         if (!is_released(*volume)) co_return co_await set_phase(volume, "Released", "");
+        if (needs_recycling(*volume)) co_return co_await recycle(volume);
         const auto failure = reclaim_failure(*volume);
         if (!failure || volume->status().phase() == "Failed") co_return base::Status();
         CO_TRY_VOID(co_await set_phase(volume, "Failed", failure->message));
@@ -377,7 +388,83 @@ class VolumeBinder final : public api::Controller {
         co_return base::Status();
     }
 
-    // The claim took another one meanwhile.
+    // Only the success of a pod that this process created proves that the data is gone: anyone who
+    // may create pods can use the name. Any other pod is replaced.
+    base::Task<void> recycle(VolumePtr volume) {
+        const std::string name = volume->metadata().name();
+        recheck_uncached(queue(), kVolume + name);
+        CO_TRY(const auto pod,
+               co_await get_live<Pod>(kRecyclerNamespace, std::string(kRecyclerPrefix) + name));
+        if (pod == nullptr) co_return co_await start_recycler(volume);
+        const Recycler found{pod->metadata().uid(), volume->spec().claimref().uid()};
+        if (const auto own = recyclers_.find(name); own == recyclers_.end() || own->second != found)
+            co_return co_await delete_recycler(name, found.pod_uid);
+        if (pod->status().phase() == "Succeeded") {
+            CO_TRY_VOID(co_await give_back(volume));
+            events_.normal(*volume, "VolumeRecycled", "Volume recycled");
+        } else if (pod->status().phase() == "Failed") {
+            // The pod stays for a while, which delays the retry and keeps its log.
+            if (api::wall_now() - api::from_time(pod->metadata().creationtimestamp()) >
+                kRecycleRetry)
+                CO_TRY_VOID(co_await stop_recycler(name, true));
+            co_return co_await fail_recycling(
+                volume,
+                fmt::format("pod {} failed. {}", api::key_of(*pod), pod->status().message()));
+        }
+        co_return base::Status();
+    }
+
+    base::Task<void> start_recycler(VolumePtr volume) {
+        const std::string name = volume->metadata().name();
+        const auto ref = volume->spec().claimref();
+        // Data is never erased on the evidence of a cache.
+        CO_TRY(const auto claim, co_await get_live<Claim>(ref.namespace_(), ref.name()));
+        CO_TRY(const auto live, co_await get_live<Volume>("", name));
+        if (live == nullptr || api::version_of(*live) != api::version_of(*volume) ||
+            (claim != nullptr && claim->metadata().uid() == ref.uid()))
+            co_return base::Status();
+        // With a new PVC of the same name, the pods are that one's.
+        for (const auto& user :
+             pods_.by_index(kByClaim, api::key_of(ref.namespace_(), ref.name()))) {
+            const auto& phase = api::as<Pod>(*user).status().phase();
+            if (claim != nullptr || phase == "Succeeded" || phase == "Failed") continue;
+            events_.normal(*volume, "VolumeFailedRecycle",
+                           "Volume is used by pods: " + api::key_of(*user));
+            co_return base::Status();
+        }
+        const auto pod = co_await client_->create<Pod>(recycler_pod(*volume));
+        if (!pod) co_return co_await fail_recycling(volume, pod.error().message);
+        recyclers_[name] = {(*pod)->metadata().uid(), ref.uid()};
+        co_return base::Status();
+    }
+
+    base::Task<void> fail_recycling(VolumePtr volume, std::string why) {
+        events_.warning(*volume, "VolumeFailedRecycle", kRecycleFailed + why);
+        return set_phase(std::move(volume), "Failed", kRecycleFailed + why);
+    }
+
+    // If the PV exists, this also deletes a pod that a previous leader has left.
+    base::Task<void> stop_recycler(std::string volume, bool exists) {
+        const auto cached = pods_.get_as<Pod>(
+            api::key_of(kRecyclerNamespace, std::string(kRecyclerPrefix) + volume));
+        std::string uid = exists && cached != nullptr ? cached->metadata().uid() : "";
+        if (const auto own = recyclers_.find(volume); own != recyclers_.end())
+            uid = own->second.pod_uid;
+        if (!uid.empty()) CO_TRY_VOID(co_await delete_recycler(volume, uid));
+        recyclers_.erase(volume);
+        co_return base::Status();
+    }
+
+    base::Task<void> delete_recycler(std::string volume, std::string uid) {
+        const api::DeleteOptions options{.uid = std::move(uid)};
+        auto done = co_await client_->remove(api::resource_of<Pod>(), kRecyclerNamespace,
+                                             std::string(kRecyclerPrefix) + volume, options);
+        if (!done && !api::is_not_found(done.error()) && !api::is_conflict(done.error()))
+            co_return done;
+        co_return base::Status();
+    }
+
+    // Unbinds a PV that was recycled, or whose PVC took another one.
     base::Task<void> give_back(VolumePtr volume) {
         auto next = api::copy(*volume);
         if (next->mutable_metadata()->mutable_annotations()->erase(api::kBoundByController) > 0) {
@@ -407,6 +494,13 @@ class VolumeBinder final : public api::Controller {
     api::Informer& classes_;
     api::Informer& nodes_;
     api::Informer& pods_;
+
+    struct Recycler {
+        std::string pod_uid;
+        std::string claim_uid;
+        bool operator==(const Recycler&) const = default;
+    };
+    std::map<std::string, Recycler> recyclers_;  // by the name of the PV
 };
 
 }  // namespace

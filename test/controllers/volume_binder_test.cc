@@ -44,7 +44,8 @@ TEST(VolumeReclaim, FailsWhereNoProvisionerWillAct) {
         return failure ? failure->reason : "";
     };
     EXPECT_EQ(reason("Retain", "nfs", ""), "");
-    EXPECT_EQ(reason("Recycle", "nfs", ""), "VolumeFailedRecycle");
+    EXPECT_EQ(reason("Recycle", "nfs", ""), "");
+    EXPECT_EQ(reason("Recycle", "csi", ""), "VolumeFailedRecycle");
     EXPECT_EQ(reason("Delete", "nfs", ""), "VolumeFailedDelete");
     EXPECT_EQ(reason("Delete", "hostPath", "kubernetes.io/host-path"), "VolumeFailedDelete");
     EXPECT_EQ(reason("Delete", "nfs", "example.test/nfs"), "");
