@@ -23,9 +23,10 @@ using ClaimPtr = api::Ptr<ResourceClaim>;
 
 // As many as the API takes.
 constexpr int kMostConsumers = 256;
-// The work of one scheduling attempt over all nodes, in CEL cost units. It stands in for
-// kube-scheduler's filterTimeout.
+// The work of one scheduling attempt over all nodes, in CEL cost units.
 constexpr std::int64_t kBudget = 100'000'000;
+// filterTimeout limits the work on one node, not its time, so that results are reproducible.
+constexpr std::int64_t kWorkPerMillisecond = 10'000;
 
 bool is_within_reach(const ResourceClaim& claim, const api::core::Node& node) {
     const auto& allocation = claim.status().allocation();
@@ -42,12 +43,13 @@ bool may_need_extended_claim(const PodInfo& pod, const Inventory& inventory) {
 class Filter final : public NodeFilter {
   public:
     Filter(std::vector<ClaimPtr> allocated, std::vector<WantedClaim> wanted, const PodInfo& pod,
-           const Cluster& cluster, base::Millis binding_timeout)
+           const Cluster& cluster, base::Millis binding_timeout, std::int64_t node_budget)
         : allocated_(std::move(allocated)),
           wanted_(std::move(wanted)),
           pod_(pod),
           cluster_(cluster),
-          binding_timeout_(binding_timeout) {}
+          binding_timeout_(binding_timeout),
+          node_budget_(node_budget) {}
 
     Verdict check(const NodeInfo& node) const override {
         if (!std::all_of(allocated_.begin(), allocated_.end(),
@@ -55,7 +57,10 @@ class Filter final : public NodeFilter {
             return Verdict::never("resourceclaim not available on the node");
         const auto& wanted = needs_on(node).wanted;
         if (wanted.empty()) return {};
-        const auto results = Allocator(wanted, cluster_.devices()).allocate(node.node(), &budget_);
+        const std::int64_t allowed = std::min(budget_, node_budget_);
+        std::int64_t left = allowed;
+        const auto results = Allocator(wanted, cluster_.devices()).allocate(node.node(), &left);
+        budget_ -= allowed - left;
         if (results) return {};
         Verdict out = Verdict::never(results.error().message);
         out.aborts = results.error().code == base::Code::kInvalidArgument;
@@ -104,6 +109,7 @@ class Filter final : public NodeFilter {
     const PodInfo& pod_;
     const Cluster& cluster_;
     const base::Millis binding_timeout_;
+    const std::int64_t node_budget_;
     // By the extended resources that devices must provide.
     mutable std::map<std::vector<std::string>, Needs> needs_;
     mutable std::int64_t budget_ = kBudget;
@@ -138,7 +144,8 @@ std::int64_t rank_alternatives(const ResourceClaim& claim,
 
 class DynamicResources final : public FilterPlugin, public PostFilterPlugin, public ScorePlugin {
   public:
-    explicit DynamicResources(base::Millis binding_timeout) : binding_timeout_(binding_timeout) {}
+    DynamicResources(base::Millis binding_timeout, std::int64_t node_budget)
+        : binding_timeout_(binding_timeout), node_budget_(node_budget) {}
 
     std::string_view name() const override { return "DynamicResources"; }
     int default_weight() const override { return 2; }
@@ -198,7 +205,7 @@ class DynamicResources final : public FilterPlugin, public PostFilterPlugin, pub
         }
         if (!extended && allocated.empty() && wanted.empty()) return {};
         return FilterSetup(std::make_unique<Filter>(std::move(allocated), std::move(wanted), pod,
-                                                    cluster, binding_timeout_));
+                                                    cluster, binding_timeout_, node_budget_));
     }
 
     std::unique_ptr<NodeScorer> scorer(const PodInfo& pod, const Cluster& cluster,
@@ -245,6 +252,7 @@ class DynamicResources final : public FilterPlugin, public PostFilterPlugin, pub
 
   private:
     const base::Millis binding_timeout_;
+    const std::int64_t node_budget_;
 };
 
 }  // namespace
@@ -257,7 +265,13 @@ base::Result<std::shared_ptr<const Plugin>> make_dynamic_resources(std::string_v
                              args.has_bindingtimeout() ? args.bindingtimeout() : "10m"));
     if (timeout < std::chrono::seconds(1))
         return base::invalid_argument("bindingTimeout: must be at least 1 second");
-    return std::make_shared<DynamicResources>(timeout);
+    TRY(const base::Millis filter_timeout,
+        base::parse_duration("filterTimeout",
+                             args.has_filtertimeout() ? args.filtertimeout() : "10s"));
+    const std::int64_t millis = std::min<std::int64_t>(filter_timeout.count(), kBudget);
+    if (millis < 0) return base::invalid_argument("filterTimeout: must be zero or positive");
+    return std::make_shared<DynamicResources>(timeout,
+                                              millis == 0 ? kBudget : millis * kWorkPerMillisecond);
 }
 
 }  // namespace scheduler
