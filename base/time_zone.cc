@@ -1,8 +1,32 @@
 #include "base/time_zone.h"
 
+#include <absl/time/internal/cctz/include/cctz/zone_info_source.h>
 #include <absl/time/time.h>
 
+#include <cstdlib>
+#include <filesystem>
+
 namespace base {
+namespace {
+
+// Abseil remembers every name that it is given, so it must get only those of real zones.
+bool is_zone_name(const std::string& name) {
+    if (name == "UTC") return true;
+    // It would also take a file's path, and the zone of this process.
+    if (name.empty() || name[0] == '/' || name == "localtime" || name.find("//") != name.npos ||
+        name.find_first_of(std::string_view(":.\0", 3)) != name.npos)
+        return false;
+    const char* variable = std::getenv("TZDIR");
+    const std::filesystem::path directory =
+        variable != nullptr && *variable != '\0' ? variable : "/usr/share/zoneinfo";
+    std::error_code ignored;
+    // A static binary has the zones built in (static_runtime.cc).
+    return std::filesystem::is_regular_file(directory / name, ignored) ||
+           absl::time_internal::cctz_extension::zone_info_source_factory(
+               name, [](const std::string&) { return nullptr; }) != nullptr;
+}
+
+}  // namespace
 
 struct TimeZone::Rules {
     absl::TimeZone zone;
@@ -12,10 +36,7 @@ TimeZone::TimeZone() : rules_(std::make_shared<Rules>(Rules{absl::UTCTimeZone()}
 
 Result<TimeZone> TimeZone::load(const std::string& name) {
     absl::TimeZone zone;
-    // The library would take a file's path, and the zone of this process, too.
-    const bool named = !name.empty() && name[0] != '/' && name != "localtime" &&
-                       name.find(':') == name.npos && name.find("..") == name.npos;
-    if (!named || !absl::LoadTimeZone(name, &zone))
+    if (!is_zone_name(name) || !absl::LoadTimeZone(name, &zone))
         return invalid_argument("unknown time zone " + name);
     TimeZone out;
     out.rules_ = std::make_shared<Rules>(Rules{zone});
