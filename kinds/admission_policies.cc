@@ -14,6 +14,7 @@
 #include "kinds/cells.h"
 #include "kinds/conditions.h"
 #include "kinds/shared.h"
+#include "schema/cel/unify.h"
 #include "schema/structural/json_path.h"
 
 namespace kinds {
@@ -60,20 +61,7 @@ std::string bad_identifier(std::string_view name) {
     return right ? "" : "must be a valid CEL identifier";
 }
 
-// What of `all` the expressions of a policy may speak of; of its own variables, the first `count`.
-template <class Spec>
-ExpressionVariables known_to(const Spec& spec, ExpressionVariables all, int count) {
-    api::cel::Type own{.kind = Kind::kObject};
-    for (int i = 0; i < count; ++i) {
-        const std::string& name = spec.variables(i).name();
-        own.fields[name] = {name, api::cel::make_type(Kind::kDyn)};
-    }
-    std::ranges::find(all, "variables", &api::cel::Variable::name)->type =
-        std::make_shared<const api::cel::Type>(std::move(own));
-    return spec.has_paramkind() ? all : without(std::move(all), "params");
-}
-
-// Upstream has no limit. Each one gets a copy of those before it, here and in every evaluation.
+// Upstream has no limit. Each one gets a copy of those before it in every evaluation.
 constexpr int kMaxVariables = 500;
 
 // A policy that was stored with more may keep them, but not change them: they are not validated.
@@ -86,9 +74,14 @@ void check_policy_update(const Policy& now, const Policy& old, const Place& at) 
         (at / "spec" / "variables").has_at_most(variables, kMaxVariables);
 }
 
+// Declares each variable in `known`, for the expressions after it.
 template <class Spec>
-void check_variables(const Spec& spec, const ExpressionVariables& all, const Place& at) {
+void check_variables(const Spec& spec, ExpressionVariables* known, const Place& at) {
+    auto& type = std::ranges::find(*known, "variables", &api::cel::Variable::name)->type;
+    type = api::cel::undeduced();
     if (!at.has_at_most(spec.variables(), kMaxVariables)) return;
+    const auto own = std::make_shared<api::cel::Type>(api::cel::Type{.kind = Kind::kObject});
+    type = own;
     for (int i = 0; i < spec.variables_size(); ++i) {
         const auto& variable = spec.variables(i);
         if (variable.name().empty())
@@ -98,8 +91,10 @@ void check_variables(const Spec& spec, const ExpressionVariables& all, const Pla
         if (is_blank(variable.expression()))
             (at[i] / "expression").required("expression is not specified");
         else
-            check_expression(variable.expression(), known_to(spec, all, i), Kind::kDyn,
-                             at[i] / "expression");
+            check_admission_expression(variable.expression(), *known, Kind::kDyn,
+                                       at[i] / "expression");
+        auto declared = variable_type(variable.expression(), *known);
+        own->fields[variable.name()] = {variable.name(), std::move(declared)};
     }
 }
 
@@ -116,10 +111,11 @@ ExpressionVariables check_policy(const Spec& spec, const ExpressionVariables& al
     } else {
         match.required();
     }
-    ExpressionVariables known = known_to(spec, all, spec.variables_size());
+    ExpressionVariables known =
+        with_declared_types(spec.has_paramkind() ? all : without(all, "params"));
     check_match_conditions(spec.matchconditions(), without(known, "variables"),
                            at / "matchConditions");
-    check_variables(spec, all, at / "variables");
+    check_variables(spec, &known, at / "variables");
     return known;
 }
 
@@ -130,16 +126,17 @@ void check_validation(const admission::Validation& validation, const ExpressionV
     if (is_blank(validation.expression()))
         (at / "expression").required("expression is not specified");
     else
-        check_expression(validation.expression(), known, Kind::kBool, at / "expression");
+        check_admission_expression(validation.expression(), known, Kind::kBool, at / "expression");
     const auto is_said = [&](const std::string& text, const char* field) {
         if (text.empty()) return false;
         if (is_blank(text)) (at / field).invalid(text, "must be non-empty if specified");
         return !is_blank(text);
     };
     if (is_said(validation.messageexpression(), "messageExpression"))
-        check_expression(validation.messageexpression(),
-                         without(without(known, "authorizer"), "authorizer.requestResource"),
-                         Kind::kString, at / "messageExpression");
+        check_admission_expression(
+            validation.messageexpression(),
+            without(without(known, "authorizer"), "authorizer.requestResource"), Kind::kString,
+            at / "messageExpression");
     if (is_said(validation.message(), "message") &&
         validation.message().find_first_of("\r\n") != std::string::npos)
         (at / "message").invalid(validation.message(), "must not contain line breaks");

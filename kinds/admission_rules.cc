@@ -112,8 +112,8 @@ void check_match_conditions(const MatchConditions& conditions, const ExpressionV
         if (is_blank(condition.expression()))
             (at[i] / "expression").required();
         else
-            check_expression(condition.expression(), variables, api::cel::Type::Kind::kBool,
-                             at[i] / "expression");
+            check_admission_expression(condition.expression(), variables,
+                                       api::cel::Type::Kind::kBool, at[i] / "expression");
         if ((at[i] / "name").needs(condition.name(), api::bad_qualified_name) &&
             !names.insert(condition.name()).second)
             (at[i] / "name").duplicate(condition.name());

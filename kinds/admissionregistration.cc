@@ -82,7 +82,8 @@ void check_webhook(const Webhook& hook, const Place& at) {
         if (hook.has_reinvocationpolicy())
             (at / "reinvocationPolicy").is_one_of(hook.reinvocationpolicy(), {"IfNeeded", "Never"});
     check_client(hook.clientconfig(), at / "clientConfig");
-    check_match_conditions(hook.matchconditions(), webhook_variables(), at / "matchConditions");
+    check_match_conditions(hook.matchconditions(), with_declared_types(webhook_variables()),
+                           at / "matchConditions");
     check_versions(hook, at / "admissionReviewVersions");
 }
 

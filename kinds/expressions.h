@@ -21,8 +21,16 @@ ExpressionVariables policy_variables();
 // JSONPatch, whose values are null.
 ExpressionVariables mutation_variables();
 ExpressionVariables without(ExpressionVariables variables, std::string_view name);
+// Gives `request` and `namespaceObject` their types, for validation. Stored expressions are
+// compiled without them, because earlier releases did not check their fields.
+ExpressionVariables with_declared_types(ExpressionVariables variables);
+// The type that a policy's variable with this expression has in the expressions after it.
+api::cel::TypePtr variable_type(const std::string& text, const ExpressionVariables& variables);
 
-// `wanted`: the type that it has to have; kDyn: any.
+// Of a policy or a match condition. Its type must be exactly `wanted`, unless that is kDyn.
+void check_admission_expression(const std::string& text, const ExpressionVariables& variables,
+                                api::cel::Type::Kind wanted, const Place& at);
+// Of a configuration file. Its type may also be dyn.
 void check_expression(const std::string& text, const ExpressionVariables& variables,
                       api::cel::Type::Kind wanted, const Place& at);
 // Of the value of a policy's audit annotation: a text, or null.

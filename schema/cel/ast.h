@@ -40,8 +40,9 @@ struct Expr {
 
     // By the checker.
     TypePtr type;
+    bool is_folded = false;                  // it is constant, and `literal` has its value
     std::vector<const Overload*> overloads;  // kCall: those that the types leave
-    std::optional<Regex> regex;              // of matches() with a literal pattern
+    std::optional<Regex> regex;              // of matches() or find() with a literal pattern
     std::vector<std::size_t> slots;          // kIdent, kLoop: where the variables are when it runs
 };
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "schema/cel/convert.h"
+#include "schema/cel/evaluator.h"
 #include "schema/cel/functions.h"
 #include "schema/cel/parser.h"
 #include "schema/cel/unify.h"
@@ -33,6 +34,7 @@ TypePtr named_type(std::string_view name) {
                                            "kubernetes.URL",
                                            "kubernetes.Semver",
                                            "kubernetes.NamedFormat"};
+    if (name == "optional_type") return make_type(Kind::kOptional);
     if (name == "null_type") return make_type(Kind::kNull);
     if (name == "google.protobuf.Timestamp") return make_type(Kind::kTimestamp);
     if (name == "google.protobuf.Duration") return make_type(Kind::kDuration);
@@ -50,6 +52,33 @@ std::size_t count_nodes(const Type& type) {
     return out;
 }
 
+// Computes a list, a map or a conversion of constants once, so that it costs nothing at run time.
+void fold(Expr& e) {
+    constexpr std::int64_t kMaxCost = 100'000;
+    constexpr std::string_view kConversions[] = {"int", "uint", "double", "duration", "timestamp"};
+    const bool converts = e.kind == ExprKind::kCall && std::ranges::count(kConversions, e.name) > 0;
+    if (!converts && e.kind != ExprKind::kList && e.kind != ExprKind::kMap) return;
+    for (const auto& arg : e.args)
+        if (arg->kind != ExprKind::kLiteral && !arg->is_folded) return;
+    e.literal = Evaluator({}, kMaxCost).run(e);
+    e.is_folded = !e.literal.is_error();
+}
+
+// Turns `x in ['a', 'b']` into a lookup in a map.
+void fold_membership(Expr& e) {
+    if (e.kind != ExprKind::kCall || e.name != "@in" || !e.args[1]->is_folded) return;
+    if (e.args[1]->kind != ExprKind::kList) return;
+    std::vector<std::pair<Value, Value>> entries;
+    for (const auto& element : e.args[1]->args) {
+        if (element->literal.as<Value::Text>() == nullptr) return;
+        entries.emplace_back(element->literal, true);
+    }
+    e.args[1]->literal = Value::map(std::move(entries));
+    e.overloads.clear();
+    for (const Overload& overload : *find_function(e.name))
+        e.overloads.push_back(&overload);
+}
+
 class Checker {
   public:
     Checker(const std::vector<Variable>& variables, std::vector<std::string>* used, Issues* issues)
@@ -57,14 +86,23 @@ class Checker {
 
     const TypePtr& check(Expr& e) {
         e.type = type_of(e);
-        if (count_nodes(*e.type) > kMaxTypeNodes) e.type = make_type(Kind::kDyn);
+        if (count_nodes(*e.type) > kMaxTypeNodes) e.type = undeduced();
+        if (issues_.empty()) {
+            fold(e);
+            fold_membership(e);
+        }
         return e.type;
     }
+    const Issues& strict_issues() const { return strict_issues_; }
 
   private:
     TypePtr fail(std::size_t position, std::string message) {
         issues_.push_back({position, std::move(message)});
         return make_type(Kind::kDyn);
+    }
+
+    void fail_if_strict(std::size_t position, std::string message) {
+        if (strict_issues_.empty()) strict_issues_.push_back({position, std::move(message)});
     }
 
     TypePtr type_of(Expr& e) {
@@ -141,7 +179,8 @@ class Checker {
     }
     TypePtr field_of(const Type& type, const std::string& name, std::size_t position) {
         // What is known of an object that was made is its name.
-        if (type.kind == Kind::kDyn || is_made(type)) return make_type(Kind::kDyn);
+        if (is_undeduced(type) || is_made(type)) return undeduced();
+        if (type.kind == Kind::kDyn) return make_type(Kind::kDyn);
         if (type.kind == Kind::kMap)
             return type.params.empty() ? make_type(Kind::kDyn) : type.params[1];
         if (type.kind != Kind::kObject)
@@ -181,7 +220,7 @@ class Checker {
         }
         std::vector<TypePtr> args;
         // What is put into a text may be of many types.
-        const bool mixed = std::exchange(mixed_, e.member && e.name == "format");
+        const bool mixed = std::exchange(mixed_, mixed_ || (e.member && e.name == "format"));
         for (auto& arg : e.args)
             args.push_back(check(*arg));
         mixed_ = mixed;
@@ -189,6 +228,9 @@ class Checker {
         const auto* overloads = find_function(e.name);
         if (overloads == nullptr) return undeclared(e.position, e.name);
         check_literals(e);
+        if (e.name == "jsonpatch.escapeKey" && find("JSONPatch") == std::string::npos)
+            fail_if_strict(e.position, "undeclared reference to 'jsonpatch' (in container '')");
+        if (e.name == "format" && e.args.size() == 2) check_format(*e.args[0], *e.args[1]);
         return resolve(e, args, *overloads);
     }
 
@@ -204,7 +246,7 @@ class Checker {
             if (!all) continue;
             const TypePtr result = substitute(overload.result, bindings);
             const TypePtr both = out == nullptr ? result : common_type(out, result);
-            out = both == nullptr ? make_type(Kind::kDyn) : both;
+            out = both == nullptr ? undeduced() : both;
             e.overloads.push_back(&overload);
         }
         return out == nullptr ? no_overload(e, e.name, args) : out;
@@ -235,8 +277,7 @@ class Checker {
         if (e.name == "_[?_]" || (e.name == "_[_]" && args[0]->kind == Kind::kOptional))
             return optional_index(e, args);
         if (e.member && args.size() == 2 && may_be(args[0], Kind::kOptional)) {
-            const TypePtr inner =
-                args[0]->params.empty() ? make_type(Kind::kDyn) : args[0]->params[0];
+            const TypePtr inner = args[0]->params.empty() ? undeduced() : args[0]->params[0];
             const TypePtr other = e.name == "or" ? args[0] : e.name == "orValue" ? inner : nullptr;
             if (other == nullptr) return nullptr;
             const TypePtr out = common_type(other, args[1]);
@@ -264,12 +305,44 @@ class Checker {
         if (e.name == "matches" || e.name == "find" || e.name == "findAll") {
             auto regex = Regex::compile(text->view);
             if (!regex && e.name != "matches") fail(e.args.back()->position, regex.error().message);
-            if (regex && e.name == "matches") e.regex = std::move(*regex);
+            if (regex && e.name != "findAll") e.regex = std::move(*regex);
         }
         const bool bad = (e.name == "matches" && !e.regex) ||
                          (e.name == "duration" && !parse_duration(text->view)) ||
                          (e.name == "timestamp" && !parse_time(text->view));
         if (bad) fail(e.args.back()->position, fmt::format("invalid {} argument", e.name));
+    }
+
+    // The clauses of a literal format string must fit a literal list of arguments.
+    void check_format(const Expr& form, const Expr& list) {
+        if (form.literal.as<Value::Text>() == nullptr || list.kind != ExprKind::kList) return;
+        const std::string_view text = form.literal.text();
+        std::size_t count = 0;
+        for (auto at = text.find('%'); at != text.npos; at = text.find('%', at + 1)) {
+            at = text.find_first_not_of(".0123456789", at + 1);
+            if (at == text.npos) return fail_if_strict(form.position, "unexpected end of string");
+            if (text[at] == '%') continue;
+            if (count == list.args.size())
+                return fail_if_strict(list.position, fmt::format("index {} out of range", count));
+            const Expr& arg = *list.args[count++];
+            if (clauses_for(arg.type->kind).find(text[at]) == text.npos)
+                fail_if_strict(arg.position,
+                               fmt::format("formatting clause {} cannot be used with type {}",
+                                           count, arg.type->text()));
+        }
+        if (count < list.args.size())
+            fail_if_strict(list.position,
+                           fmt::format("too many arguments supplied to string.format (expected {}, "
+                                       "got {})",
+                                       count, list.args.size()));
+    }
+    static std::string_view clauses_for(Kind kind) {
+        if (kind == Kind::kDyn) return "sdboxXfe";
+        if (kind == Kind::kInt || kind == Kind::kUint) return "sdboxX";
+        if (kind == Kind::kString) return "sxXfe";
+        if (kind == Kind::kBytes) return "sxX";
+        if (kind == Kind::kDouble) return "sfe";
+        return kind == Kind::kBool ? "sb" : "s";
     }
 
     // Adds the type of one more element to that of those before it.
@@ -282,9 +355,14 @@ class Checker {
                                  type->text()));
                 return;
             }
-            type = type->params.empty() ? make_type(Kind::kDyn) : type->params[0];
+            type = type->params.empty() ? undeduced() : type->params[0];
         }
         TypePtr both = *all == nullptr ? type : common_type(*all, type);
+        // Only the outermost type is compared: parameters are not deduced as exactly as by cel-go.
+        if (*all != nullptr && !mixed_ && (*all)->kind != type->kind && !is_undeduced(**all) &&
+            !is_undeduced(*type))
+            fail_if_strict(element.position, fmt::format("expected type '{}' but found '{}'",
+                                                         (*all)->text(), type->text()));
         if (both == nullptr && mixed_) both = make_type(Kind::kDyn);
         if (both == nullptr)
             fail(element.position,
@@ -297,7 +375,7 @@ class Checker {
         TypePtr element;
         for (std::size_t i = 0; i < e.args.size(); ++i)
             add_element(&element, *e.args[i], e.optionals[i]);
-        return list_of(element == nullptr ? make_type(Kind::kDyn) : element);
+        return list_of(element == nullptr ? undeduced() : element);
     }
 
     // An object of a type that is a variable of kType: what its fields may be is not known.
@@ -308,6 +386,7 @@ class Checker {
         for (std::size_t i = 1; i < e.args.size(); i += 2) {
             const Expr& value = *e.args[i];
             check(*e.args[i]);
+            if (e.name == "JSONPatch") check_patch_field(*e.args[i - 1], *value.type);
             const std::string wanted = e.name + "." + std::string(e.args[i - 1]->literal.text());
             if (e.name.starts_with("Object") && value.kind == ExprKind::kMap &&
                 !value.name.empty() && value.name != wanted)
@@ -320,6 +399,18 @@ class Checker {
         return opaque(e.name);
     }
 
+    void check_patch_field(const Expr& field, const Type& type) {
+        const std::string_view name = field.literal.text();
+        if (name == "value") return;
+        if (name != "op" && name != "path" && name != "from")
+            fail_if_strict(field.position, fmt::format("undefined field '{}'", name));
+        if (type.kind != Kind::kString && type.kind != Kind::kDyn)
+            fail_if_strict(field.position,
+                           fmt::format("expected type of field '{}' is 'string' but provided type "
+                                       "is '{}'",
+                                       name, type.text()));
+    }
+
     TypePtr map(Expr& e) {
         if (!e.name.empty()) return object(e);
         TypePtr key, value;
@@ -327,13 +418,13 @@ class Checker {
             add_element(&key, *e.args[i], false);
             add_element(&value, *e.args[i + 1], e.optionals[i / 2]);
         }
-        const TypePtr dyn = make_type(Kind::kDyn);
+        const TypePtr dyn = undeduced();
         return map_of(key == nullptr ? dyn : key, value == nullptr ? dyn : value);
     }
 
     // The types of a loop's variables over `range`; empty when there is nothing to go over.
     static std::vector<TypePtr> loop_types(const Expr& e, const Type& range) {
-        const TypePtr dyn = make_type(Kind::kDyn);
+        const TypePtr dyn = undeduced();
         const auto param = [&](std::size_t i) {
             return i < range.params.size() ? range.params[i] : dyn;
         };
@@ -399,6 +490,7 @@ class Checker {
     bool mixed_ = false;  // lists may have elements of several types here
     std::vector<std::string>& used_;
     Issues& issues_;
+    Issues strict_issues_;
 };
 
 }  // namespace
@@ -407,9 +499,11 @@ Variable bind_macro() {
     return {"@cel.bind", make_type(Type::Kind::kType)};
 }
 
-void check(Expr* expr, const std::vector<Variable>& variables, std::vector<std::string>* used,
-           Issues* issues) {
-    Checker(variables, used, issues).check(*expr);
+Issues check(Expr* expr, const std::vector<Variable>& variables, std::vector<std::string>* used,
+             Issues* issues) {
+    Checker checker(variables, used, issues);
+    checker.check(*expr);
+    return checker.strict_issues();
 }
 
 }  // namespace api::cel

@@ -12,7 +12,8 @@
 namespace api::cel {
 
 // `used` receives the names of the variables that the expression looks at, each once.
-void check(Expr* expr, const std::vector<Variable>& variables, std::vector<std::string>* used,
-           Issues* issues);
+// Returns the issues for Program::strict_error().
+Issues check(Expr* expr, const std::vector<Variable>& variables, std::vector<std::string>* used,
+             Issues* issues);
 
 }  // namespace api::cel

@@ -28,7 +28,7 @@ std::string format_double(double d);
 // strings. Also nullopt if it exceeds `budget`.
 std::optional<boost::json::value> to_json(const Value& value, Budget* budget);
 
-// Any value as text, as %s and errors show it: strings without quotes, [1, 2], {a: 1}.
+// Any value as text, as errors show it: strings without quotes, [1, 2], {a: 1}.
 std::string display(const Value& value);
 // `%s`, `%d`, `%.2f`, `%e`, `%b`, `%o`, `%x`, `%X` and `%%` with the elements of `args`. An error
 // value when they do not fit.

@@ -18,6 +18,7 @@ struct Extent {
     std::uint64_t size = 0;           // characters, elements or entries; 0 for what has none
     const Extent* element = nullptr;  // of a list, or the values of a map; null: unknown
     std::map<std::string, const Extent*, std::less<>> fields;  // by their names in expressions
+    std::uint64_t key_size = 0;
 };
 
 inline constexpr std::uint64_t kUnbounded = ~std::uint64_t{0};
@@ -26,7 +27,9 @@ std::uint64_t add_costs(std::uint64_t a, std::uint64_t b);
 std::uint64_t multiply_costs(std::uint64_t a, std::uint64_t b);
 
 // Of an expression that compiles. All variables are as large as `self`.
+// With `self_is_fallback`, so is a field or an element of a computed value. That is how
+// kube-apiserver estimates CRD rules, so it decides which CRDs are valid.
 std::uint64_t estimate_cost(std::string_view text, const std::vector<Variable>& variables,
-                            const Extent& self);
+                            const Extent& self, bool self_is_fallback = true);
 
 }  // namespace api::cel

@@ -14,6 +14,8 @@ using Kind = Expr::Kind;
 
 // What making a list or a map costs, and a round of a loop beside its body: about cel-go's.
 constexpr std::int64_t kListCost = 10, kMapCost = 30, kRoundCost = 3;
+// Literals and logical operators are free, but so many in a row cost one unit.
+constexpr int kFreeSteps = 8;
 
 Value no_overload() {
     return Value::error("no such overload");
@@ -57,6 +59,8 @@ std::int64_t call_cost(const Overload& overload, std::span<const Value> args, bo
                        std::int64_t most) {
     constexpr std::int64_t kCompile = 100;
     std::int64_t texts = 1, sum = 1, product = 1;
+    if (overload.cost == Cost::kUnit) return 1;
+    if (overload.cost == Cost::kPrefix) return 1 + weight(args[1], most);
     if (overload.cost == Cost::kAccess) return 350'000;
     if (overload.cost == Cost::kNumber)
         return std::max<std::int64_t>(1, *args[0].as<std::int64_t>());
@@ -116,6 +120,10 @@ bool is_of(const Value& v, const Type& type) {
     return false;
 }
 
+bool is_filtering(const Expr& loop) {
+    return loop.args.size() == 3 || loop.name == "filter" || loop.name == "exists_one";
+}
+
 const Value* inside(const Value& v) {
     const auto* optional = v.as<Value::Optional>();
     return optional == nullptr ? nullptr : optional->value.get();
@@ -124,13 +132,16 @@ const Value* inside(const Value& v) {
 }  // namespace
 
 bool Evaluator::spend(std::int64_t cost) {
+    if (cost == 0 && ++free_steps_ == kFreeSteps) cost = 1;
+    if (cost > 0) free_steps_ = 0;
     cost_ = cost > limit_ - cost_ ? limit_ + 1 : cost_ + cost;
     return cost_ <= limit_;
 }
 
 Value Evaluator::run(const Expr& e) {
-    if (!spend(e.kind == Kind::kLiteral ? 0 : 1))
+    if (!spend(e.kind == Kind::kIdent || e.kind == Kind::kSelect || e.kind == Kind::kLoop ? 1 : 0))
         return Value::error("operation cancelled: actual cost limit exceeded");
+    if (e.is_folded) return e.literal;
     switch (e.kind) {
         case Kind::kLiteral:
             return e.literal;
@@ -191,8 +202,11 @@ Value Evaluator::call(const Expr& e) {
         if (args.back().is_error()) return args.back();
     }
     if (e.name == "_==_" || e.name == "_!=_") {
-        if (!spend(lesser_weight(args[0], args[1], limit_ - cost_)))
+        if (!spend(1 + lesser_weight(args[0], args[1], limit_ - cost_)))
             return Value::error("operation cancelled: actual cost limit exceeded");
+        if (e.name == "_==_" && args[0].opaque() != nullptr && !args[1].is_null() &&
+            !is_of(args[1], *args[0].type()))
+            return no_overload();
         return equals(args[0], args[1]) == (e.name == "_==_");
     }
     const bool optional =
@@ -235,10 +249,12 @@ Value Evaluator::dispatch(const Expr& e, std::span<const Value> args) {
     for (const Overload* overload : e.overloads) {
         bool all = true;
         for (std::size_t i = 0; all && i < args.size(); ++i)
-            all = is_of(args[i], *overload->params[i]);
+            all = is_of(args[i], *overload->params[i]) ||
+                  (i == 1 && e.name.starts_with("_[") && args[i].is_number());
         if (!all) continue;
         if (!spend(call_cost(*overload, args, e.regex.has_value(), limit_ - cost_)))
             return Value::error("operation cancelled: actual cost limit exceeded");
+        if (e.regex && e.name == "find") return std::string(e.regex->find(args[0].text()));
         if (e.regex) return e.regex->matches(args[0].text());
         Value out = overload->run(args);
         // The cost limit bounds the results of the other functions.
@@ -322,8 +338,10 @@ Value Evaluator::loop_over(const Expr& e, const Value& range) {
     Gathered out;
     const std::size_t size = list != nullptr ? list->size() : map->size();
     const bool two = e.variables.size() == 2;
+    // These pay only for the rounds whose condition holds.
+    const bool filters = is_filtering(e);
     for (std::size_t i = 0; i < size && !out.decided; ++i) {
-        if (!spend(kRoundCost))
+        if (!spend(filters ? 0 : kRoundCost))
             return Value::error("operation cancelled: actual cost limit exceeded");
         if (list != nullptr) {
             const Value element = list->at(i);
@@ -344,7 +362,7 @@ void Evaluator::step(const Expr& e, const Value& first, const Value& second, Gat
     frame_[e.slots[0]] = first;
     if (e.slots.size() > 1) frame_[e.slots[1]] = second;
     const bool tests = e.name == "all" || e.name == "exists";
-    const bool filters = e.args.size() == 3 || e.name == "filter" || e.name == "exists_one";
+    const bool filters = is_filtering(e);
     Value v = run(*e.args[1]);
     if ((tests || filters) && !v.is_error() && v.as<bool>() == nullptr) v = no_overload();
     if (v.is_error()) {
@@ -360,7 +378,7 @@ void Evaluator::step(const Expr& e, const Value& first, const Value& second, Gat
         }
         return;
     }
-    if (filters && !v.is_true()) return;
+    if (filters && (!v.is_true() || !spend(2))) return;
     if (e.name == "exists_one") {
         ++out->count;
     } else if (e.name == "filter") {

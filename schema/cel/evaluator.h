@@ -51,6 +51,7 @@ class Evaluator {
     std::vector<Value> frame_;  // variables by their slots
     std::int64_t limit_;
     std::int64_t cost_ = 0;
+    int free_steps_ = 0;  // since the last one that had a cost
     Budget budget_;  // for the results of functions
 };
 

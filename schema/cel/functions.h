@@ -15,6 +15,8 @@ using Arguments = std::span<const Value>;
 
 // How the time that a call takes grows.
 enum class Cost {
+    kUnit,
+    kPrefix,    // with the size of the second argument
     kConstant,  // but for reading texts
     kLinear,    // with the size of the arguments
     kProduct,   // with the arguments' sizes, multiplied; the square of a single one

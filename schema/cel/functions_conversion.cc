@@ -77,7 +77,8 @@ Value bytes_to_text(Arguments args) {
 }
 Value text_to_time(Arguments args) {
     const auto t = args[0].text().size() == 10 ? std::nullopt : parse_time(args[0].text());
-    return t ? Value(*t) : bad_text(args[0].text(), "google.protobuf.Timestamp");
+    return t && t->seconds >= -62135596800 ? Value(*t)
+                                           : bad_text(args[0].text(), "google.protobuf.Timestamp");
 }
 Value text_to_duration(Arguments args) {
     const auto d = parse_duration(args[0].text());
@@ -114,7 +115,7 @@ constexpr Function kFunctions[] = {
      [](Arguments args) { return parse_number<double>(args[0].text(), "double"); }},
     {"bool(bool): bool", same},
     {"bool(string): bool", text_to_bool},
-    {"string(string): string", same},
+    {"string(string): string", same, Cost::kUnit},
     {"string(bool): string",
      [](Arguments args) -> Value { return get<bool>(args) ? "true" : "false"; }},
     {"string(int): string", [](Arguments args) -> Value { return std::to_string(get<Int>(args)); }},
@@ -135,8 +136,8 @@ constexpr Function kFunctions[] = {
     {"timestamp(string): timestamp", text_to_time},
     {"duration(duration): duration", same},
     {"duration(string): duration", text_to_duration},
-    {"dyn(A): dyn", same, Cost::kConstant},
-    {"type(A): type", [](Arguments args) -> Value { return args[0].type(); }, Cost::kConstant},
+    {"dyn(A): dyn", same, Cost::kUnit},
+    {"type(A): type", [](Arguments args) -> Value { return args[0].type(); }, Cost::kUnit},
     {"size(string): int", size},
     {"size(bytes): int", size, Cost::kConstant},
     {"size(list(A)): int", size, Cost::kConstant},

@@ -148,6 +148,8 @@ Value sort(Arguments args) {
 Value range(Arguments args) {
     constexpr Int kMost = 100'000;
     const Int count = *args[0].as<Int>();
+    if (count < 0)
+        return Value::error("lists.range: size must be non-negative, got " + std::to_string(count));
     if (count > kMost) return Value::error("lists.range: at most 100000 elements");
     std::vector<Value> out;
     for (Int i = 0; i < count; ++i)

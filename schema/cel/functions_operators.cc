@@ -143,7 +143,8 @@ Value index_list(Arguments args) {
         i = *n;
     else if (const auto* u = args[1].as<Uint>(); u != nullptr && *u < list.size())
         i = static_cast<Int>(*u);
-    else if (const auto* d = args[1].as<double>(); d != nullptr && *d == std::trunc(*d) && *d < 1e9)
+    else if (const auto* d = args[1].as<double>();
+             d != nullptr && *d == std::trunc(*d) && std::abs(*d) < 1e9)
         i = static_cast<Int>(*d);
     if (i < 0 || static_cast<std::size_t>(i) >= list.size())
         return Value::error("index out of bounds: " + std::to_string(i));

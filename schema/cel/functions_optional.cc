@@ -19,7 +19,21 @@ bool is_zero(const Value& v) {
                : false;
 }
 
+Value unwrap(Arguments args) {
+    const List& list = *args[0].list();
+    std::vector<Value> out;
+    for (std::size_t i = 0; i < list.size(); ++i) {
+        const Value element = list.at(i);
+        const auto* optional = element.as<Value::Optional>();
+        if (optional == nullptr) return Value::error("no such overload");
+        if (optional->value != nullptr) out.push_back(*optional->value);
+    }
+    return out;
+}
+
 constexpr Function kFunctions[] = {
+    {"optional.unwrap(list(optional_type(A))): list(A)", unwrap},
+    {"(list(optional_type(A))).unwrapOpt(): list(A)", unwrap},
     {"optional.of(A): optional_type(A)", [](Arguments args) { return Value::some(args[0]); },
      Cost::kConstant},
     {"optional.none(): optional_type(A)", [](Arguments) { return Value::none(); }, Cost::kConstant},

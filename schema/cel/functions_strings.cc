@@ -64,6 +64,7 @@ Value last_index_of(Arguments args) {
         const Int from = get_int(args, 2);
         if (from < 0) return out_of_range(from);
         last = offset_of(s, from);
+        if (last >= s.size() && !args[1].text().empty()) return Int{-1};
     }
     const std::size_t found = s.rfind(args[1].text(), last);
     if (found == std::string_view::npos) return Int{-1};
@@ -210,9 +211,11 @@ constexpr Function kFunctions[] = {
      },
      Cost::kProduct},
     {"(string).startsWith(string): bool",
-     [](Arguments args) -> Value { return args[0].text().starts_with(args[1].text()); }},
+     [](Arguments args) -> Value { return args[0].text().starts_with(args[1].text()); },
+     Cost::kPrefix},
     {"(string).endsWith(string): bool",
-     [](Arguments args) -> Value { return args[0].text().ends_with(args[1].text()); }},
+     [](Arguments args) -> Value { return args[0].text().ends_with(args[1].text()); },
+     Cost::kPrefix},
     {"(string).charAt(int): string", char_at},
     {"(string).indexOf(string): int", index_of, Cost::kProduct},
     {"(string).indexOf(string, int): int", index_of, Cost::kProduct},

@@ -1,8 +1,10 @@
 // Parts of timestamps and durations. Timestamps are read in UTC, or in a zone that is given as an
-// offset ("+01:00") or as UTC; zones by name are refused.
+// offset ("+01:00") or by its IANA name.
 
+#include <algorithm>
 #include <chrono>
 
+#include "base/time_zone.h"
 #include "schema/cel/functions.h"
 
 namespace api::cel {
@@ -24,6 +26,16 @@ std::optional<Int> offset_of(std::string_view zone) {
     return direction * (hours * 3600 + minutes * 60);
 }
 
+std::optional<Int> offset_at(std::string_view zone, Int seconds) {
+    if (const auto fixed = offset_of(zone)) return fixed;
+    const auto named = base::TimeZone::load(std::string(zone));
+    if (!named) return std::nullopt;
+    // The system clock spans only the years 1678 to 2262.
+    constexpr Int kClockRange = 9'000'000'000;
+    const std::chrono::seconds time(std::clamp(seconds, -kClockRange, kClockRange));
+    return named->at(base::TimeZone::Time(time)).offset.count();
+}
+
 struct Parts {
     std::chrono::year_month_day date;
     std::chrono::sys_days day;
@@ -35,7 +47,7 @@ struct Parts {
 template <Int (*Part)(const Parts&)>
 Value part_of(Arguments args) {
     const auto& t = *args[0].as<Timestamp>();
-    const auto offset = offset_of(args.size() > 1 ? args[1].text() : "");
+    const auto offset = offset_at(args.size() > 1 ? args[1].text() : "", t.seconds);
     if (!offset) return Value::error("unknown time zone " + std::string(args[1].text()));
     const Int seconds = t.seconds + *offset;
     const Int day = (seconds >= 0 ? seconds : seconds - 86399) / 86400;

@@ -13,7 +13,8 @@ base::Result<Program> Program::compile(std::string_view text,
     Issues issues;
     Program out;
     std::shared_ptr<Expr> expr = parse(text, &issues);
-    if (expr != nullptr) check(expr.get(), variables, &out.used_, &issues);
+    const Issues strict = expr ? check(expr.get(), variables, &out.used_, &issues) : Issues();
+    if (!strict.empty()) out.strict_error_ = to_text(strict, text);
     if (!issues.empty()) return base::invalid_argument(to_text(issues, text));
     out.expr_ = std::move(expr);
     return out;

@@ -31,6 +31,9 @@ class Program {
                                          const std::vector<Variable>& variables);
 
     const TypePtr& type() const;
+    // Why kube-apiserver would not compile it, or "". Validation rejects such an expression, but
+    // one that is already stored still runs.
+    const std::string& strict_error() const { return strict_error_; }
     // Whether the expression looks at the variable.
     bool uses(std::string_view variable) const;
 
@@ -46,6 +49,7 @@ class Program {
   private:
     std::shared_ptr<const Expr> expr_;
     std::vector<std::string> used_;
+    std::string strict_error_;
 };
 
 }  // namespace api::cel

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cmath>
 
 #include "schema/cel/convert.h"
@@ -80,9 +81,43 @@ std::string scientific(double d, int digits) {
     return out;
 }
 
+// Inside a list or a map, %s writes a value as a literal.
+std::string as_literal(const Value& v) {
+    if (v.as<Value::Text>() != nullptr) return fmt::format("{:?}", v.text());
+    if (v.as<Value::Bytes>() != nullptr) return fmt::format("b{:?}", display(v));
+    if (v.as<Timestamp>() != nullptr) return fmt::format("timestamp({:?})", display(v));
+    if (v.as<Duration>() != nullptr) return fmt::format("duration({:?})", display(v));
+    if (const auto* d = v.as<double>())
+        return std::isfinite(*d) ? fmt::format("{:.6f}", *d) : fmt::format("{:?}", display(v));
+    std::vector<std::string> parts;
+    if (const List* list = v.list()) {
+        for (std::size_t i = 0; i < list->size(); ++i)
+            parts.push_back(as_literal(list->at(i)));
+        return fmt::format("[{}]", fmt::join(parts, ", "));
+    }
+    const Map* map = v.map();
+    if (map == nullptr) return display(v);
+    for (std::size_t i = 0; i < map->size(); ++i) {
+        const Value key = map->key(i);
+        parts.push_back(as_literal(key) + ":" + as_literal(map->find(key).value_or(Value())));
+    }
+    std::ranges::sort(parts);
+    return fmt::format("{{{}}}", fmt::join(parts, ", "));
+}
+
+// With thousands separators: 1,234.50.
+std::string fixed_point(double d, int digits) {
+    std::string out = fmt::format("{:.{}f}", d, digits);
+    const std::size_t sign = out.starts_with('-') ? 1 : 0;
+    for (auto at = std::min(out.find('.'), out.size()); at > sign + 3; at -= 3)
+        out.insert(at - 3, ",");
+    return out;
+}
+
 // One value as its clause says; `precision` is -1 where none is given.
 Value format_one(char clause, int precision, const Value& v) {
-    if (clause == 's') return display(v);
+    if (clause == 's')
+        return v.list() != nullptr || v.map() != nullptr ? as_literal(v) : display(v);
     if (const auto* i = v.as<std::int64_t>(); i != nullptr && clause != 'f' && clause != 'e')
         return in_base(*i, clause);
     if (const auto* u = v.as<std::uint64_t>(); u != nullptr && clause != 'f' && clause != 'e')
@@ -104,7 +139,7 @@ Value format_one(char clause, int precision, const Value& v) {
         return refuse(clause, v);
     if (!std::isfinite(d)) return format_double(d);
     const int digits = precision < 0 ? 6 : precision;
-    return clause == 'f' ? fmt::format("{:.{}f}", d, digits) : scientific(d, digits);
+    return clause == 'f' ? fixed_point(d, digits) : scientific(d, digits);
 }
 
 }  // namespace

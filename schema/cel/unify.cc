@@ -32,6 +32,15 @@ bool fits_param(const std::string& name, const TypePtr& actual, Bindings* bindin
 
 }  // namespace
 
+const TypePtr& undeduced() {
+    static const TypePtr kType = std::make_shared<const Type>();
+    return kType;
+}
+
+bool is_undeduced(const Type& type) {
+    return &type == undeduced().get();
+}
+
 bool fits(const TypePtr& expected, const TypePtr& actual, Bindings* bindings) {
     if (expected->kind == Kind::kParam) return fits_param(expected->name, actual, bindings);
     if (expected->kind == Kind::kDyn || actual->kind == Kind::kDyn) return true;
@@ -44,6 +53,7 @@ bool fits(const TypePtr& expected, const TypePtr& actual, Bindings* bindings) {
 
 TypePtr common_type(const TypePtr& a, const TypePtr& b) {
     Bindings unused;
+    if (is_undeduced(*a) || is_undeduced(*b)) return undeduced();
     if (a->kind == Kind::kDyn || b->kind == Kind::kDyn) return make_type(Kind::kDyn);
     if (fits(a, b, &unused)) return a;
     return fits(b, a, &unused) ? b : nullptr;
@@ -52,7 +62,7 @@ TypePtr common_type(const TypePtr& a, const TypePtr& b) {
 TypePtr substitute(const TypePtr& type, const Bindings& bindings) {
     if (type->kind == Kind::kParam) {
         const auto it = bindings.find(type->name);
-        return it == bindings.end() ? make_type(Kind::kDyn) : it->second;
+        return it == bindings.end() ? undeduced() : it->second;
     }
     if (type->params.empty()) return type;
     auto out = std::make_shared<Type>(*type);

@@ -20,4 +20,8 @@ TypePtr common_type(const TypePtr& a, const TypePtr& b);
 // `type` with what its parameters stand for; kDyn for those that stand for nothing.
 TypePtr substitute(const TypePtr& type, const Bindings& bindings);
 
+// A dyn in a place where cel-go may deduce a type from the context, such as the element of [].
+const TypePtr& undeduced();
+bool is_undeduced(const Type& type);
+
 }  // namespace api::cel

@@ -178,6 +178,15 @@ void check_rules(const Props& schema, const Node& node, const std::string& uncor
         if (!rule.message_error.empty())
             errors->push_back(FieldError::invalid_raw(at + "messageExpression", told(source),
                                                       rule.message_error));
+        const auto check_strictly = [&](const auto& program, const char* field,
+                                        const char* prefix) {
+            if (program && !program->strict_error().empty())
+                errors->push_back(FieldError::invalid_raw(at + field, told(source),
+                                                          prefix + program->strict_error()));
+        };
+        check_strictly(rule.program, "rule", "compilation failed: ");
+        check_strictly(rule.message_program, "messageExpression",
+                       "messageExpression compilation failed: ");
         if (rule.uses_old && !uncorrelatable.empty())
             errors->push_back(FieldError::invalid(
                 at + "rule", source.rule(),
