@@ -108,7 +108,7 @@ class BuiltInRules final : public KindRules {
         if (subresource == "status") {
             take_field(object, old, "spec");
         } else if (resource.subresource("status") != nullptr && subresource != "approval" &&
-                   subresource != "binding") {
+                   subresource != "binding" && !facts().keep_status_on_update) {
             take_field(object, old, "status");
         }
         if (own_.prepare_update != nullptr) own_.prepare_update(object, old, subresource);

@@ -48,18 +48,19 @@ void check_toleration(const devices::DeviceToleration& t, const Place& at) {
         (at / "effect").is_one_of(t.effect(), {"NoExecute", "NoSchedule", "None"});
 }
 
-// An exact request, or one of several that would do.
+// An exact request, or one of several that would do. If a request has both, and is rejected for
+// that, upstream does not report the selectors and counts of its alternatives.
 template <class Request>
-void check_wish(const Request& request, const Place& at) {
+void check_wish(const Request& request, const Place& at, bool is_ambiguous = false) {
     (at / "deviceClassName").needs(request.deviceclassname(), api::bad_dns1123_subdomain);
-    check_selectors(request.selectors(), at / "selectors");
+    if (!is_ambiguous) check_selectors(request.selectors(), at / "selectors");
     const Place count = at / "count";
     if (request.allocationmode() == "All") {
         if (request.count() != 0)
             count.invalid_number(request.count(),
                                  "must not be specified when allocationMode is 'All'");
     } else if ((at / "allocationMode").is_one_of(request.allocationmode(), {"All", "ExactCount"})) {
-        count.is_positive(request.count());
+        if (!is_ambiguous) count.is_positive(request.count());
     }
     for (int i = 0; i < request.tolerations_size(); ++i)
         check_toleration(request.tolerations(i), (at / "tolerations")[i]);
@@ -79,8 +80,9 @@ void check_request(const devices::DeviceRequest& request, const Place& at) {
     (at / "name").obeys(request.name(), api::bad_dns1123_label);
     if (list.has_at_most(choices, kMostChoices)) {
         for (int i = 0; i < choices.size(); ++i) {
-            (list[i] / "name").obeys(choices[i].name(), api::bad_dns1123_label);
-            check_wish(choices[i], list[i]);
+            if (!request.has_exactly())
+                (list[i] / "name").obeys(choices[i].name(), api::bad_dns1123_label);
+            check_wish(choices[i], list[i], request.has_exactly());
         }
         check_unique_names(choices, list);
     }
@@ -94,6 +96,8 @@ void check_request(const devices::DeviceRequest& request, const Place& at) {
 }
 
 void check_full_name(const std::string& name, const Place& at) {
+    // Upstream accepts such a name, so stored claims and templates may have one.
+    if (std::ranges::count(name, '/') > 1) return;
     if (name.starts_with('/')) return at.invalid("", "prefix must not be empty");
     if (name.ends_with('/')) return at.invalid("", "name must not be empty");
     check_attribute_name(name, at);

@@ -116,9 +116,14 @@ void drop_topology(EndpointSlice* slice) {
 
 void prepare_slice_update(EndpointSlice* now, const EndpointSlice& old,
                           std::string_view /*subresource*/) {
+    const auto& before = old.endpoints();
+    const bool is_same = std::ranges::equal(now->endpoints(), before, [](auto& a, auto& b) {
+        return api::labels_text(a.deprecatedtopology()) == api::labels_text(b.deprecatedtopology());
+    });
     drop_topology(now);
     // Labels say whose endpoints they are.
-    if (api::labels_text(now->metadata().labels()) != api::labels_text(old.metadata().labels()))
+    if (!is_same ||
+        api::labels_text(now->metadata().labels()) != api::labels_text(old.metadata().labels()))
         now->mutable_metadata()->set_generation(old.metadata().generation() + 1);
 }
 

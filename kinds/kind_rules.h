@@ -30,6 +30,8 @@ struct Facts {
     bool generation = false;
     // What a client sends as status with a new object is kept (nodes register themselves with it).
     bool keep_status_on_create = false;
+    // An update of the object itself also writes its status.
+    bool keep_status_on_update = false;
     // A PUT on a name that does not exist creates it.
     bool create_on_update = false;
     // A PUT that names no version replaces whatever is there; false: it is refused.

@@ -128,6 +128,11 @@ void check_meta(const KindRules& rules, const Meta& m, const Place& at, const Me
 }
 
 void check_meta_update(const Meta& m, const Meta& old, const Place& at) {
+    if (m.generatename() != old.generatename())
+        for (const char c : {'/', '%'})
+            if (m.generatename().find(c) != std::string::npos)
+                (at / "generateName")
+                    .invalid(m.generatename(), fmt::format("may not contain '{}'", c));
     // New finalizers on an object that is being deleted would hold it back for ever.
     if (!old.has_deletiontimestamp()) return;
     std::set<std::string_view> added(m.finalizers().begin(), m.finalizers().end());

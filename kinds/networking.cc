@@ -6,6 +6,7 @@
 #include "api/codec/json.h"
 #include "api/names.h"
 #include "api/proto/networking_v1.pb.h"
+#include "api/release.h"
 #include "api/util.h"
 #include "base/ascii.h"
 #include "kinds/addresses.h"
@@ -119,24 +120,27 @@ Cells ip_address_cells(const api::networking::IPAddress& object, const CellConte
 }  // namespace
 
 Rows networking_kinds() {
-    return {{"ingresses", ingress_rules()},
-            {"networkpolicies", network_policy_rules()},
-            {"ingressclasses",
-             {.facts = {.generation = true},
-              .check = typed<check_class>,
-              .check_update = typed<check_class_update>,
-              .defaults = {.constants = {{"networking.v1.IngressClassParametersReference", "scope",
-                                          "Cluster"}}},
-              .cells = typed<ingress_class_cells>}},
-            {"ipaddresses",
-             {.facts = {.bad_name = bad_canonical_ip},
-              .check = typed<check_address>,
-              .check_update = typed<check_address_update>,
-              .cells = typed<ip_address_cells>}},
-            {"servicecidrs",
-             {.check_new = typed<check_ranges>,
-              .check_update = typed<check_ranges_update>,
-              .cells = typed<service_cidr_cells>}}};
+    const bool writes_status = !api::is_enabled("ServiceCIDRStatusFieldWiping");
+    return {
+        {"ingresses", ingress_rules()},
+        {"networkpolicies", network_policy_rules()},
+        {"ingressclasses",
+         {.facts = {.generation = true},
+          .check = typed<check_class>,
+          .check_update = typed<check_class_update>,
+          .defaults = {.constants = {{"networking.v1.IngressClassParametersReference", "scope",
+                                      "Cluster"}}},
+          .cells = typed<ingress_class_cells>}},
+        {"ipaddresses",
+         {.facts = {.bad_name = bad_canonical_ip},
+          .check = typed<check_address>,
+          .check_update = typed<check_address_update>,
+          .cells = typed<ip_address_cells>}},
+        {"servicecidrs",
+         {.facts = {.keep_status_on_create = writes_status, .keep_status_on_update = writes_status},
+          .check_new = typed<check_ranges>,
+          .check_update = typed<check_ranges_update>,
+          .cells = typed<service_cidr_cells>}}};
 }
 
 }  // namespace kinds

@@ -106,7 +106,7 @@ void check_iscsi(const core::ISCSIPersistentVolumeSource& v, const std::string& 
     if (v.has_secretref()) (iscsi_at / "secretRef" / "name").needs(v.secretref().name());
 }
 
-void check_vendor(const Source& v, const Place& at, OnlyOne* sources) {
+void check_vendor(const Source& v, bool has_node_affinity, const Place& at, OnlyOne* sources) {
     const auto takes = [&](bool is_set, const char* field) {
         return sources->takes(is_set, field);
     };
@@ -130,8 +130,11 @@ void check_vendor(const Source& v, const Place& at, OnlyOne* sources) {
         (at / "scaleIO" / "system").needs(v.scaleio().system());
         (at / "scaleIO" / "volumeName").needs(v.scaleio().volumename());
     }
-    if (takes(v.has_local(), "local"))
+    if (takes(v.has_local(), "local")) {
         (at / "local" / "path").needs(v.local().path(), bad_back_steps);
+        if (!has_node_affinity)
+            (at / "nodeAffinity").required("Local volume requires node affinity");
+    }
     if (takes(v.has_storageos(), "storageos")) {
         const Place storage = at / "storageos";
         (storage / "volumeName").needs(v.storageos().volumename(), api::bad_dns1123_label);
@@ -146,7 +149,9 @@ void check_vendor(const Source& v, const Place& at, OnlyOne* sources) {
 }
 
 // Which of several is checked, and which are too many, follows from their order.
-void check_source(const Source& v, const std::string& name, const Place& at) {
+void check_source(const core::PersistentVolumeSpec& spec, const std::string& name,
+                  const Place& at) {
+    const Source& v = spec.persistentvolumesource();
     OnlyOne sources(at, "may not specify more than 1 volume type");
     const auto takes = [&](bool is_set, const char* field) { return sources.takes(is_set, field); };
     core::VolumeSource shared;
@@ -181,7 +186,7 @@ void check_source(const Source& v, const std::string& name, const Place& at) {
         check_as_of_pod(std::move(flex), at);
     }
     if (shared.ByteSizeLong() > 0) check_as_of_pod(std::move(shared), at);
-    check_vendor(v, at, &sources);
+    check_vendor(v, spec.has_nodeaffinity(), at, &sources);
     if (takes(v.has_csi(), "csi")) check_csi(v.csi(), at / "csi");
     if (sources.none() && !v.has_flexvolume()) at.required("must specify a volume type");
 }
@@ -241,10 +246,8 @@ void check_volume(const Volume& volume, const Place& root) {
         else
             (nodes / "required").required("must specify required node constraints");
     }
-    check_source(source, volume.metadata().name(), at);
+    check_source(spec, volume.metadata().name(), at);
     check_mount_annotation(volume, root / "metadata");
-    if (source.has_local() && !spec.has_nodeaffinity())
-        nodes.required("Local volume requires node affinity");
     if (source.has_hostpath() && reclaim == "Recycle" && is_root(source.hostpath().path()))
         policy.forbidden("may not be 'recycle' for a hostPath mount of '/'");
     if (!spec.storageclassname().empty())
@@ -387,7 +390,7 @@ void check_inline_volume(const core::PersistentVolumeSpec& spec, const Place& at
         (at / "persistentVolumeReclaimPolicy")
             .forbidden("may only be Retain in the context of inline volumes");
     if (spec.has_nodeaffinity()) (at / "nodeAffinity").forbidden(kNone);
-    check_source(spec.persistentvolumesource(), "", at);
+    check_source(spec, "", at);
     if (!spec.storageclassname().empty()) (at / "storageClassName").forbidden(kNone);
     if (spec.has_volumemode() && spec.volumemode() != "Filesystem")
         (at / "volumeMode")

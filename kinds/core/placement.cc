@@ -46,7 +46,7 @@ void check_mentioned_once(const Keys& keys, const api::meta::LabelSelector& sele
 template <class Term>
 void check_label_keys(const Term& term, const Place& at) {
     const auto check = [&](const auto& keys, const char* field) {
-        if (!keys.empty() && !term.has_labelselector()) (at / field).forbidden(kNoSelector);
+        if (!keys.empty() && !term.has_labelselector()) return (at / field).forbidden(kNoSelector);
         for (int i = 0; i < keys.size(); ++i)
             (at / field)[i].obeys(keys[i], api::bad_qualified_name);
         check_mentioned_once(keys, term.labelselector(), at);

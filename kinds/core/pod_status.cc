@@ -1,5 +1,8 @@
 #include "kinds/core/pod_status.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <map>
 #include <set>
 
@@ -33,6 +36,16 @@ void check_addresses(const Addresses& now, const Addresses& old, const std::stri
         ++families[is_ipv6(ip) ? 1 : 0];
         shown += (i == 0 ? "{\"IP\":\"" : ",{\"IP\":\"") + ip + "\"}";
     }
+    const auto malformed =
+        now.size() < 2 ? now.end() : std::ranges::find_if(now, [](const auto& address) {
+            return bad_legacy_ip(address.ip()).starts_with("must be a valid IP");
+        });
+    if (malformed != now.end() && !known.contains(malformed->ip()))
+        at.internal(fmt::format("failed to check for dual stack with error:invalid IP[{}]: {}",
+                                malformed - now.begin(), malformed->ip()));
+    if (!now.empty() && one.empty() && std::string_view(field) == "podIPs")
+        at.invalid_json("[" + shown + "]",
+                        "podIP and podIPs must either both be set or both be unset");
     if (families[0] > 1 || families[1] > 1)
         at.invalid_json("[" + shown + "]", "may specify no more than one IP for each IP family");
     if (!now.empty() && now[0].ip() != one) (at[0] / "ip").invalid(now[0].ip(), refusal);

@@ -131,7 +131,7 @@ class Paths {
 };
 
 void check_projection(const core::VolumeProjection& source, const Place& at, const Place& volume,
-                      const CheckedPod& pod, Paths* paths) {
+                      Paths* paths) {
     const auto check_object = [&](const auto& object, const char* field) {
         const std::string& name = object.localobjectreference().name();
         (at / field / "name").needs(name);
@@ -148,8 +148,6 @@ void check_projection(const core::VolumeProjection& source, const Place& at, con
     }
     if (source.has_serviceaccounttoken()) {
         const Place token = at / "serviceAccountToken";
-        if (!pod.is_template && pod.spec.serviceaccountname().empty())
-            token.forbidden("must not be specified when serviceAccountName is not set");
         check_token(source.serviceaccounttoken(), token, volume);
     }
     if (source.has_clustertrustbundle()) {
@@ -175,12 +173,11 @@ void check_projection(const core::VolumeProjection& source, const Place& at, con
 
 }  // namespace
 
-void check_projected(const core::ProjectedVolumeSource& volume, const Place& at,
-                     const CheckedPod& pod) {
+void check_projected(const core::ProjectedVolumeSource& volume, const Place& at) {
     if (volume.has_defaultmode()) check_mode(volume.defaultmode(), at / "defaultMode");
     Paths paths(at);
     for (int i = 0; i < volume.sources_size(); ++i)
-        check_projection(volume.sources(i), (at / "sources")[i], at, pod, &paths);
+        check_projection(volume.sources(i), (at / "sources")[i], at, &paths);
 }
 
 }  // namespace kinds

@@ -22,7 +22,6 @@ void check_items(const google::protobuf::RepeatedPtrField<api::core::KeyToPath>&
 void check_downward_files(
     const google::protobuf::RepeatedPtrField<api::core::DownwardAPIVolumeFile>& items,
     const Place& at);
-void check_projected(const api::core::ProjectedVolumeSource& volume, const Place& at,
-                     const CheckedPod& pod);
+void check_projected(const api::core::ProjectedVolumeSource& volume, const Place& at);
 
 }  // namespace kinds

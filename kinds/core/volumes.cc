@@ -147,11 +147,9 @@ void check_middle_sources(const core::VolumeSource& v, const Place& at, OnlyOne*
     if (takes(v.has_storageos(), "storageos")) check_storage_os(v.storageos(), at / "storageos");
 }
 
-void check_late_sources(const core::VolumeSource& v, const Place& at, const CheckedPod& pod,
-                        OnlyOne* sources) {
+void check_late_sources(const core::VolumeSource& v, const Place& at, OnlyOne* sources) {
     const auto takes = [&](bool is_set, const char* name) { return sources->takes(is_set, name); };
-    if (takes(v.has_projected(), "projected"))
-        check_projected(v.projected(), at / "projected", pod);
+    if (takes(v.has_projected(), "projected")) check_projected(v.projected(), at / "projected");
     if (takes(v.has_scaleio(), "scaleIO"))
         check_named(at / "scaleIO", {{"gateway", v.scaleio().gateway()},
                                      {"system", v.scaleio().system()},
@@ -166,11 +164,11 @@ void check_late_sources(const core::VolumeSource& v, const Place& at, const Chec
     }
 }
 
-void check_source(const core::Volume& volume, const Place& at, const CheckedPod& pod) {
+void check_source(const core::Volume& volume, const Place& at) {
     OnlyOne sources(at, "may not specify more than 1 volume type");
     check_early_sources(volume, at, &sources);
     check_middle_sources(volume.volumesource(), at, &sources);
-    check_late_sources(volume.volumesource(), at, pod, &sources);
+    check_late_sources(volume.volumesource(), at, &sources);
     if (sources.none()) at.required("must specify a volume type");
 }
 
@@ -190,7 +188,7 @@ void check_pod_volumes(CheckedPod* pod, const Place& spec, const std::string& na
         if (is_named && pod->volumes.contains(volume.name()) &&
             pod->volumes.at(volume.name()) != nullptr)
             (at / "name").duplicate(volume.name());
-        check_source(volume, at, *pod);
+        check_source(volume, at);
         const std::string& claim = source.persistentvolumeclaim().claimname();
         if (made.contains(claim))
             (at / "persistentVolumeClaim" / "claimName")
@@ -202,6 +200,11 @@ void check_pod_volumes(CheckedPod* pod, const Place& spec, const std::string& na
                 (at / "name").invalid(volume.name(), "PVC name \"" + pvc + "\": " + wrong);
         }
         if (spec.errors()->size() == before) pod->volumes.insert_or_assign(volume.name(), &source);
+        if (pod->is_template || !pod->spec.serviceaccountname().empty()) continue;
+        for (int j = 0; j < source.projected().sources_size(); ++j)
+            if (source.projected().sources(j).has_serviceaccounttoken())
+                ((at / "projected" / "sources")[j] / "serviceAccountToken")
+                    .forbidden("must not be specified when serviceAccountName is not set");
     }
 }
 
