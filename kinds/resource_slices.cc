@@ -298,7 +298,7 @@ void check_binding(const Listed<std::string>& conditions, const Listed<std::stri
 }
 
 BuiltIn resource_slice_rules() {
-    return {.facts = {.generation = true, .returns_deleted = true, .counts_dropped_fields = true},
+    return {.facts = {.generation = true, .counts_dropped_fields = true, .returns_deleted = true},
             .check = typed<check_slice>,
             .check_update = typed<check_slice_update>,
             .cells = typed<slice_cells>};
