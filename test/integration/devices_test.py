@@ -16,6 +16,8 @@ profiles:
 - schedulerName: default-scheduler
 - schedulerName: impatient
   pluginConfig: [{name: DynamicResources, args: {bindingTimeout: 1s}}]
+- schedulerName: hasty
+  pluginConfig: [{name: DynamicResources, args: {filterTimeout: 1ms}}]
 """)
 cluster = Cluster("--members", "1", "--hollow-nodes", "2", "--set", f"scheduler-config: {config}")
 
@@ -79,6 +81,18 @@ def a_new_class_backs_a_pending_extended_resource():
     mapping = {"containerName": "c", "resourceName": "example.com/gpu", "requestName": "container-0-request-0"}
     wanted = {"resourceClaimName": claim["metadata"]["name"], "requestMappings": [mapping]}
     equal(placed["status"]["extendedResourceClaimStatus"], wanted)
+
+
+def filter_timeout_limits_the_search_on_a_node():
+    publish("slow", {"name": "a"}, {"name": "b"})
+    for scheduler in ("hasty", "impatient"):
+        selector = {"cel": {"expression": f"lists.range(20000).size() > size('{scheduler}')"}}
+        request = {"name": "r", "exactly": {"deviceClassName": "slow", "selectors": [selector]}}
+        create(DRA, "ResourceClaim", scheduler, {"devices": {"requests": [request]}})
+        pod(scheduler, schedulerName=scheduler, resourceClaims=[{"name": "r", "resourceClaimName": scheduler}])
+    bound("impatient")
+    events = ("get", "events", "--field-selector=involvedObject.name=hasty")
+    eventually("the search ends", lambda: "timed out trying to allocate devices" in cluster.kubectl(*events))
 
 
 def the_device_passes_to_the_next_pod():
@@ -234,5 +248,6 @@ main(
         every_share_of_a_device_has_its_own_conditions,
         the_wait_for_a_device_times_out,
         waiting_pods_are_bound_after_a_crash,
+        filter_timeout_limits_the_search_on_a_node,
     ]
 )

@@ -51,6 +51,8 @@ def observe():
     sidecar = pod(initContainers=[CONTAINER | {"name": "b", "restartPolicy": "Always"}])
     scaler = {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"}, "maxReplicas": 1}
     sized = pod({"resources": {"limits": {"cpu": 1}}}, resources={"requests": {"cpu": 1}})
+    shared = {"selectors": [{"cel": {"expression": "device.allowMultipleAllocations"}}]}
+    cidr = {"metadata": {"name": "a"}, "spec": {"cidrs": ["10.1.0.0/24"]}, "status": {"conditions": [{"type": "A"}]}}
     return {
         34: [creates(pods, sidecar, "spec", "initContainers", 0, "restartPolicy")],
         35: [
@@ -64,6 +66,8 @@ def observe():
             api.answers("/apis/admissionregistration.k8s.io/v1/mutatingadmissionpolicies"),
             api.answers(RBAC + "/clusterrolebindings/system:controller:device-taint-eviction-controller"),
             creates(NS + "/services", {"ports": [{"port": 1}]}, name="1a"),
+            creates("/apis/resource.k8s.io/v1/deviceclasses", shared),
+            not api.expect(201, "POST", "/apis/networking.k8s.io/v1/servicecidrs?dryRun=All", cidr)["status"],
             not creates(pods, pod(**OCTAL)),
             not creates(NS + "/services", {"ports": [{"port": 1}], "clusterIP": "::ffff:10.96.0.9"}),
         ],

@@ -69,4 +69,30 @@ def a_class_of_attributes_stays_while_a_claim_names_it():
     eventually("it goes", lambda: field(".items[*]", "vac") == "")
 
 
-main([objects_are_written_again_in_the_stored_version, pods_leave_tainted_devices_as_their_tolerations_say, a_class_of_attributes_stays_while_a_claim_names_it])
+def a_volume_is_available_again_once_its_own_recycler_succeeds():
+    def release(name):
+        # No node matches, so the test decides how the pod ends.
+        nowhere = {"required": {"nodeSelectorTerms": [{"matchExpressions": [{"key": "none", "operator": "Exists"}]}]}}
+        spec = {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "20Gi"}, "nfs": {"server": "nfs.test", "path": "/a"}, "nodeAffinity": nowhere,
+                "persistentVolumeReclaimPolicy": "Recycle", "claimRef": {"namespace": "default", "name": "gone", "uid": "1"}}
+        apply(thing("v1", "PersistentVolume", name, spec=spec))
+        eventually("the recycler starts", lambda: field(".spec.activeDeadlineSeconds", "pod/recycler-for-" + name) == "600")
+        equal(field(".status.phase", "pv", name), "Released")
+
+    def finish(name, phase):
+        c.kubectl("patch", "pod/recycler-for-" + name, "--subresource=status", "-p", json.dumps({"status": {"phase": phase}}))
+
+    apply(thing("v1", "Pod", "recycler-for-a", spec={"containers": [{"name": "c", "image": "i"}], "schedulerName": "none"}))
+    finish("a", "Succeeded")
+    for name, outcome, phase in (("a", "Succeeded", "Available"), ("b", "Failed", "Failed")):
+        release(name)
+        finish(name, outcome)
+        eventually(phase, lambda: field(".status.phase", "pv", name) == phase)
+    c.kubectl("delete", "pod/recycler-for-b", "--wait=false")
+    eventually("it is retried", lambda: field(".status.phase", "pod/recycler-for-b") == "Pending")
+    c.kubectl("patch", "pv/b", "-p", '{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}')
+    eventually("no recycler is left", lambda: "recycler" not in field(".items[*].metadata.name", "pods"))
+
+
+main([objects_are_written_again_in_the_stored_version, pods_leave_tainted_devices_as_their_tolerations_say, a_class_of_attributes_stays_while_a_claim_names_it,
+      a_volume_is_available_again_once_its_own_recycler_succeeds])

@@ -6,9 +6,10 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "conformance"))
 import built_in  # noqa: E402
+import cel  # noqa: E402
 from differences import Differences  # noqa: E402
-from harness import SOURCE, Cluster, Failure, main  # noqa: E402
-from servers import api_of, ask_and_wait  # noqa: E402
+from harness import COXSWAIN, SOURCE, Cluster, Failure, equal, main  # noqa: E402
+from servers import LoneApi, api_of, ask_and_wait  # noqa: E402
 
 
 def expect_none(differences):
@@ -33,4 +34,8 @@ def built_in_kinds_are_answered_as_upstream_does():
     expect_none(differences)
 
 
-main([custom_resources_are_answered_as_upstream_does, built_in_kinds_are_answered_as_upstream_does])
+def cel_has_the_results_and_costs_of_upstream():
+    equal(cel.differences(LoneApi("cel", COXSWAIN), cel.recorded()), [])
+
+
+main([custom_resources_are_answered_as_upstream_does, built_in_kinds_are_answered_as_upstream_does, cel_has_the_results_and_costs_of_upstream])
