@@ -129,7 +129,7 @@ base::Status set_manifest_directory(const std::string& plugin, const std::string
 base::Status read_policy_config(const std::string& plugin, const std::string& text,
                                 AdmissionConfig* out) {
     files::PolicyAdmissionConfiguration file;
-    const auto parsed =
+    auto parsed =
         parse_config(text, {{"apiserver.config.k8s.io/v1", plugin + "Configuration"}}, &file);
     if (parsed) return set_manifest_directory(plugin, file.staticmanifestsdir(), out);
     // Earlier releases ignored the entry, but ignoring a directory would admit what it denies.

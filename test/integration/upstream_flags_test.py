@@ -128,7 +128,7 @@ def values_that_the_table_excludes_do_not_start_a_server():
 
 def values_are_translated_as_upstream_parses_them():
     config = translate("""/bin/kube-apiserver --authorization-mode Node --authorization-mode=RBAC -v2 --bind-address=::1
-        --anonymous-auth --anonymous_auth=F --service-account-issuer=a --service-account-issuer=b --cors-allowed-origins=
+        --anonymous-auth --anonymous_auth=F --service-account-issuer=a --service-account-issuer=b --admission-control=
         --feature-gates=DRAExtendedResource=true,kube:GenericWorkload=false,NodeSwap=false,EnvFiles=0
         --runtime-config=batch/v1,api/beta=false -- kube-controller-manager --node-monitor-grace-period=1m30s
         --feature-gates=HPAScaleToZero=false,EnvFiles=false""")
