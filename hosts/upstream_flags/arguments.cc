@@ -144,7 +144,9 @@ const Component* FlagAdapter::component_of(const std::string& flag) const {
 }
 
 bool FlagAdapter::adapts(const std::string& flag) const {
-    return !flag.empty() && !is_defined_(flag) && component_of(flag) != nullptr;
+    const Component* const component = component_of(flag);
+    return component != nullptr &&
+           (!is_defined_(flag) || find_flag(*component, flag)->support == Support::kChecked);
 }
 
 base::Result<Translation> FlagAdapter::adapt(const std::string& flag, const std::string& value) {

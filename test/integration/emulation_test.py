@@ -133,6 +133,7 @@ def a_gate_overrides_its_release():
     equal(observe()[35], [True, True, False, True])
     api.configure("--emulated-version=1.35", "--feature-gates=ImageVolume=false,HostnameOverride=false")
     equal(observe()[35], [False, False, True, False])
+    api.configure()
 
 
 def a_new_resource_is_stored_as_beta():

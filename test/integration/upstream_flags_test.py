@@ -107,7 +107,7 @@ def the_table_matches_the_commands():
             matches = flag.name not in alone
         elif flag.name == "etcd-prefix":  # it is fixed only with the embedded datastore
             matches = flag.name in alone
-        elif flag.support == "same":
+        elif flag.support == "same" or (flag.name, flag.support) == ("feature-gates", "checked"):
             matches = flag.name in alone & defined["server"]
         elif flag.support == "renamed":
             matches = flag.argument in alone | defined["server"]
