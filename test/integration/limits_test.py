@@ -169,7 +169,7 @@ def errors_that_quote_a_long_value_stop_early():
     ):
         hard = {f"hugepages-{i}Mi": "1" for i in range(10_000)}
         rejected(422, more, "POST", NS + "/resourcequotas", {"metadata": {"name": "a"}, "spec": {"hard": hard, **spec}})
-    owned = {"metadata": {"name": "a", "ownerReferences": [{"controller": True}] * 50_000}}
+    owned = {"metadata": {"name": "a", "ownerReferences": [{"controller": True}] * 40_000}}
     rejected(422, more, "POST", NS + "/configmaps", owned)
     hook = {"name": "a.b.test", "clientConfig": {"service": {"namespace": "a", "name": "a", "path": "/" * 30_000}}}
     hooks = {"metadata": {"name": "a"}, "webhooks": [hook]}
