@@ -107,13 +107,15 @@ ExpressionVariables webhook_variables() {
             {"oldObject", any},
             {"request", any},
             {"authorizer", cel::opaque(cel::kAuthorizerType)},
-            {"authorizer.requestResource", cel::opaque(cel::kResourceCheckType)}};
+            {"authorizer.requestResource", cel::opaque(cel::kResourceCheckType)},
+            // Always null for a webhook.
+            {"namespaceObject", any}};
 }
 
 ExpressionVariables policy_variables() {
     ExpressionVariables out = webhook_variables();
-    for (const char* name : {"params", "namespaceObject", "variables"})
-        out.push_back({name, cel::make_type(Kind::kDyn)});
+    out.insert(out.end() - 1, {"params", cel::make_type(Kind::kDyn)});
+    out.push_back({"variables", cel::make_type(Kind::kDyn)});
     return out;
 }
 

@@ -55,7 +55,8 @@ std::size_t count_nodes(const Type& type) {
 // Computes a list, a map or a conversion of constants once, so that it costs nothing at run time.
 void fold(Expr& e) {
     constexpr std::int64_t kMaxCost = 100'000;
-    constexpr std::string_view kConversions[] = {"int", "uint", "double", "duration", "timestamp"};
+    constexpr std::string_view kConversions[] = {"bool",   "string",   "int",      "uint",
+                                                 "double", "duration", "timestamp"};
     const bool converts = e.kind == ExprKind::kCall && std::ranges::count(kConversions, e.name) > 0;
     if (!converts && e.kind != ExprKind::kList && e.kind != ExprKind::kMap) return;
     for (const auto& arg : e.args)
@@ -89,6 +90,8 @@ class Checker {
         if (count_nodes(*e.type) > kMaxTypeNodes) e.type = undeduced();
         if (issues_.empty()) {
             fold(e);
+            if (e.kind == ExprKind::kCall && e.literal.is_error())
+                fail_if_strict(e.position, e.literal.error_message());
             fold_membership(e);
         }
         return e.type;
@@ -230,6 +233,11 @@ class Checker {
         check_literals(e);
         if (e.name == "jsonpatch.escapeKey" && find("JSONPatch") == std::string::npos)
             fail_if_strict(e.position, "undeclared reference to 'jsonpatch' (in container '')");
+        if ((e.name == "sort" || e.name == "isSorted") && args.size() == 1 &&
+            args[0]->params.size() == 1 && is_composite(args[0]->params[0]->kind))
+            fail_if_strict(e.position,
+                           fmt::format("found no matching overload for '{}' applied to '{}'",
+                                       e.name, signature(args, e.member)));
         if (e.name == "format" && e.args.size() == 2) check_format(*e.args[0], *e.args[1]);
         return resolve(e, args, *overloads);
     }
@@ -252,6 +260,9 @@ class Checker {
         return out == nullptr ? no_overload(e, e.name, args) : out;
     }
 
+    static bool is_composite(Kind kind) {
+        return kind == Kind::kList || kind == Kind::kMap || kind == Kind::kObject;
+    }
     static bool may_be(const TypePtr& type, Kind kind) {
         return type->kind == kind || type->kind == Kind::kDyn;
     }
@@ -295,7 +306,8 @@ class Checker {
         std::vector<TypePtr> inner = args;
         if (args[0]->kind == Kind::kOptional)
             inner[0] = args[0]->params.empty() ? make_type(Kind::kDyn) : args[0]->params[0];
-        return optional_of(resolve(e, inner, *find_function("_[_]")));
+        const TypePtr element = resolve(e, inner, *find_function("_[_]"));
+        return inner[0]->kind == Kind::kDyn ? undeduced() : optional_of(element);
     }
 
     // Texts that can be judged before anything runs.
@@ -315,7 +327,9 @@ class Checker {
 
     // The clauses of a literal format string must fit a literal list of arguments.
     void check_format(const Expr& form, const Expr& list) {
-        if (form.literal.as<Value::Text>() == nullptr || list.kind != ExprKind::kList) return;
+        if (form.is_folded || form.literal.as<Value::Text>() == nullptr ||
+            list.kind != ExprKind::kList)
+            return;
         const std::string_view text = form.literal.text();
         std::size_t count = 0;
         for (auto at = text.find('%'); at != text.npos; at = text.find('%', at + 1)) {

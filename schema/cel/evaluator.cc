@@ -146,7 +146,7 @@ Value Evaluator::run(const Expr& e) {
         case Kind::kLiteral:
             return e.literal;
         case Kind::kIdent:
-            return frame_[e.slots[0]];
+            return e.slots[0] < frame_.size() ? frame_[e.slots[0]] : Value();  // omitted: null
         case Kind::kSelect:
         case Kind::kHas:
             return select(e);

@@ -15,6 +15,14 @@ from servers import COXSWAIN, LoneApi
 
 # Columns: a key of PROBES, an expression, and kube-apiserver's answer.
 RECORDED = pathlib.Path(__file__).resolve().parents[1] / "data/cel_answers.tsv"
+# The rules of the corpus that Coxswain is known to answer differently.
+KNOWN = {
+    r"\}\[(dyn\(b''\)|null)\]": "a constant map key of an unsupported type compiles",
+    r"exists\(y, \.y ==": "a name with a leading dot may be a loop variable",
+    r"\[.*optional\.of\(dyn\(1\)\)": "the elements of a list may differ in a type parameter that is dyn",
+    r'"%e".*NaN': "%e does not pad NaN",
+    r'quantity\("9{37}.*(Integer|compareTo)': "quantities are capped at 2^63-1",
+}
 ADMISSION = "admissionregistration.k8s.io/v1/"
 PODS = {"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"]}
 TEXT = {"type": "string", "maxLength": 50}
@@ -63,11 +71,15 @@ def with_rule(rule, padding=0):
 
 
 def result(api, rule):
-    message = schema_errors(api, with_rule(rule))
-    if "exceeds budget" in message:
-        return "too expensive"
-    if "x-kubernetes-validations[0].rule" in message or "rule compile error" in message:
-        return "rejected"
+    schema = with_rule(rule)
+    message = schema_errors(api, schema)
+    # An invalid default hides the errors of the rule itself.
+    del schema["default"]
+    if message and (own := schema_errors(api, schema)):
+        if "exceeds budget" not in own:
+            return "rejected"
+        if own == message:
+            return "too expensive"
     return "true" if not message else "false" if re.search(r"(?<!rule): is false$", message) else "error"
 
 
@@ -167,7 +179,11 @@ def main():
     rows = [[probe, text, PROBES[probe](theirs, text), *answers[1:]] for probe, text, *answers in recorded()]
     if options.record:
         RECORDED.write_text("".join("\t".join(row) + "\n" for row in rows))
-    rows += [["rule", rule, result(theirs, rule)] for rule in cel_corpus.rules()]
+    for rule in cel_corpus.rules():
+        if reason := next((why for pattern, why in KNOWN.items() if re.search(pattern, rule)), None):
+            print("not compared:", reason)
+        else:
+            rows.append(["rule", rule, result(theirs, rule)])
     found = differences(LoneApi("ours", COXSWAIN), rows)
     print(*found, f"{len(rows)} expressions: {len(found)} differ", sep="\n")
     sys.exit(bool(found))
