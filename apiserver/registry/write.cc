@@ -187,13 +187,13 @@ base::Task<void> Registry::Write::validate() {
     const api::Message* const old = draft_.old().get();
     const std::string& subresource = request_.subresource;
     CO_TRY(reserved_, co_await registry_.admission().reserve(request_, context_));
-    if (resource_.has_own_message()) draft_.encode(resource_);
-    if (draft_.sections() == nullptr || !is_small(*draft_.sections(), draft_.value().size()))
-        CO_TRY_VOID(check_decoded_size(resource_, object, old, subresource));
     auto errors = old == nullptr
                       ? kinds::validate_create(resource_, object, asked_)
                       : kinds::validate_update(resource_, object, *old, subresource, asked_);
     if (!errors.empty()) co_return api::invalid(asked_, request_.name, errors);
+    if (resource_.has_own_message()) draft_.encode(resource_);
+    if (draft_.sections() == nullptr || !is_small(*draft_.sections(), draft_.value().size()))
+        CO_TRY_VOID(check_decoded_size(resource_, object, old, subresource));
     warn(kinds::rules_of(resource_).warnings(object, old), context_);
     CO_TRY_VOID(co_await registry_.admission().confirm(resource_, request_, context_));
     // As upstream, this is checked last: a dry run may carry a version, and "0" counts as unset.
