@@ -10,6 +10,7 @@
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
 #include "api/codec/server_json.h"
+#include "api/release.h"
 #include "api/status.h"
 #include "base/ascii.h"
 #include "kinds/built_in.h"
@@ -195,11 +196,16 @@ const char* why_undecodable(std::string_view bytes) {
 }
 
 base::Error undecodable_value(std::string_view key, const char* why) {
+    std::string cause = std::string("StorageError: corrupt object: ") + why;
+    // Without this gate, upstream reports only the innermost error.
+    constexpr std::string_view kWrapper = "revision=0: ";
+    if (const auto at = cause.find(kWrapper); at != cause.npos && !api::is_enabled("AllowUnsafeMalformedObjectDeletion"))
+        cause.erase(0, at + kWrapper.size());
     return api::internal(fmt::format(
-        "StorageError: corrupt object: {1}: "
+        "{1}: "
         "the value stored at {0} is corrupt, or encrypted with a key that is not available; if it "
         "is corrupt, an administrator can remove it with `coxctl del {0}`",
-        key, why));
+        key, cause));
 }
 
 base::Error missing_key(std::string_view key, std::string_view bytes) {

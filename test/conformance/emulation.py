@@ -56,6 +56,8 @@ def surface(api):
         schemas = api.expect(200, "GET", "/openapi/v3" + root)["components"]["schemas"].values()
         kinds = (kinds[0] for schema in schemas if len(kinds := schema.get("x-kubernetes-group-version-kind", ())) == 1)
         out["OpenAPI " + root] = {kind["kind"]: True for kind in kinds if kind["kind"].endswith("List")}
+    # Coxswain stores CRDs as v1, and upstream as v1beta1.
+    del out["/apis/apiextensions.k8s.io/v1"]["customresourcedefinitions"]["storageVersionHash"]
     for role in (role for plural in ("roles", "clusterroles") for role in api.get(RBAC + plural)["body"]["items"]):
         if "aggregationRule" not in role:
             out[f"{role['metadata'].get('namespace', '')}/{role['metadata']['name']}"] = permissions(role)
