@@ -92,12 +92,8 @@ void Informer::on_change(Handler handler) {
 }
 
 void Informer::on_quarantined(Handler handler) {
-    if (base::g_quarantined_activities.empty()) return;
-    const base::ActivityPause pause;
-    for_each([&](const ObjectPtr& object) {
-        const base::Activity activity = handling_of(resource_, *object);
-        if (base::is_quarantined()) handler(nullptr, object);
-    });
+    for (const std::string& key : quarantined_)
+        handler(nullptr, get(key));
     quarantine_handlers_.push_back(std::move(handler));
 }
 
@@ -261,7 +257,10 @@ void Informer::erase(const std::string& key, const ObjectPtr& last) {
 
 void Informer::notify(const ObjectPtr& before, const ObjectPtr& now) {
     const base::Activity activity = handling_of(resource_, now != nullptr ? *now : *before);
-    for (const auto& handler : base::is_quarantined() ? quarantine_handlers_ : handlers_)
+    const bool is_quarantined = base::is_quarantined();
+    if (is_quarantined && before != nullptr) quarantined_.erase(key_of(*before));
+    if (is_quarantined && now != nullptr) quarantined_.insert(key_of(*now));
+    for (const auto& handler : is_quarantined ? quarantine_handlers_ : handlers_)
         handler(before, now);
 }
 

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -65,6 +66,8 @@ class Informer {
     // Such handlers never see an object that has crashed them (base/quarantine.h). This one gets it
     // instead, without the transform, and does the least that keeps other objects safe.
     void on_quarantined(Handler handler);
+    // The keys of those objects.
+    const std::set<std::string>& quarantined() const { return quarantined_; }
 
     void start();
     // Ends the watch and waits for it.
@@ -122,6 +125,7 @@ class Informer {
     base::Timer pack_timer_;
     std::vector<Handler> handlers_;
     std::vector<Handler> quarantine_handlers_;
+    std::set<std::string> quarantined_;
     std::shared_ptr<WatchStream> stream_;
     std::string version_;  // where the next watch begins; "" means that a list is due
     bool started_ = false;

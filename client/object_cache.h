@@ -85,7 +85,6 @@ class ObjectCache {
     void pack_oldest() const;
     const Index& index(std::string_view name) const;
     const Bucket& bucket(std::string_view name, const std::string& value) const;
-    // An object that has crashed an index function is in no index.
     void reindex(Index* index, Entry* entry, const Message* before, const Message* now);
 
     const std::size_t max_decoded_;

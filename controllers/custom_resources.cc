@@ -15,6 +15,11 @@ void follow(api::Informer& definitions, api::CustomResources* table) {
     });
 }
 
+base::Status check_followed(const api::Informer& definitions) {
+    if (definitions.quarantined().empty()) return {};
+    return base::unavailable("the CRD " + *definitions.quarantined().begin() + " is quarantined");
+}
+
 std::vector<const api::ResourceInfo*> built_in_kinds() {
     std::vector<const api::ResourceInfo*> out;
     std::set<std::string_view> stored;

@@ -10,6 +10,8 @@ namespace controllers {
 // Keeps `table`, which outlives the informer's changes, as the definitions are. Call it before
 // other handlers are added that look into the table.
 void follow(api::Informer& definitions, api::CustomResources* table);
+// Unavailable if such a table lacks a CRD, because that is quarantined.
+base::Status check_followed(const api::Informer& definitions);
 
 // Of each built-in kind that comes and goes, the version in which it is stored; events are left
 // out.

@@ -84,6 +84,7 @@ class Namespaces final : public api::Controller {
     Namespaces(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers)
         : Controller("namespace-controller", loop, 5),
           client_(std::move(client)),
+          definitions_(informers.of<api::apiextensions::CustomResourceDefinition>()),
           aggregated_(client_, informers) {
         informers.of<Namespace>().on_change([this](const auto& before, const auto& now) {
             if (now == nullptr || !api::is_deleting(*now)) return;
@@ -92,12 +93,7 @@ class Namespaces final : public api::Controller {
                 !api::same(api::as<Namespace>(*before).spec(), api::as<Namespace>(*now).spec()))
                 queue().add_after(api::key_of(*now), kLateWriteGrace);
         });
-        auto& definitions = informers.of<api::apiextensions::CustomResourceDefinition>();
-        follow(definitions, &custom_);
-        definitions.on_quarantined([this](const auto& before, const auto& now) {
-            if (before != nullptr) quarantined_.erase(api::key_of(*before));
-            if (now != nullptr) quarantined_.insert(api::key_of(*now));
-        });
+        follow(definitions_, &custom_);
     }
 
   private:
@@ -139,9 +135,8 @@ class Namespaces final : public api::Controller {
         co_await aggregated_.discover();
         if (auto complete = aggregated_.check_complete(); !complete)
             left.discovery_failure = complete.error().message;
-        // Its objects would reappear in a later namespace of this name.
-        if (!quarantined_.empty())
-            left.discovery_failure = "the CRD " + *quarantined_.begin() + " is quarantined";
+        if (auto complete = check_followed(definitions_); !complete)
+            left.discovery_failure = complete.error().message;
         auto resources = aggregated_.resources();
         for (const auto* resource : custom_.preferred())
             resources.push_back(resource);
@@ -247,9 +242,9 @@ class Namespaces final : public api::Controller {
     }
 
     std::shared_ptr<api::Client> client_;
+    api::Informer& definitions_;
     AggregatedApis aggregated_;
     api::CustomResources custom_;
-    std::set<std::string> quarantined_;  // CRDs that custom_ lacks
 };
 
 }  // namespace

@@ -189,7 +189,9 @@ std::size_t OwnerGraph::count_cached_dependents(const api::ResourceInfo& resourc
 base::Task<std::vector<GraphNode>> OwnerGraph::all_dependents(api::ObjectPtr owner) {
     CO_TRY_VOID(aggregated_.check_complete());
     // A dependent may be of a kind whose CRD the cache lacks.
-    if (!by_kind_.at("apiextensions.k8s.io/CustomResourceDefinition")->is_watching())
+    const auto& definitions = *by_kind_.at("apiextensions.k8s.io/CustomResourceDefinition");
+    CO_TRY_VOID(check_followed(definitions));
+    if (!definitions.is_watching())
         co_return base::unavailable("the watch of CustomResourceDefinitions is down");
     // Discovery may have found resources that refresh() has not come to watch yet.
     if (!aggregated_.resources().empty()) update_informers();

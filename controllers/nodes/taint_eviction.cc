@@ -77,6 +77,8 @@ class TaintEviction final : public api::Controller {
     base::Task<void> reconcile(std::string key) override {
         const auto pod = pods_.get_as<Pod>(key);
         if (pod == nullptr || api::is_deleting(*pod)) co_return base::Status();
+        // No controller removes the taints of such a node when it recovers.
+        if (nodes_.quarantined().contains(pod->spec().nodename())) co_return base::Status();
         const auto node = nodes_.get_as<Node>(pod->spec().nodename());
         const auto period = node == nullptr ? std::nullopt : toleration_period(*pod, *node);
         if (!period) {

@@ -21,8 +21,9 @@ base::Task<bool> create_expiring(kvstore::Client* store, std::string key,
     co_return done.succeeded();
 }
 
+// Not "indexing": controllers delete and detach what an index lacks.
 bool can_skip(std::string_view activity) {
-    return activity.starts_with("handling a change of ") || activity.starts_with("indexing ") ||
+    return activity.starts_with("handling a change of ") ||
            activity.starts_with("scheduling Pod ") || activity.find(": syncing ") != activity.npos;
 }
 

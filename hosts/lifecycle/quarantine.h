@@ -19,7 +19,7 @@ struct RoleCrash {
 };
 
 // Returns whether the activity is now in quarantine. Only a controller's sync, the scheduling of
-// a pod, and an informer's handlers and indexes can be.
+// a pod, and an informer's handlers can be.
 base::Task<bool> record_crash(kvstore::Client* store, RoleCrash crash);
 
 // The role's quarantined activities, as this member knows them.

@@ -14,7 +14,6 @@ from host_cluster import Node, start
 a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
 CRASHES = [f"handling a change of {kind} default/poison" for kind in ("Pod", "Deployment", "Service")]
 HOLDERS = ["handling a change of " + name for name in ("Node bad", "ResourceClaim default/bad", "Pod default/db-0")]
-HOLDERS += ["indexing Pod default/unindexed"]
 os.environ["COXSWAIN_FAILPOINT"] = ";".join("abort:" + crash for crash in CRASHES + HOLDERS)
 
 
@@ -67,7 +66,7 @@ def skipped_objects_keep_what_they_hold() -> None:
         a.kubectl("patch", name, "--subresource=status", "-p", json.dumps({"status": status}))
 
     dra, pod = "resource.k8s.io/v1", {"containers": [{"name": "a", "image": "a"}]}
-    create("Node", "bad", podCIDR="10.244.0.0/24")
+    create("Node", "bad", podCIDR="10.244.0.0/24", taints=[{"key": "a", "effect": "NoExecute"}])
     create("DeviceClass", "any", dra)
     pool = {"name": "p", "generation": 1, "resourceSliceCount": 1}
     create("ResourceSlice", "s", dra, driver="d", pool=pool, allNodes=True, devices=[{"name": "x"}, {"name": "y"}])
@@ -77,9 +76,10 @@ def skipped_objects_keep_what_they_hold() -> None:
     set_status("resourceclaim/bad", allocation={"devices": {"results": [held]}})
     template = {"metadata": {"labels": {"a": "db"}}, "spec": pod}
     create("StatefulSet", "db", "apps/v1", selector={"matchLabels": {"a": "db"}}, template=template)
-    create("Pod", "unindexed", **pod)
+
     eventually("all else works", lambda: equal({f["subject"] for f in a.findings()}, set(HOLDERS)) is None, 120)
 
+    create("Pod", "stays", nodeName="bad", **pod)
     uid = field("pod/db-0", ".metadata.uid")
     a.kubectl("delete", "pod/db-0")
     equal(field("pod/db-0", ".metadata.uid") == uid, False)
@@ -89,6 +89,7 @@ def skipped_objects_keep_what_they_hold() -> None:
     claims = [{"name": "c", "resourceClaimName": "good"}]
     create("Pod", "good", resourceClaims=claims, tolerations=[{"operator": "Exists"}], **pod)
     equal(field("resourceclaim/good", ".status.allocation.devices.results[0].device"), "y")
+    equal("deletionTimestamp" in a.kubectl("get", "pod/stays", "-o=json"), False)
 
 
 def a_skipped_service_keeps_its_endpoints() -> None:
