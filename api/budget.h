@@ -48,7 +48,8 @@ class Budget {
     bool draw_bytes(std::size_t bytes);
     // The key of a new member, in an object that has `members`, for its repetition in
     // managedFields. Only a map has very many, and its entries are messages. So a parser without
-    // types stops about where the stored object would no longer fit.
+    // types stops about where the stored object would no longer fit. It skips keys within arrays,
+    // which are mostly atomic.
     bool draw_key(std::size_t members, std::string_view key) {
         return draw(0, key.size() + (members < 1000 ? 0 : 3 * kElementBytes));
     }

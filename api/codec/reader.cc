@@ -182,6 +182,11 @@ bool Reader::draw_element() {
     return budget_ == nullptr || budget_->draw(depth_, 0) || fail(budget_->reason());
 }
 
+bool Reader::draw_key(std::size_t members, std::string_view key) {
+    return budget_ == nullptr || arrays_ > 0 || budget_->draw_key(members, key) ||
+           fail(budget_->reason());
+}
+
 void Reader::skip_blanks() {
     while (at_ < text_.size()) {
         const char c = text_[at_];
@@ -359,7 +364,7 @@ bool Reader::take_string(std::string* out) {
 bool Reader::enter() {
     if (failed()) return false;
     if (++depth_ > max_depth_) return fail("exceeded max depth");
-    ++at_;
+    if (text_[at_++] == '[') ++arrays_;
     return true;
 }
 
@@ -392,6 +397,7 @@ bool Reader::next_element(bool* first) {
     skip_blanks();
     if (at_ < text_.size() && text_[at_] == ']') {
         --depth_;
+        --arrays_;
         ++at_;
         return false;
     }
@@ -466,8 +472,7 @@ bool Reader::copy_compact(std::string* out) {
             out->push_back('{');
             std::string key;
             for (std::size_t members = 0; next_key(&key, &first); ++members) {
-                if (budget_ != nullptr && !budget_->draw_key(members, key))
-                    return fail(budget_->reason());
+                if (!draw_key(members, key)) return false;
                 if (members > 0) out->push_back(',');
                 append_json_string(out, key);
                 out->push_back(':');

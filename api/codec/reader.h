@@ -31,6 +31,8 @@ class Reader {
     bool enter();
     // In an object: the next key with its ':'; false at its end ('}' is taken) or on a fault.
     bool next_key(std::string* key, bool* first);
+    // Budget::draw_key(), unless the object is within an array.
+    bool draw_key(std::size_t members, std::string_view key);
     // In an array: whether another element follows; false at its end or on a fault.
     bool next_element(bool* first);
     // Takes any value; its text is `out`, where given.
@@ -60,6 +62,7 @@ class Reader {
     Budget* budget_;
     std::size_t at_ = 0;
     int depth_ = 0;
+    int arrays_ = 0;  // of those levels
     std::string error_;
 };
 

@@ -34,7 +34,7 @@ bool number(std::string_view text, json::value* out) {
 class Builder {
   public:
     Builder(std::string_view text, int max_depth, Budget* budget)
-        : reader_(text, max_depth, budget), budget_(budget), is_small_(text.size() <= 64 << 10) {}
+        : reader_(text, max_depth, budget), is_small_(text.size() <= 64 << 10) {}
 
     base::Result<json::value> all() {
         json::value out;
@@ -86,10 +86,7 @@ class Builder {
     bool object(json::object* out) {
         if (!reader_.enter()) return false;
         for (bool first = true; reader_.next_key(&text_, &first);) {
-            if (budget_ != nullptr && !budget_->draw_key(out->size(), text_)) {
-                why_ = budget_->reason();
-                return false;
-            }
+            if (!reader_.draw_key(out->size(), text_)) return false;
             // Left to itself, it would grow at 1, 2, 3, 4 and 6 members.
             if (is_small_ && out->size() == 1) out->reserve(6);
             const auto [member, is_new] = out->emplace(text_, nullptr);
@@ -100,7 +97,6 @@ class Builder {
     }
 
     codec::Reader reader_;
-    Budget* const budget_;
     const bool is_small_;
     std::string text_;  // the latest key or string
     std::string why_;

@@ -169,6 +169,7 @@ class Builder {
         std::string anchor;
         bool has_key = false;
         bool merging = false;
+        bool is_in_array = false;
         std::string key;
         std::set<std::string> inherited;  // keys that only a merge has set
 
@@ -218,6 +219,7 @@ class Builder {
         Open o;
         o.value = std::move(empty);
         o.anchor = std::move(anchor);
+        o.is_in_array = o.value.is_array() || (!open_.empty() && open_.back().is_in_array);
         open_.push_back(std::move(o));
     }
     void done(json::value v, const std::string& anchor) {
@@ -235,7 +237,7 @@ class Builder {
         } else if (!in.has_key) {
             in.key = key_text(v);
             in.has_key = true;
-            budget_->draw_key(in.value.get_object().size(), in.key);
+            if (!in.is_in_array) budget_->draw_key(in.value.get_object().size(), in.key);
             if (duplicates_ != nullptr && duplicates_->size() < kMaxProblems &&
                 in.value.get_object().contains(in.key) && in.inherited.erase(in.key) == 0)
                 duplicates_->push_back(fmt::format("line {}: key \"{}\" already set in map", line_,

@@ -293,6 +293,13 @@ def a_map_that_cannot_be_stored_is_rejected_while_it_is_parsed():
     rejected(413, BYTES, "POST", things, {"spec": keys})
     entries = b"".join(field(2, field(1, key.encode())) for key in keys)
     rejected(413, BYTES, "POST", maps, b"k8s\0" + field(2, entries), PROTOBUF)
+    # managedFields repeats neither the keys in an atomic list nor its own.
+    things = things.replace("/absent/", "/default/") + "?dryRun=All"
+    for spec in {"list": [{"id": 1, "port": 2, "on": 3}] * 40_000}, {str(i): {"a": 1, "b": 2} for i in range(18_000)}:
+        body = {"apiVersion": "/".join(things.split("/")[2:4]), "kind": "Wide", "metadata": {"name": "a"}, "spec": spec}
+        for _ in range(2):
+            status, body = send("POST", things, body)
+            equal(status, 201, body[:300])
 
 
 def an_object_stored_above_the_limits_can_be_read_and_deleted():
