@@ -54,7 +54,8 @@ void add_feature_gates(const std::vector<std::string>& values, TranslatedControl
                 "--feature-gates: the components disagree about {}; use one value", name));
         else if (const auto item = fmt::format("{}={}", name, is_on);
                  std::ranges::count(shared, item) == 0)
-            shared.push_back(item);
+            out->notes.push_back(fmt::format("--feature-gates={}: it applies to all components",
+                                             shared.emplace_back(item)));
     }
 }
 

@@ -8,6 +8,7 @@
 #include "base/blocking.h"
 #include "client/http_client.h"
 #include "hosts/lifecycle/master_host.h"
+#include "hosts/upstream_flags/translate.h"
 #include "kinds/kind.h"
 #include "schema/conversion/conversion.h"
 
@@ -56,8 +57,11 @@ base::Task<std::string> validate_all(std::shared_ptr<api::Client> client) {
 
 base::Result<std::string> validate_objects(const std::string& host_directory,
                                            api::Release release) {
-    api::emulate(release);
     TRY(const MasterHost host, MasterHost::open(host_directory));
+    TRY(Spec settings, host.settings());
+    TRY(const auto gates,
+        hosts::upstream_flags::parse_feature_gates(settings["feature-gates"], release));
+    api::emulate(release, gates);
     net::ClientOptions options;
     TRY(options.endpoint, net::Endpoint::parse(host.api_url()));
     options.tls = host.api_tls();
