@@ -9,6 +9,7 @@
 #include "apiserver/admission/event_rate_limit.h"
 #include "apiserver/config/config_file.h"
 #include "apiserver/config/files.pb.h"
+#include "base/ascii.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "kinds/core/pod_spec.h"
@@ -133,7 +134,7 @@ base::Status read_policy_config(const std::string& plugin, const std::string& te
         parse_config(text, {{"apiserver.config.k8s.io/v1", plugin + "Configuration"}}, &file);
     if (parsed) return set_manifest_directory(plugin, file.staticmanifestsdir(), out);
     // Earlier releases ignored the entry, but ignoring a directory would admit what it denies.
-    if (text.find("staticManifest") != std::string::npos) return parsed;
+    if (base::to_lower(text).find("manifest") != std::string::npos) return parsed;
     LOG_WARN("config", "{}: the entry of the plugin {} is ignored: {}", out->options.config_file,
              plugin, parsed.error().message);
     return {};

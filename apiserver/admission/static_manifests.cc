@@ -93,6 +93,10 @@ class ManifestParser {
             TRY(const auto document, api::parse_yaml(text.substr(0, end), &repeated));
             if (!repeated.empty())
                 return base::invalid_argument(api::strict_decoding_error(repeated));
+            // parse_yaml() stops after the first document.
+            TRY(const auto all, api::parse_yaml_documents(text.substr(0, end)));
+            if (all.size() > 1)
+                return base::invalid_argument("separate the objects with a line ---");
             if (!document.is_null()) TRY_VOID(add_document(document));
             text.remove_prefix(end);
         }
