@@ -196,6 +196,9 @@ def patch_tests(p):
     path = "test/integration/controlplane/kube_apiserver_test.go"
     p.replace(path, r"^package \w+", r'\g<0>; import order "sort"')
     p.begin(path, "verifyEndpointsWithIPs", "order.Strings(ips)")
+    # Completing these options would connect the test's own process to the signer, and wait for it.
+    path = "test/integration/serviceaccount/external_jwt_signer_test.go"
+    p.before(path, "opt.ServiceAccountSigningEndpoint =", 'os.Setenv("SHIM_SIGNER", socketPath)', "return")
     # These tests expect metrics with the hash of the host name that they set.
     for file in "admissionwebhook/static_manifest", "cel/static_policy", "oidc/oidc":
         if (path := f"test/integration/apiserver/{file}_test.go") in p.files:

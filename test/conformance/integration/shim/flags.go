@@ -84,6 +84,11 @@ func serverFlags(o *options.ServerRunOptions) flagValues {
 	for _, one := range o.SecureServing.SNICertKeys {
 		flags["tls-sni-cert-key"] = append(flags["tls-sni-cert-key"], one.String())
 	}
+	if socket := os.Getenv("SHIM_SIGNER"); socket != "" {
+		flags.set("service-account-signing-endpoint", socket)
+		delete(flags, "service-account-signing-key-file")
+		delete(flags, "service-account-key-file")
+	}
 	capabilities.Setup(o.AllowPrivileged, 0)
 	flags.set("allow-privileged", capabilities.Get().AllowPrivileged)
 	flags.set("enable-bootstrap-token-auth", o.Authentication.BootstrapToken.Enable)
