@@ -220,7 +220,8 @@ def errors_name_the_plugin():
         "plugin PodSecurity: defaults.enforce", config_flag(PodSecurity={**SECURITY, "defaults": {"enforce": "x"}})
     )
     api.rejects('unknown field "default"', config_flag(PodSecurity={**SECURITY, "default": {}}))
-    api.rejects("Policy: apiVersion", config_flag(ValidatingAdmissionPolicy={"staticManifestsDir": "/policies"}))
+    for key in "staticManifestsDir", "StaticManifestsDir":
+        api.rejects("Policy: apiVersion", config_flag(ValidatingAdmissionPolicy={key: "/policies"}))
     selectors = config_flag(PodNodeSelector={"podNodeSelectorPluginConfig": {"a": "b"}})
     api.rejects("podNodeSelectorPluginConfig.a", "--enable-admission-plugins=PodNodeSelector", selectors)
     api.rejects("plugin PodSecurty", config_flag(PodSecurty=SECURITY))

@@ -196,6 +196,7 @@ def errors_name_the_setting():
         ("spec.paramKind", POLICY, policy("a", paramKind={})),
         ("spec.validations[0].expression", POLICY, policy("'")),
         ("unknown field", POLICY, policy("a", validation=[])),
+        ("document", POLICY, json.dumps(policy("a")) + "\n" + json.dumps(BINDING)),
         ("already set", POLICY, "kind: a\nkind: b"),
         ("this directory is for", WEBHOOK, policy("a")),
         ("clientConfig.service", WEBHOOK, webhooks(service={})),
