@@ -168,7 +168,7 @@ def patch_tests(p):
     unset = "if len(oidcServer.jwksHandler.ExpectedCalls) == 0 { writer.WriteHeader(503); return }"
     p.before("test/utils/oidc/testserver.go", "keySet := oidcServer.jwksHandler", unset)
     if p.minor >= 36:
-        anchor = "assertImpersonationAuditEventsNoLatency(t, "
+        anchor = "for _, event := range getAuditEvents(t, logFilePath)"
         p.before("test/integration/auth/auth_test.go", anchor, "time.Sleep(time.Second)")
     # The datastore does not listen on Unix sockets.
     path = "test/integration/framework/etcd.go"

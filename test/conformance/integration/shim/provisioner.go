@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"strings"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -44,6 +45,7 @@ func init() {
 		factory := informers.NewSharedInformerFactory(p.client, 0)
 		onChange(factory.Core().V1().PersistentVolumeClaims().Informer(), p.provision)
 		onChange(factory.Core().V1().PersistentVolumes().Informer(), p.reclaim)
+		onChange(factory.Core().V1().Pods().Informer(), p.runRecycler)
 		factory.Start(ctx.Done())
 		<-ctx.Done()
 	}
@@ -72,6 +74,17 @@ func (p *provisioner) provision(pvc *v1.PersistentVolumeClaim) error {
 	pv.Annotations[helpers.AnnDynamicallyProvisioned] = class.Provisioner
 	pv.Spec.StorageClassName, pv.Spec.ClaimRef = class.Name, must(reference.GetReference(scheme.Scheme, pvc))
 	_, err = p.client.CoreV1().PersistentVolumes().Create(p.ctx, pv, metav1.CreateOptions{})
+	return err
+}
+
+// runRecycler stands in for the kubelet of a recycler pod.
+func (p *provisioner) runRecycler(pod *v1.Pod) error {
+	if !strings.HasPrefix(pod.Name, "recycler-for-") || pod.Status.Phase != v1.PodPending {
+		return nil
+	}
+	pod = pod.DeepCopy()
+	pod.Status.Phase = v1.PodSucceeded
+	_, err := p.client.CoreV1().Pods(pod.Namespace).UpdateStatus(p.ctx, pod, metav1.UpdateOptions{})
 	return err
 }
 
