@@ -36,7 +36,8 @@ const char* not_written(const api::ResourceInfo& resource, std::string_view subr
                         bool creates) {
     if (subresource == "status") return "spec";
     const bool apart = subresource.empty() && resource.subresource("status") != nullptr;
-    const bool kept = creates && kinds::rules_of(resource).facts().keep_status_on_create;
+    const auto& facts = kinds::rules_of(resource).facts();
+    const bool kept = creates ? facts.keep_status_on_create : facts.keep_status_on_update;
     return apart && !kept ? "status" : nullptr;
 }
 
