@@ -147,7 +147,8 @@ void Recorder::end_wait(const std::string& pod, const std::string& node, const c
     total_wait_ += seconds;
     ++ended_waits_;
     double& longest = metrics_["maxWaitSeconds"];
-    longest = std::max(longest, seconds);
+    // Finer digits would only count the simulated writes.
+    longest = std::max(longest, std::round(seconds * 10) / 10);
     if (reasons.empty()) return;
     count("waitedPods");
     if (has_room("waits", waits_.size()))
