@@ -48,7 +48,8 @@ base::Status ApiServer::configure() {
     TRY_VOID(authentication_.start(allows_all));
     TRY(audit_log_, audit::Log::open(options_.audit, options_.egress.control_plane));
     auto tracer = Tracer::open(sequencer_.loop(), options_.tracing_file, options_.egress);
-    if (!tracer) return tracer.error().with_context("--tracing-config-file " + options_.tracing_file);
+    if (!tracer)
+        return tracer.error().with_context("--tracing-config-file " + options_.tracing_file);
     tracer_ = std::move(*tracer);
     is_configured_ = true;
     return {};

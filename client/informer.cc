@@ -38,7 +38,8 @@ bool can_resume_after(const base::Error& error) {
            (error.code == base::Code::kUnavailable || error.code == base::Code::kDeadlineExceeded);
 }
 
-// If that is quarantined, the object stays in the cache, so that no controller takes it for deleted.
+// If that is quarantined, the object stays in the cache, so that no controller takes it for
+// deleted.
 base::Activity handling_of(const ResourceInfo& resource, const Message& object) {
     const auto& m = meta_of(object);
     return base::Activity("handling a change of ", resource.kind, " ", m.namespace_(),

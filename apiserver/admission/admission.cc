@@ -163,7 +163,8 @@ base::Status Admission::choose(const std::vector<std::string>& enabled,
                  "add the plugin to --enable-admission-plugins");
     for (const auto& [name, directory] : config->manifest_directories)
         if (disabled_.contains(name))
-            LOG_WARN("apiserver", "the manifests in {} have no effect, because {} is disabled", directory, name);
+            LOG_WARN("apiserver", "the manifests in {} have no effect, because {} is disabled",
+                     directory, name);
     plugins_by_type_.clear();
     return {};
 }

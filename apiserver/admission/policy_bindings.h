@@ -64,7 +64,8 @@ class PolicyBindings {
         read_from_ = std::move(now);
         manifests_ = manifests;
         auto all = std::make_shared<std::vector<Bound>>();
-        bind(manifests_of_kind<PolicyObject>(manifests), manifests_of_kind<BindingObject>(manifests), all.get());
+        bind(manifests_of_kind<PolicyObject>(manifests),
+             manifests_of_kind<BindingObject>(manifests), all.get());
         for (Bound& one : *all)
             one.binding.is_static = true;
         bind(decoded<PolicyObject>(policies), decoded<BindingObject>(bindings), all.get());
@@ -81,7 +82,9 @@ class PolicyBindings {
         return out;
     }
 
-    static void bind(const std::vector<api::Ptr<PolicyObject>>& policies, const std::vector<api::Ptr<BindingObject>>& bindings, std::vector<Bound>* out) {
+    static void bind(const std::vector<api::Ptr<PolicyObject>>& policies,
+                     const std::vector<api::Ptr<BindingObject>>& bindings,
+                     std::vector<Bound>* out) {
         std::map<std::string, std::shared_ptr<const P>> read;
         for (const auto& policy : policies)
             read.emplace(policy->metadata().name(), std::make_shared<const P>(*policy));

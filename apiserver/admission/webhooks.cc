@@ -69,7 +69,8 @@ base::Error failed(const Webhook& webhook, const std::string& why) {
 net::Headers trace_headers(const WriteContext& context) {
     constexpr std::size_t kMaxStateBytes = 8192;
     if (context.exchange == nullptr) return {};
-    const std::string_view parent = context.traceparent.empty() ? context.exchange->header("traceparent") : context.traceparent;
+    const std::string_view parent =
+        context.traceparent.empty() ? context.exchange->header("traceparent") : context.traceparent;
     if (!is_traceparent(parent)) return {};
     net::Headers out{{"traceparent", parent}};
     const std::string_view state = context.exchange->header("tracestate");
@@ -252,7 +253,8 @@ base::Task<void> Webhooks::validate(AdmittedWrite write, const WriteContext& con
     if (all.empty()) co_return base::Status();
     std::vector<base::Task<void>> asked;
     for (const auto& webhook : all)
-        if (!is_exempt_from_webhooks(write, webhook->is_static) && webhook->filter.wanted_as(write) != nullptr)
+        if (!is_exempt_from_webhooks(write, webhook->is_static) &&
+            webhook->filter.wanted_as(write) != nullptr)
             asked.push_back(validate_one(webhook, write, context));
     if (asked.empty()) co_return base::Status();
     for (const auto& result : co_await api::run_all(std::move(asked)))

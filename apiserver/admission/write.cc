@@ -85,7 +85,8 @@ void AdmittedWrite::replace_object(const api::Message& by) const {
 
 bool is_exempt_from_policies(const AdmittedWrite& write, bool is_static) {
     if (is_review(*write.asked)) return true;
-    return is_exempt_from_webhooks(write, is_static) && !write.asked->kind.ends_with("WebhookConfiguration");
+    return is_exempt_from_webhooks(write, is_static) &&
+           !write.asked->kind.ends_with("WebhookConfiguration");
 }
 
 const api::ResourceInfo* WriteFilter::wanted_as(const AdmittedWrite& write) const {

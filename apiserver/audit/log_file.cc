@@ -42,7 +42,8 @@ std::set<fs::path> backups_of(const fs::path& log) {
     return out;
 }
 
-// Replaces the file with PATH.gz, which it holds in memory meanwhile. Does nothing once `stop` is set.
+// Replaces the file with PATH.gz, which it holds in memory meanwhile. Does nothing once `stop` is
+// set.
 base::Status compress_backup(const std::string& path, const std::atomic<bool>& stop) {
     std::ifstream file(path, std::ios::binary);
     std::string out(net::Gzip::kHeader), buffer(1 << 20, '\0');

@@ -74,7 +74,8 @@ bool is_inconclusive(const base::Error& error) {
 
 Authentication::Authentication(base::Loop& loop, const ApiServerOptions& options)
     : options_(options),
-      external_tokens_(std::make_unique<ExternalTokens>(loop, options.authentication, tokens_.settings())) {
+      external_tokens_(
+          std::make_unique<ExternalTokens>(loop, options.authentication, tokens_.settings())) {
     if (!options.service_accounts.signing_endpoint.empty())
         signer_ = std::make_unique<ExternalSigner>(loop, options.service_accounts);
 }
@@ -138,7 +139,8 @@ base::Task<Authenticated> Authentication::authenticate_service_account(Worker* w
     auto read = tokens_.read(token);
     if (!read && signer_ && read.error().code == base::Code::kNotFound) {
         const auto fetched = co_await signer_->refresh(waiter);
-        if (!fetched && fetched.error().code == base::Code::kResourceExhausted) co_return fetched.error();
+        if (!fetched && fetched.error().code == base::Code::kResourceExhausted)
+            co_return fetched.error();
         read = tokens_.read(token);
     }
     CO_TRY(const auto claims, std::move(read));

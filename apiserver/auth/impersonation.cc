@@ -34,14 +34,16 @@ User named(const net::Headers& headers) {
 // Upstream's message, which shows the identity in Go's syntax.
 base::Error missing_username(const User& wanted) {
     const auto list = [](const std::vector<std::string>& items) {
-        return items.empty() ? "[]string(nil)" : fmt::format("[]string{{{:?}}}", fmt::join(items, ", "));
+        return items.empty() ? "[]string(nil)"
+                             : fmt::format("[]string{{{:?}}}", fmt::join(items, ", "));
     };
     std::string extra;
     for (const auto& [key, values] : wanted.extra)
         extra += fmt::format("{}{:?}:{}", extra.empty() ? "{" : ", ", key, list(values));
-    return api::bad_request(fmt::format(
-        "requested &user.DefaultInfo{{Name:\"\", UID:{:?}, Groups:{}, Extra:map[string][]string{}}} without impersonating a user name",
-        wanted.uid, list(wanted.groups), extra.empty() ? "(nil)" : extra + "}"));
+    return api::bad_request(
+        fmt::format("requested &user.DefaultInfo{{Name:\"\", UID:{:?}, Groups:{}, "
+                    "Extra:map[string][]string{}}} without impersonating a user name",
+                    wanted.uid, list(wanted.groups), extra.empty() ? "(nil)" : extra + "}"));
 }
 
 // The node that a username stands for; "" if none.
@@ -192,8 +194,15 @@ void record_impersonation(const base::Result<Impersonated>& result, std::chrono:
         mode = verb.empty() ? "legacy" : verb.substr(verb.find(':') + 1);
     }
     const base::Labels labels{{"decision", result ? "allowed" : "denied"}, {"mode", mode}};
-    base::metrics().counter("apiserver_impersonation_attempts_total", "Number of requests that tried to impersonate a user.", labels).add();
-    base::metrics().histogram("apiserver_impersonation_attempts_duration_seconds", "Duration of authorizing an impersonation.", base::exponential_bounds(0.001, 2, 15), labels).observe(time);
+    base::metrics()
+        .counter("apiserver_impersonation_attempts_total",
+                 "Number of requests that tried to impersonate a user.", labels)
+        .add();
+    base::metrics()
+        .histogram("apiserver_impersonation_attempts_duration_seconds",
+                   "Duration of authorizing an impersonation.",
+                   base::exponential_bounds(0.001, 2, 15), labels)
+        .observe(time);
 }
 
 }  // namespace apiserver

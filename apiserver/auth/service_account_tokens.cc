@@ -52,9 +52,12 @@ std::shared_ptr<const TokenKeys> ServiceAccountTokens::keys() const {
     return external_ != nullptr ? external_->keys() : keys_;
 }
 
-base::Result<ServiceAccountTokens> ServiceAccountTokens::open(TokenSettings settings, ExternalSigner* external) {
+base::Result<ServiceAccountTokens> ServiceAccountTokens::open(TokenSettings settings,
+                                                              ExternalSigner* external) {
     if (external != nullptr && !(settings.signing_key.empty() && settings.keys.empty()))
-        return base::invalid_argument("--service-account-signing-endpoint cannot be combined with --service-account-signing-key-file or --service-account-key-file");
+        return base::invalid_argument(
+            "--service-account-signing-endpoint cannot be combined with "
+            "--service-account-signing-key-file or --service-account-key-file");
     ServiceAccountTokens out;
     out.external_ = external;
     auto& all = out.keys_->all;
@@ -98,7 +101,8 @@ base::Task<std::string> ServiceAccountTokens::issue(api::TokenClaims claims) con
 base::Result<std::shared_ptr<const api::TokenClaims>> ServiceAccountTokens::read(
     std::string_view token) {
     const auto current = keys();
-    if (current->all.empty() && external_ == nullptr) return refused("service account tokens are not enabled");
+    if (current->all.empty() && external_ == nullptr)
+        return refused("service account tokens are not enabled");
     const std::string digest = base::sha256(token) + current->digest;
     if (const auto known = known_.find(digest)) return *known;
 
@@ -109,10 +113,13 @@ base::Result<std::shared_ptr<const api::TokenClaims>> ServiceAccountTokens::read
         std::ranges::find(settings_.issuers, claims.issuer) == settings_.issuers.end())
         return refused(fmt::format("token issuer \"{}\" is invalid", claims.issuer));
     const std::string id = key_id(parts->header);
-    if (current->all.empty()) return base::unavailable("the external signer has not returned its keys yet");
-    if (external_ != nullptr && !id.empty() && !current->contains(id)) return base::not_found("invalid signature: unknown key ID");
+    if (current->all.empty())
+        return base::unavailable("the external signer has not returned its keys yet");
+    if (external_ != nullptr && !id.empty() && !current->contains(id))
+        return base::not_found("invalid signature: unknown key ID");
     const bool good = std::ranges::any_of(current->all, [&](const TokenKeys::Key& one) {
-        return (id.empty() || id == one.id) && one.key.verifies(parts->signed_text, parts->signature);
+        return (id.empty() || id == one.id) &&
+               one.key.verifies(parts->signed_text, parts->signature);
     });
     if (!good) return refused("invalid signature");
     const std::size_t bytes =

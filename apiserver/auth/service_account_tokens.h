@@ -54,7 +54,8 @@ class ServiceAccountTokens {
     ServiceAccountTokens() = default;
     // InvalidArgument says what is wrong with the keys or missing. `external` is that of
     // signing_endpoint, and outlives the result.
-    static base::Result<ServiceAccountTokens> open(TokenSettings settings, ExternalSigner* external = nullptr);
+    static base::Result<ServiceAccountTokens> open(TokenSettings settings,
+                                                   ExternalSigner* external = nullptr);
 
     bool can_sign() const { return signer_ || external_ != nullptr; }
     std::shared_ptr<const TokenKeys> keys() const;

@@ -199,7 +199,8 @@ base::Error undecodable_value(std::string_view key, const char* why) {
     std::string cause = std::string("StorageError: corrupt object: ") + why;
     // Without this gate, upstream reports only the innermost error.
     constexpr std::string_view kWrapper = "revision=0: ";
-    if (const auto at = cause.find(kWrapper); at != cause.npos && !api::is_enabled("AllowUnsafeMalformedObjectDeletion"))
+    if (const auto at = cause.find(kWrapper);
+        at != cause.npos && !api::is_enabled("AllowUnsafeMalformedObjectDeletion"))
         cause.erase(0, at + kWrapper.size());
     return api::internal(fmt::format(
         "{1}: "

@@ -21,7 +21,8 @@ bool serve_openid(Worker& server, RequestContext& context) {
     if (body.empty()) return false;
     std::chrono::seconds age{3600};
     if (const auto due = server.tokens().keys()->refresh_at)
-        age = std::max(std::chrono::floor<std::chrono::seconds>(*due - base::steady_now()), age.zero());
+        age = std::max(std::chrono::floor<std::chrono::seconds>(*due - base::steady_now()),
+                       age.zero());
     const std::string caching = "public, max-age=" + std::to_string(age.count());
     net::Response response;
     response.headers = {{"content-type", type}, {"cache-control", caching}};

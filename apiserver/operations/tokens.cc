@@ -121,7 +121,8 @@ void set_times(const ServiceAccountTokens& tokens, TokenRequest* request,
     const auto& settings = tokens.settings();
     std::int64_t seconds = request->spec().expirationseconds();
     const std::int64_t signer_limit = tokens.keys()->max_token_seconds;
-    const std::int64_t limit = settings.max_expiration_seconds > 0 ? settings.max_expiration_seconds : signer_limit;
+    const std::int64_t limit =
+        settings.max_expiration_seconds > 0 ? settings.max_expiration_seconds : signer_limit;
     if (seconds > limit) {
         if (warnings != nullptr)
             warnings->push_back(
@@ -180,7 +181,8 @@ base::Task<api::ObjectPtr> request_token(Registry& registry, ServiceAccountToken
     // The caches may have been reset while a webhook was called.
     if (!registry.caches().ready()) CO_TRY_VOID(co_await registry.caches().wait_fresh());
     CO_TRY_VOID(bind_token(registry, request.get(), &claims));
-    if (!tokens.is_ready()) co_return api::service_unavailable("the external signer has not returned its keys yet");
+    if (!tokens.is_ready())
+        co_return api::service_unavailable("the external signer has not returned its keys yet");
     set_times(tokens, request.get(), context.warnings, &claims);
     auto token = co_await tokens.issue(std::move(claims));
     if (!token) co_return api::internal("failed to generate token: " + token.error().message);

@@ -80,7 +80,8 @@ bool draw_field_set(const json::value& value, const Type& type, Budget* budget) 
     if (value.is_array())
         return std::ranges::all_of(value.get_array(), [&](const json::value& item) {
             // An object is a member under its key, and again as ".".
-            return budget->draw(0, 0) && (!item.is_object() || budget->draw(0, 0)) && draw_field_set(item, element_type(type), budget);
+            return budget->draw(0, 0) && (!item.is_object() || budget->draw(0, 0)) &&
+                   draw_field_set(item, element_type(type), budget);
         });
     return std::ranges::all_of(value.get_object(), [&](const auto& member) {
         return budget->draw(0, sizeof(FieldSet::Node) + member.key().size()) &&

@@ -99,7 +99,8 @@ void add_serving_flags(CLI::App& app, Config& c, FlagGroups groups) {
 }
 
 // `rule` is METRIC,LABEL=VALUE,VALUE.
-void allow_label_values(const std::string& source, const std::string& rule, base::MetricFilter* filter) {
+void allow_label_values(const std::string& source, const std::string& rule,
+                        base::MetricFilter* filter) {
     const std::size_t equals = rule.find('=');
     const auto key = CLI::detail::split(rule.substr(0, equals), ',');
     if (std::ranges::count(rule, '=') != 1 || key.size() != 2 || key[0].empty() || key[1].empty())
@@ -116,8 +117,10 @@ void read_label_manifest(const std::string& path, base::MetricFilter* filter) {
     if (!rules || !rules->is_object())
         throw CLI::ValidationError(source, rules ? "expected a mapping" : rules.error().message);
     for (const auto& [key, values] : rules->get_object()) {
-        if (!values.is_string()) throw CLI::ValidationError(source, std::string(key) + ": expected a string");
-        allow_label_values(source, std::string(key) + "=" + std::string(values.get_string()), filter);
+        if (!values.is_string())
+            throw CLI::ValidationError(source, std::string(key) + ": expected a string");
+        allow_label_values(source, std::string(key) + "=" + std::string(values.get_string()),
+                           filter);
     }
 }
 
@@ -125,16 +128,20 @@ void add_metric_flags(CLI::App& app, base::MetricFilter* filter) {
     const auto read_rules = [filter](const std::vector<std::string>& all) {
         for (const std::string& quoted : all)
             for (const std::string& rule : CLI::detail::split(quoted, '"'))
-                if (!rule.empty() && rule != ",") allow_label_values("--allow-metric-labels", rule, filter);
+                if (!rule.empty() && rule != ",")
+                    allow_label_values("--allow-metric-labels", rule, filter);
     };
-    app.add_option_function<std::vector<std::string>>("--allow-metric-labels", read_rules,
-           "Allowed values of a metric's label, as METRIC,LABEL=VALUE,VALUE. Other values become \"unexpected\". Repeat the flag for several labels.")
+    app.add_option_function<std::vector<std::string>>(
+           "--allow-metric-labels", read_rules,
+           "Allowed values of a metric's label, as METRIC,LABEL=VALUE,VALUE. Other values become "
+           "\"unexpected\". Repeat the flag for several labels.")
         ->envname(variable_of("allow-metric-labels"));
     app.add_option_function<std::string>("--allow-metric-labels-manifest",
            [filter](const std::string& path) { read_label_manifest(path, filter); },
            "YAML file that maps METRIC,LABEL to VALUE,VALUE. --allow-metric-labels overrides it.")
         ->envname(variable_of("allow-metric-labels-manifest"));
-    flag(app, "disabled-metrics", filter->disabled, "Names of metrics to leave out.")->delimiter(',');
+    flag(app, "disabled-metrics", filter->disabled, "Names of metrics to leave out.")
+        ->delimiter(',');
 }
 
 }  // namespace
