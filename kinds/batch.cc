@@ -235,15 +235,15 @@ void clear_directives(api::core::PodTemplateSpec* t) {
     pod->clear_nodeselector();
     pod->clear_tolerations();
     pod->clear_schedulinggates();
-    if (!api::is_enabled("MutablePodResourcesForSuspendedJobs")) return;
+}
+
+void clear_container_resources(api::core::PodSpec* pod) {
     for (auto* containers : {pod->mutable_containers(), pod->mutable_initcontainers()})
         for (auto& container : *containers)
             container.clear_resources();
 }
 
 bool may_direct(const Job& job) {
-    if (!api::is_enabled("MutableSchedulingDirectivesForSuspendedJobs"))
-        return job.spec().suspend() && !job.status().has_starttime();
     const auto& conditions = job.status().conditions();
     const bool suspended = std::any_of(conditions.begin(), conditions.end(), [](const auto& c) {
         return c.type() == "Suspended" && c.status() == "True";
@@ -354,11 +354,17 @@ void check_job_update(const Job& job, const Job& old, const Place& root) {
         (at / "managedBy").invalid(now.managedby(), "field is immutable");
     auto after = now.template_();
     auto before = was.template_();
-    if (!may_direct(old)) return stands(after, before, at / "template");
-    clear_directives(&after);
-    clear_directives(&before);
+    const bool may_move = api::is_enabled("MutableSchedulingDirectivesForSuspendedJobs")
+                              ? may_direct(old)
+                              : was.suspend() && !old.status().has_starttime();
+    const bool may_resize =
+        api::is_enabled("MutablePodResourcesForSuspendedJobs") && may_direct(old);
+    for (auto* one : {&after, &before}) {
+        if (may_move) clear_directives(one);
+        if (may_resize) clear_container_resources(one->mutable_spec());
+    }
     if (api::equivalent(after, before)) return;
-    if (!api::is_enabled("MutablePodResourcesForSuspendedJobs"))
+    if (!may_resize)
         stands(now.template_(), was.template_(), at / "template");
     else
         (at / "template" / "spec")
