@@ -9,6 +9,7 @@
 
 #include "api/proto/core_v1_event.pb.h"
 #include "api/proto/core_v1_pod.pb.h"
+#include "base/loop.h"
 #include "simulate/input/input.h"
 #include "simulate/model/mirror.h"
 #include "simulate/report/usage.h"
