@@ -3,7 +3,7 @@
 #include "kvstore/mvcc/record.h"
 #include "kvstore/mvcc/schema.h"
 #include "kvstore/proto/command.pb.h"
-#include "mvcc_fixture.h"
+#include "test/kvstore/mvcc_fixture.h"
 
 namespace kvstore {
 namespace {
