@@ -104,6 +104,35 @@ std::string answer_for(const json::array& runs, const Findings& findings) {
                        broken);
 }
 
+// Nodes of different classes cannot stand in for each other.
+std::string class_of(const Node& node) {
+    std::set<std::string> taints;
+    for (const auto& taint : node.spec().taints())
+        taints.insert(taint.key() + "=" + taint.value());
+    return fmt::format("{} {}", pool_of(node), fmt::join(taints, " "));
+}
+
+// How much longer than usual a pod may stay on one of these nodes after it has failed.
+std::int64_t extra_toleration_seconds(const std::vector<NodePtr>& nodes, const Mirror& mirror) {
+    constexpr std::int64_t kUsual = 300;
+    constexpr std::int64_t kLongest = 86'400;  // counts as forever
+    std::int64_t out = kUsual;
+    for (const NodePtr& node : nodes)
+        for (const auto& [key, pod] : mirror.pods_on(node->metadata().name()))
+            for (const auto& toleration : pod->spec().tolerations())
+                if (toleration.tolerationseconds() <= kLongest)
+                    out = std::max<std::int64_t>(out, toleration.tolerationseconds());
+    return out - kUsual;
+}
+
+// Whether the fate of a workload depends on an assumption in one of these rows of "leftOut".
+bool is_doubted(const std::string& workload, const json::array& caveats) {
+    for (const auto& row : caveats)
+        for (const auto& name : rows_of(row, "decisive"))
+            if ((std::string(name.as_string()) + " ").starts_with(workload + " ")) return true;
+    return false;
+}
+
 class Check {
   public:
     Check(const Scenario& setup, const Dump& dump, const CheckOptions& options,
@@ -117,6 +146,7 @@ class Check {
         Findings latest = findings_of(runs, simulation_.mirror());
         json::object check{{"verdict", worst_verdict(runs)}, {"answer", answer_for(runs, latest)}};
         findings_.assign(latest.begin(), latest.end());
+        json::array cured_caveats;
         for (int round = 0; round < kCureRounds && !options_.skips_cures; ++round) {
             const json::array steps = take_new_cures(latest, round > 0);
             if (steps.empty()) break;
@@ -126,10 +156,12 @@ class Check {
             simulation_.change(cures.steps);
             TRY(const json::array again, run_trials("verifying cures"));
             latest = findings_of(again, simulation_.mirror());
+            cured_caveats = merged_caveats(again);
             check["cured"] = {{"verdict", worst_verdict(again)},
-                              {"answer", answer_for(again, latest)}};
+                              {"answer", answer_for(again, latest)},
+                              {"leftOut", cured_caveats}};
         }
-        check["causes"] = groups(latest);
+        check["causes"] = groups(latest, cured_caveats);
         check["changes"] = std::move(applied_);
         check["leftOut"] = merged_caveats(runs);
         return json::object{{"check", std::move(check)}, {"runs", std::move(runs)}};
@@ -149,20 +181,22 @@ class Check {
     }
 
     // Adds those that the most workloads depend on entirely, those whose pods request the most of
-    // each resource, and one control-plane node.
+    // each resource in each class, and one control-plane node.
     void add_critical_nodes() {
         const Mirror& mirror = simulation_.mirror();
         std::map<std::string, int> dependents;
         for (const auto& [id, node] : sole_nodes())
             ++dependents[node];
         std::vector<std::string> nodes;
-        std::map<std::string, std::map<std::string, api::Quantity>> requested;  // by resource
+        // By class and resource, then by node.
+        std::map<std::string, std::map<std::string, api::Quantity>> requested;
         for (const NodePtr& node : mirror.objects().all<Node>()) {
             if (!is_up(node)) continue;
+            const std::string prefix = class_of(*node) + "/";
             for (const auto& [key, pod] : mirror.pods_on(nodes.emplace_back(api::key_of(*node))))
                 for (const auto& [resource, amount] : api::container_requests(pod->spec()))
                     if (is_replica(*pod) && !api::is_terminal(*pod))
-                        requested[resource][nodes.back()] += amount;
+                        requested[prefix + resource][nodes.back()] += amount;
         }
         std::ranges::stable_sort(nodes, std::greater(), [&](const std::string& name) {
             return std::pair(dependents[name], mirror.pods_on(name).size());
@@ -179,20 +213,24 @@ class Check {
 
     // Scenarios, those that take longest first.
     json::array plan_trials() {
+        const Mirror& mirror = simulation_.mirror();
         json::array out;
         const auto add = [&](const std::string& name, const char* verb, json::object action,
-                             const std::vector<NodePtr>& nodes, std::size_t seconds_each) {
+                             const std::vector<NodePtr>& nodes, int seconds_each) {
             json::array names;
             for (const NodePtr& node : nodes)
                 if (is_up(node)) names.emplace_back(node->metadata().name());
             if (names.empty()) return;
             action["name"] = names;
+            const auto seconds =
+                std::ssize(names) * seconds_each +
+                (action.contains("then") ? 0 : extra_toleration_seconds(nodes, mirror));
             out.push_back({{"name", name},
-                           {"duration", fmt::format("{}m", 20 + names.size() * seconds_each / 60)},
+                           {"duration", fmt::format("{}m", 20 + seconds / 60)},
                            {"steps", json::array(1, {{"at", "1m"}, {verb, action}})},
                            {"expect", json::array{"workloads-survive", "steps-finish"}}});
         };
-        const Objects& objects = simulation_.mirror().objects();
+        const Objects& objects = mirror.objects();
         for (const auto& [pool, nodes] : nodes_by(pool_of, objects)) {
             const bool replaces = options_.upgrade == "auto" ? is_in_managed_pool(*nodes[0])
                                                              : options_.upgrade == "replace" &&
@@ -212,7 +250,7 @@ class Check {
             if (zones.size() > 1) add("zone " + zone + " fails", "fail", {}, nodes, 10);
         add_critical_nodes();
         for (const std::string& name : critical_)
-            add("node " + name + " fails", "fail", {}, {simulation_.mirror().node(name)}, 0);
+            add("node " + name + " fails", "fail", {}, {mirror.node(name)}, 0);
         return out;
     }
 
@@ -250,8 +288,8 @@ class Check {
     }
 
     // A cure is verified if its workload has no finding in `last`, has finished its rollout, and
-    // does not depend on a node that no trial has failed.
-    json::array groups(const Findings& last) {
+    // depends neither on a node that no trial has failed nor on an assumption about it.
+    json::array groups(const Findings& last, const json::array& caveats) {
         std::set<std::string> unresolved;
         for (const auto& [key, finding] : last)
             unresolved.insert(key.second);
@@ -265,7 +303,8 @@ class Check {
                 finding.cure.steps.empty() || options_.skips_cures ? "not simulated"
                 : unresolved.contains(key.second) || simulation_.health().is_rolling(key.second)
                     ? "not enough"
-                    : "verified";
+                : is_doubted(key.second, caveats) ? "inconclusive"
+                                                  : "verified";
             auto& group = grouped[{finding.is_follow_up, key.first, finding.cure.text, outcome}];
             if (group.empty())
                 group = {{"cause", finding.cause},           {"title", finding.title},

@@ -97,6 +97,14 @@ Cure add_control_plane_nodes(const Mirror& mirror) {
     return out;
 }
 
+Cure make_schedulable(const std::string& workload, const Mirror& mirror) {
+    for (const PodPtr& pod : mirror.unschedulable_pods())
+        if (workload_of(*pod) == workload)
+            return {"Correct what the scheduler reports: " +
+                    find_condition(*pod, "PodScheduled", "False")->message()};
+    return {"See the scheduler's reasons in the HTML report."};
+}
+
 // The cures of one workload. Only a Deployment or a StatefulSet can be changed.
 class WorkloadCures {
   public:
@@ -124,10 +132,14 @@ class WorkloadCures {
                                has_volumes_ ? " with a copy of the data" : "", and_pdb());
         if (owner_ == nullptr) return out;
         const int replicas = replicas_ + 1;
-        if (const HpaPtr hpa = hpa_of(id_of(*owner_), objects_))
+        if (const HpaPtr hpa = hpa_of(id_of(*owner_), objects_)) {
+            const int most = std::max(replicas, hpa->spec().maxreplicas());
+            out.text +=
+                fmt::format(" Raise its HPA's minReplicas{} to {}.",
+                            most > hpa->spec().maxreplicas() ? " and maxReplicas" : "", replicas);
             out.steps.push_back(
-                patch_spec(*hpa, {{"minReplicas", replicas},
-                                  {"maxReplicas", std::max(replicas, hpa->spec().maxreplicas())}}));
+                patch_spec(*hpa, {{"minReplicas", replicas}, {"maxReplicas", most}}));
+        }
         out.steps.push_back(step_on("scale", *owner_, {{"replicas", replicas}}));
         return out;
     }
@@ -248,6 +260,8 @@ Cure cure_for(Cause cause, const std::string& workload, const json::array& runs,
             return {"Check its finalizers and its preStop hook."};
         case Cause::kNoController:
             return {"Run it in a Deployment."};
+        case Cause::kUnschedulable:
+            return make_schedulable(workload, mirror);
         case Cause::kConstraints:
             return {"Add a node that its selectors, affinity and spread allow."};
         case Cause::kPreempted:

@@ -2,6 +2,7 @@
 
 #include "api/proto/node_v1.pb.h"
 #include "api/proto/scheduling_v1.pb.h"
+#include "api/util.h"
 #include "api/volume_binding.h"
 #include "controllers/pod_util.h"
 #include "controllers/workloads/revisions.h"
@@ -51,7 +52,7 @@ class Completion {
 
     void run() {
         for (const NodePtr& node : dump_.objects.all<Node>())
-            keep_failed(*node);
+            complete_node(*node);
         auto pods = dump_.objects.all<Pod>();
         std::erase_if(pods, [](const PodPtr& pod) { return !controllers::is_active(*pod); });
         // A workload's newest pod has its current template.
@@ -82,12 +83,14 @@ class Completion {
         caveats_.note("The input lacks these, so they are rebuilt from its pods", id_of(*object));
     }
 
-    void keep_failed(const Node& node) {
-        if (!find_condition(node, "Ready", "False") && !find_condition(node, "Ready", "Unknown"))
-            return;
-        const auto failed = api::copy(node);
-        (*failed->mutable_metadata()->mutable_annotations())[tools::kNodeFailed] = "true";
-        dump_.set(failed);
+    // A node that is not ready stays so. Every kubelet sets the hostname label.
+    void complete_node(const Node& node) {
+        const auto out = api::copy(node);
+        auto* m = out->mutable_metadata();
+        if (find_condition(node, "Ready", "False") || find_condition(node, "Ready", "Unknown"))
+            (*m->mutable_annotations())[tools::kNodeFailed] = "true";
+        m->mutable_labels()->insert({kHostLabel, m->name().substr(0, 63)});
+        if (!api::same(*out, node)) dump_.set(out);
     }
 
     void keep_running(const Pod& pod) {

@@ -21,6 +21,8 @@ using Seconds = std::chrono::seconds;
 // A pod that took longer has lost its readiness in between, or will not get it.
 constexpr std::chrono::minutes kLongestStart{15};
 constexpr std::chrono::minutes kUnknownHookTime{5};
+// On a pod that runs the same program as a revision in the dump: that revision.
+constexpr const char* kRunsAs = "simulate.coxswain.io/runs-as";
 
 // Nullopt if the hook does something else than sleep.
 std::optional<Seconds> duration_of(const api::core::LifecycleHandler& hook) {
@@ -109,6 +111,18 @@ auto find_named(Items& items, const std::string& name) -> decltype(&*items.begin
     for (auto& item : items)
         if (item.name() == name) return &item;
     return nullptr;
+}
+
+// Controllers add volumes of their own, so `pod` may have more.
+bool runs_same_program(const PodSpec& source, const PodSpec& pod) {
+    const auto same = [](const api::Message& a, const api::Message& b) { return api::same(a, b); };
+    const auto is_kept = [&](const api::core::Volume& volume) {
+        const auto* own = find_named(pod.volumes(), volume.name());
+        return own != nullptr && same(volume, *own);
+    };
+    return std::ranges::equal(source.initcontainers(), pod.initcontainers(), same) &&
+           std::ranges::equal(source.containers(), pod.containers(), same) &&
+           std::ranges::all_of(source.volumes(), is_kept);
 }
 
 // Each of these gives `out` what `real` has, if `out` still has what `source` has.
@@ -244,6 +258,10 @@ void PodModel::admit(Pod* pod) const {
     m->mutable_labels()->insert(it->second.labels.begin(), it->second.labels.end());
     if (const auto run_for = api::annotation(*it->second.pod, tools::kRunFor); !run_for.empty())
         m->mutable_annotations()->insert({tools::kRunFor, std::string(run_for)});
+    // Another placement does not repair a failing pod.
+    if (const auto revision = revision_of(*it->second.pod);
+        revision != revision_of(*pod) && runs_same_program(source, *out))
+        m->mutable_annotations()->insert({kRunsAs, revision});
     inherit_containers(source.initcontainers(), real.initcontainers(),
                        out->mutable_initcontainers());
     inherit_containers(source.containers(), real.containers(), out->mutable_containers());
@@ -260,9 +278,9 @@ tools::PodBehavior PodModel::behavior_of(const Pod& pod) const {
     if (const auto it = start_times_.find(workload_of(pod));
         it != start_times_.end() && !settings_.start_time)
         out.start_delay = std::max(declared, it->second);
-    for (const std::string& name : {std::string(), pod.metadata().name()})
-        if (const auto it = failing_.find(revision_of(pod) + name); it != failing_.end())
-            out.start = it->second;
+    for (const auto& revision : {std::string(api::annotation(pod, kRunsAs)), revision_of(pod)})
+        for (const std::string& key : {revision, revision + pod.metadata().name()})
+            if (const auto it = failing_.find(key); it != failing_.end()) out.start = it->second;
     return out;
 }
 

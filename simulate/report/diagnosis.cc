@@ -28,6 +28,7 @@ constexpr CauseText kCauses[] = {
     {Cause::kNoPdb, "no-pdb", "No PDB keeps a replica ready during the drain"},
     {Cause::kOneReplica, "one-replica", "There is only one replica"},
     {Cause::kNoController, "no-controller", "No controller replaces the pod"},
+    {Cause::kUnschedulable, "unschedulable", "A pod fits on no node even before a failure"},
     {Cause::kConstraints, "constraints", "Scheduling constraints exclude all other nodes"},
     {Cause::kPreempted, "preempted", "Pods of a higher priority preempt all replicas"},
     {Cause::kNotCreated, "not-created", "Its controller does not create all pods"},
@@ -55,8 +56,9 @@ Diagnosis::Diagnosis(World& world, Health& health) : world_(world), health_(heal
     health.start(std::bind_front(&Diagnosis::on_down, this));
     for (const PodPtr& pod : world.mirror().unschedulable_pods())
         if (const auto it = health.workloads().find(workload_of(*pod));
-            it != health.workloads().end() && !it->second.is_short())
-            waiting_at_start_.insert(pod->metadata().uid());
+            it != health.workloads().end())
+            (it->second.is_short() ? never_scheduled_ : waiting_at_start_)
+                .insert(pod->metadata().uid());
 }
 
 void Diagnosis::on_down(const Health::Workload& workload, const Pod& last) {
@@ -163,9 +165,12 @@ void Diagnosis::explain_waits(std::vector<PodPtr> pods) {
         // Otherwise its anti-affinity or spread makes it wait by design.
         const bool needs_node =
             lacks_room(*pod) || blockers_.contains(id) || health_.workloads().at(id).ready() == 0;
-        wait_causes_[id].insert(needs_node && planner.place_on_new(*pod, SIZE_MAX, &groups)
-                                    ? Cause::kNoRoom
-                                    : Cause::kConstraints);
+        if (needs_node && planner.place_on_new(*pod, SIZE_MAX, &groups))
+            wait_causes_[id].insert(Cause::kNoRoom);
+        else if (never_scheduled_.contains(pod->metadata().uid()))
+            wait_causes_[id].insert(Cause::kUnschedulable);
+        else
+            wait_causes_[id].insert(Cause::kConstraints);
     }
     for (auto group = groups.begin(); const auto& [key, model] : models)
         nodes_needed_[key] = std::max(nodes_needed_[key], group++->added.size());

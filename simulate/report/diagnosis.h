@@ -20,6 +20,7 @@ enum class Cause {
     kNoPdb,
     kOneReplica,
     kNoController,
+    kUnschedulable,
     kConstraints,
     kPreempted,
     kNotCreated,
@@ -54,6 +55,7 @@ class Diagnosis {
     World& world_;
     const Health& health_;
     std::set<std::string> waiting_at_start_;  // UIDs
+    std::set<std::string> never_scheduled_;   // UIDs of other pods that were waiting then
     std::vector<PodPtr> waiting_;             // at the last look
     std::set<std::string> failed_nodes_;      // those that it has examined
     // By workload.

@@ -48,7 +48,8 @@ bool is_rolled_out(const DaemonSet& owner) {
 }  // namespace
 
 int Health::Workload::missing() const {
-    return std::max(desired - static_cast<int>(active.size()) - missing_in_dump, 0);
+    const auto present = static_cast<int>(active.size() - on_failed_nodes.size());
+    return std::max(desired - present - missing_in_dump, 0);
 }
 
 Health::Health(Mirror& mirror, const Dump& dump) : mirror_(mirror), dump_(dump) {
@@ -135,8 +136,10 @@ void Health::on_pod(const Pod& pod, bool exists) {
         disruption_of(pod) == "EvictionByEvictionAPI")
         ++workload.evicted;
     const bool has_left = set_member(key, is_active, &workload.active) < 0;
-    serving_ +=
-        set_member(key, is_ready && up_nodes_.contains(pod.spec().nodename()), &workload.serving);
+    const bool is_on_live_node = up_nodes_.contains(pod.spec().nodename());
+    set_member(key, is_active && !pod.spec().nodename().empty() && !is_on_live_node,
+               &workload.on_failed_nodes);
+    serving_ += set_member(key, is_ready && is_on_live_node, &workload.serving);
     fewest_serving_ = std::min(fewest_serving_, serving_);
     if (!workload.has_owner) {
         // It has finished, or a step has deleted it.
@@ -179,6 +182,7 @@ void Health::start(OnDown on_down) {
             workload.missing_in_dump, workload.desired - static_cast<int>(workload.active.size()));
         workload.unready_in_dump = up_to(workload.unready_in_dump + workload.missing_in_dump,
                                          workload.desired - workload.ready());
+        workload.missing_in_dump += static_cast<int>(workload.on_failed_nodes.size());
         update(id, &workload, nullptr);
     }
 }

@@ -16,13 +16,14 @@ class Health {
     struct Workload {
         int ready() const { return static_cast<int>(serving.size()); }
         // These two do not count what it has lacked since the dump.
-        // Replicas that have no pod, or only a terminating one.
+        // Replicas that have no pod, or only one that is terminating or on a failed node.
         int missing() const;
         bool is_short() const { return ready() < desired - unready_in_dump; }
 
         int desired = 0;
         std::set<std::string> active;  // the keys of its pods
         std::set<std::string> serving;
+        std::set<std::string> on_failed_nodes;
         bool has_owner = false;   // otherwise, it wants as many pods as it has had
         bool was_broken = false;  // no pod of it was ready in the dump, or has been since
         bool is_new = false;      // a step has created it, and it has not served yet

@@ -4,7 +4,20 @@
 import json
 
 from harness import contains, equal, main
-from simulations import EXAMPLES, ZONE, deployed, node, pdb, running, runs_of, simulate, stored, workload, write
+from simulations import (
+    EXAMPLES,
+    ZONE,
+    deployed,
+    manifest,
+    node,
+    pdb,
+    running,
+    runs_of,
+    simulate,
+    stored,
+    workload,
+    write,
+)
 
 NODES = [node(name, **{ZONE: zone}) for name, zone in zip("abcd", "1123", strict=True)]
 NO_PDBS = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudgetList", "items": []}
@@ -72,6 +85,49 @@ def crash_loops_and_a_lopsided_control_plane_are_found():
     contains(report["check"]["causes"][0]["cure"], "Add 2 control-plane nodes")
 
 
+def a_change_of_placement_repairs_no_failing_pod():
+    database = running(workload("db", 2, "StatefulSet"), "ac")
+    database[-1]["status"]["conditions"][-1]["status"] = "False"
+    database[-1]["status"]["containerStatuses"] = [{"name": "c", "restartCount": 9}]
+    report = check([*NODES, *database, NO_PDBS])
+    equal(("verified" in outcomes(report).values(), report["check"]["cured"]["verdict"]), (False, "FAIL"))
+    web = deployed("web", "ac")
+    web[-1]["status"] = database[-1]["status"]
+    equal(set(outcomes(check([*NODES, *web, NO_PDBS])).values()), {"inconclusive"})
+
+
+def a_small_full_pool_has_no_room_however_long_its_pods_tolerate_a_failure():
+    large = [node(f"large-{i}", 16, pool="large") for i in range(6)]
+    web = [*deployed("web", [f"large-{i % 6}" for i in range(18)]), stored(pdb("web", maxUnavailable=1))]
+    edge = [node(name, 2, pool="edge") for name in "xy"]
+    wait = {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute"}
+    for seconds in 300, 3600:
+        pod = {"nodeSelector": {"pool": "edge"}, "tolerations": [wait | {"tolerationSeconds": seconds}]}
+        ingress = [*running(workload("ingress", 4, **pod), "xxyy"), stored(pdb("ingress", maxUnavailable=1))]
+        report = check(large + edge + web + ingress, "--upgrade=replace", "--no-verify")
+        equal(outcomes(report), {("no-room", "ingress"): "not simulated"})
+
+
+def a_cure_names_each_change_that_it_needs():
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
+    hpa = manifest(
+        "autoscaling/v2", "HorizontalPodAutoscaler", "web", spec={"scaleTargetRef": target, "maxReplicas": 1}
+    )
+    [group] = check([*NODES, *deployed("web", "a"), stored(hpa)], "--no-verify")["check"]["causes"]
+    contains(group["cure"], "Raise its HPA's minReplicas and maxReplicas to 2.")
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "absent"}}]
+    [group] = check([*NODES, workload("web", 2, volumes=volumes)])["check"]["causes"]
+    contains(group["cure"], 'persistentvolumeclaim "absent" not found')
+
+
+def a_node_needs_no_hostname_label():
+    nodes = [node(name, 1, **{ZONE: name}) for name in "abc"]
+    for one in nodes:
+        del one["metadata"]["labels"]["kubernetes.io/hostname"]
+    report = check([*nodes, *deployed("web", "abc"), stored(pdb("web", maxUnavailable=1))])
+    equal(outcomes(report), {("no-room", "web"): "verified"})
+
+
 def names_stay_text_in_markdown():
     pods = deployed("web", "a")[2:]
     pods[0]["metadata"]["ownerReferences"][0] |= {"kind": "Odd", "name": "a`<b>@all\n# x"}
@@ -99,6 +155,10 @@ main(
         a_cure_that_does_not_work_is_not_verified,
         crash_loops_and_a_lopsided_control_plane_are_found,
         the_only_node_needs_a_second_and_a_stuck_pod_is_named,
+        a_change_of_placement_repairs_no_failing_pod,
+        a_small_full_pool_has_no_room_however_long_its_pods_tolerate_a_failure,
+        a_cure_names_each_change_that_it_needs,
+        a_node_needs_no_hostname_label,
         names_stay_text_in_markdown,
         size_finds_the_cheapest_pools,
     ]

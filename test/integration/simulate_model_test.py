@@ -112,6 +112,7 @@ def absence_is_not_success():
     web = TWO + deployed("web", "ab")
     equal(failed(web, [update(resources={"requests": {"cpu": 9}})], expect="no-outage"), ["rollouts-finish"])
     equal(failed(web, DRAIN, expect="pdbs-hold"), ["pdbs-hold"])
+    equal(failed(web, [{"fail": {"name": "a"}}], expect="no-pending-pods", duration="30s"), ["no-missing-pods"])
     equal(failed([*web, pdb("web", minAvailable=2)], DRAIN, expect="no-outage"), ["steps-finish"])
     equal(failed([*TWO, workload("large", 9)], [], expect="workloads-survive"), ["workloads-survive"])
     equal(decisive(replay(TWO + web[4:], DRAIN, expect="no-outage", code=3)), ["owners"])
