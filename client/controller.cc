@@ -15,9 +15,11 @@ namespace {
 
 // Handlers register an object's selector. Without that, a sync would find no pods, and would empty
 // a Service. A key has no kind, so this covers all objects of that namespace and name.
-bool has_skipped_handlers(const std::string& key) {
+bool has_skipped_handlers(const std::string& controller, const std::string& key) {
     return std::ranges::any_of(base::g_quarantined_activities, [&](const std::string& activity) {
-        return activity.starts_with("handling ") && activity.ends_with(" " + key);
+        return (activity.starts_with("handling ") ||
+                activity.starts_with(controller + ": handling ")) &&
+               activity.ends_with(" " + key);
     });
 }
 
@@ -54,7 +56,7 @@ base::Awaitable<void> Controller::work() {
         if (!key) co_return;
         const base::Activity activity(name_, ": syncing ", *key);
         base::Status result;
-        if (!base::is_quarantined() && !has_skipped_handlers(*key))
+        if (!base::is_quarantined() && !has_skipped_handlers(name_, *key))
             result = co_await reconcile(*key);
         if (result) {
             queue_.forget(*key);

@@ -39,11 +39,17 @@ bool can_resume_after(const base::Error& error) {
 }
 
 // If that is quarantined, the object stays in the cache, so that no controller takes it for
-// deleted.
-base::Activity handling_of(const ResourceInfo& resource, const Message& object) {
-    const auto& m = meta_of(object);
-    return base::Activity("handling a change of ", resource.kind, " ", m.namespace_(),
-                          m.namespace_().empty() ? "" : "/", m.name());
+// deleted. Without a controller, it stands for the transform and for all handlers.
+base::Activity handling_of(const ResourceInfo& resource, const meta::ObjectMeta& m,
+                           std::string_view controller = "") {
+    return base::Activity(controller, controller.empty() ? "" : ": ", "handling a change of ",
+                          resource.kind, " ", m.namespace_(), m.namespace_().empty() ? "" : "/",
+                          m.name());
+}
+
+bool is_hidden_from_all(const ResourceInfo& resource, const meta::ObjectMeta& m) {
+    const base::Activity activity = handling_of(resource, m);
+    return base::is_quarantined();
 }
 
 }  // namespace
@@ -86,16 +92,21 @@ void Informer::index_by_controller() {
 void Informer::on_change(Handler handler) {
     const base::ActivityPause pause;
     for_each([&](const ObjectPtr& object) {
-        const base::Activity activity = handling_of(resource_, *object);
+        const base::Activity activity = handling_of(resource_, meta_of(*object));
         if (!base::is_quarantined()) handler(nullptr, object);
     });
-    handlers_.push_back(std::move(handler));
+    subscriptions_.push_back({.handler = std::move(handler)});
 }
 
 void Informer::on_quarantined(Handler handler) {
     for (const std::string& key : quarantined_)
         handler(nullptr, get(key));
-    quarantine_handlers_.push_back(std::move(handler));
+    subscriptions_.push_back({.handler = std::move(handler), .wants_quarantined = true});
+}
+
+void Informer::assign_handlers(const std::string& controller) {
+    for (Subscription& one : subscriptions_)
+        if (one.controller.empty()) one.controller = controller;
 }
 
 void Informer::start() {
@@ -230,7 +241,7 @@ base::Task<void> Informer::watch_on() {
 ObjectPtr Informer::transformed(ObjectPtr object, bool filtered) const {
     if (options_.filter != nullptr && !filtered) object = options_.filter->filter_decoded(*object);
     if (!options_.transform) return object;
-    const base::Activity activity = handling_of(resource_, *object);
+    const base::Activity activity = handling_of(resource_, meta_of(*object));
     return base::is_quarantined() ? object : options_.transform(std::move(object));
 }
 
@@ -257,12 +268,15 @@ void Informer::erase(const std::string& key, const ObjectPtr& last) {
 }
 
 void Informer::notify(const ObjectPtr& before, const ObjectPtr& now) {
-    const base::Activity activity = handling_of(resource_, now != nullptr ? *now : *before);
-    const bool is_quarantined = base::is_quarantined();
-    if (is_quarantined && before != nullptr) quarantined_.erase(key_of(*before));
-    if (is_quarantined && now != nullptr) quarantined_.insert(key_of(*now));
-    for (const auto& handler : is_quarantined ? quarantine_handlers_ : handlers_)
-        handler(before, now);
+    const auto& m = meta_of(now != nullptr ? *now : *before);
+    const bool is_hidden = is_hidden_from_all(resource_, m);
+    for (const Subscription& one : subscriptions_) {
+        const base::Activity activity = handling_of(resource_, m, one.controller);
+        const bool is_quarantined = is_hidden || base::is_quarantined();
+        if (is_quarantined && before != nullptr) quarantined_.erase(key_of(*before));
+        if (is_quarantined && now != nullptr) quarantined_.insert(key_of(*now));
+        if (is_quarantined == one.wants_quarantined) one.handler(before, now);
+    }
 }
 
 ObjectPtr Informer::get(const std::string& key) const {
@@ -331,6 +345,11 @@ Informer& Informers::request(const ResourceInfo& resource,
     if (std::ranges::find(*requested, informer.get()) == requested->end())
         requested->push_back(informer.get());
     return *informer;
+}
+
+void Informers::assign_handlers(const std::string& controller) {
+    for (auto& [name, informer] : informers_)
+        informer->assign_handlers(controller);
 }
 
 void Informers::start() {

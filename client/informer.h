@@ -63,10 +63,13 @@ class Informer {
     void index_by_controller();
     // A handler added late is told of what is in the cache as new.
     void on_change(Handler handler);
-    // Such handlers never see an object that has crashed them (base/quarantine.h). This one gets it
-    // instead, without the transform, and does the least that keeps other objects safe.
+    // A controller's handlers do not see an object that has crashed one of them
+    // (base/quarantine.h). This one gets it instead, perhaps without the transform, and does the
+    // least that keeps other objects safe.
     void on_quarantined(Handler handler);
-    // The keys of those objects.
+    // Assigns the handlers that have no controller yet to this one.
+    void assign_handlers(const std::string& controller);
+    // The keys of the objects that any handler does not see.
     const std::set<std::string>& quarantined() const { return quarantined_; }
 
     void start();
@@ -107,6 +110,12 @@ class Informer {
     }
 
   private:
+    struct Subscription {
+        Handler handler;
+        bool wants_quarantined = false;
+        std::string controller;  // may be empty
+    };
+
     base::Awaitable<void> run();
     base::Task<void> list_all();
     base::Task<void> watch_on();
@@ -123,8 +132,7 @@ class Informer {
     std::unique_ptr<ObjectCache> cache_;
     std::unique_ptr<WriteBarrier> barrier_;
     base::Timer pack_timer_;
-    std::vector<Handler> handlers_;
-    std::vector<Handler> quarantine_handlers_;
+    std::vector<Subscription> subscriptions_;
     std::set<std::string> quarantined_;
     std::shared_ptr<WatchStream> stream_;
     std::string version_;  // where the next watch begins; "" means that a list is due
@@ -162,6 +170,8 @@ class Informers {
     };
     // The informers requested since the last call, each once per list. They live as long as this.
     Requested take_requested() { return std::exchange(requested_, {}); }
+    // Calls Informer::assign_handlers() of each.
+    void assign_handlers(const std::string& controller);
 
     void start();
     bool has_synced() const;

@@ -79,6 +79,7 @@ class Term {
     void add(std::unique_ptr<api::Controller> controller) {
         auto caches = informers_.take_requested();
         if (controller == nullptr) return;
+        informers_.assign_handlers(controller->name());
         pending_.push_back({controller.get(), std::move(caches)});
         controllers_.push_back(std::move(controller));
     }

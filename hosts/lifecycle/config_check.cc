@@ -65,21 +65,26 @@ base::Result<std::set<std::string>> validation_errors(const MasterHost& host,
     return std::set<std::string>(lines.begin(), lines.end());
 }
 
-base::Status check_adopted_config(HostOptions options, const AdoptedSettings& settings,
-                                  const std::string& data) {
+base::Status check_planned_config(HostOptions options, const hosts::Keyring& keyring,
+                                  const std::string& own, const std::string& data) {
     TRY(const TemporaryDirectory directory, make_temporary_directory());
     options.directory = *directory;
     options.state.clear();
-    TRY(const MasterHost host, MasterHost::plan(std::move(options), settings.shared, ""));
-    TRY(hosts::Keyring keyring, hosts::make_keyring(host.lifetimes()));
-    TRY(const hosts::Keyring another, hosts::make_keyring(host.lifetimes()));
+    TRY(const MasterHost host, MasterHost::plan(std::move(options), keyring.settings, ""));
+    TRY_VOID(host.write(keyring, base::random_bytes(base::kSealKeyBytes), own));
+    return check_config(host.config_file(), data);
+}
+
+base::Status check_adopted_config(HostOptions options, const AdoptedSettings& settings,
+                                  const std::string& data) {
+    TRY(hosts::Keyring keyring, hosts::make_keyring({}));
+    TRY(const hosts::Keyring another, hosts::make_keyring({}));
     keyring.is_adopted = true;
     keyring.front_proxy = another.users;
     keyring.front_proxy_user = "front-proxy-client";
     keyring.account_public_keys = keyring.accounts;
     keyring.settings = settings.shared;
-    TRY_VOID(host.write(keyring, base::random_bytes(base::kSealKeyBytes), settings.own));
-    return check_config(host.config_file(), data);
+    return check_planned_config(std::move(options), keyring, settings.own, data);
 }
 
 }  // namespace tools

@@ -33,12 +33,16 @@ base::Status inspect_config(const std::string& file, const std::string& data);
 // this node's API server, and fails if an object is unreadable.
 base::Result<std::set<std::string>> validation_errors(const MasterHost& host, api::Release release);
 
+// As check_config(), for a node that would be set up with these options and this keyring. That is
+// done in a temporary directory. `own` has further lines of its config.yaml.
+base::Status check_planned_config(HostOptions options, const hosts::Keyring& keyring,
+                                  const std::string& own = "", const std::string& data = "");
+
 struct AdoptedSettings {
     std::vector<std::string> shared;  // Keyring::settings
     std::string own;                  // lines of this node's config.yaml
 };
-// The same for a node that would be migrated with these options. It is set up in a temporary
-// directory, with throwaway keys.
+// The same for a node that would be migrated, with throwaway keys.
 base::Status check_adopted_config(HostOptions options, const AdoptedSettings& settings,
                                   const std::string& data);
 

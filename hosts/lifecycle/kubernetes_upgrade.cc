@@ -45,7 +45,8 @@ base::Status check_cluster(const MasterHost& host, api::Release target,
     say("checking the kubelets and the stored objects for Kubernetes {}", target.text());
     Blockers blockers;
     TRY_VOID(check_kubelet_skew(host, target, options.timeout, &blockers));
-    TRY_VOID(check_stored_objects(host, target, &blockers));
+    if (const auto checked = check_stored_objects(host, target, &blockers); !checked)
+        return checked.error().with_context("nothing was changed: for Kubernetes " + target.text());
     for (const std::string& blocker : blockers)
         say("{}", blocker);
     if (blockers.empty() || options.force) return {};

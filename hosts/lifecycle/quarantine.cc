@@ -1,5 +1,7 @@
 #include "hosts/lifecycle/quarantine.h"
 
+#include <algorithm>
+
 #include "hosts/lifecycle/role_channel.h"
 #include "hosts/put_at.h"
 
@@ -21,24 +23,37 @@ base::Task<bool> create_expiring(kvstore::Client* store, std::string key,
     co_return done.succeeded();
 }
 
+// For "CONTROLLER: handling a change of OBJECT", the part without the controller. Otherwise "".
+std::string_view for_all_controllers(std::string_view activity) {
+    const std::size_t at = activity.find(": handling a change of ");
+    return at == activity.npos ? "" : activity.substr(at + 2);
+}
+
 // Not "indexing": controllers delete and detach what an index lacks.
 bool can_skip(std::string_view activity) {
     return activity.starts_with("handling a change of ") ||
-           activity.starts_with("scheduling Pod ") || activity.find(": syncing ") != activity.npos;
+           !for_all_controllers(activity).empty() || activity.starts_with("scheduling Pod ") ||
+           activity.find(": syncing ") != activity.npos;
 }
 
 }  // namespace
 
-base::Task<bool> record_crash(kvstore::Client* store, RoleCrash crash) {
-    if (!can_skip(crash.activity)) co_return false;
-    const std::string name = crash.role + "/" + crash.activity;
+base::Task<std::string> record_crash(kvstore::Client* store, RoleCrash crash) {
+    const std::string role = crash.role + "/";
     CO_TRY(const bool is_first,
-           co_await create_expiring(store, "/coxswain/crashes/" + name, std::chrono::minutes(10)));
-    if (is_first) co_return false;
+           co_await create_expiring(store, kCrashPrefix + role + crash.activity,
+                                    std::chrono::minutes(10)));
+    if (is_first || !can_skip(crash.activity)) co_return std::string();
     CO_TRY(const auto others, co_await read_quarantine(store, crash.role));
     if (others.size() >= kMaxQuarantined) co_return base::unavailable("the quarantine is full");
-    CO_TRY_VOID(co_await create_expiring(store, kQuarantinePrefix + name, std::chrono::hours(24)));
-    co_return true;
+    const std::string wider(for_all_controllers(crash.activity));
+    const bool is_second = !wider.empty() && std::ranges::any_of(others, [&](const auto& other) {
+        return other != crash.activity && for_all_controllers(other) == wider;
+    });
+    const std::string skipped = is_second ? wider : crash.activity;
+    CO_TRY_VOID(co_await create_expiring(store, kQuarantinePrefix + role + skipped,
+                                         std::chrono::hours(24)));
+    co_return skipped;
 }
 
 base::Task<std::vector<std::string>> read_quarantine(kvstore::Client* store, std::string role) {

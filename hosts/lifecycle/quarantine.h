@@ -12,15 +12,18 @@ namespace tools {
 
 // ROLE/ACTIVITY follows. Deleting the key ends the quarantine.
 inline constexpr const char* kQuarantinePrefix = "/coxswain/quarantine/";
+// The same for each crash of the last ten minutes.
+inline constexpr const char* kCrashPrefix = "/coxswain/crashes/";
 
 struct RoleCrash {
     std::string role;
     std::string activity;
 };
 
-// Returns whether the activity is now in quarantine. Only a controller's sync, the scheduling of
-// a pod, and an informer's handlers can be.
-base::Task<bool> record_crash(kvstore::Client* store, RoleCrash crash);
+// Returns the activity that is now in quarantine, or "". Only a controller's sync, the scheduling
+// of a pod, and an informer's handlers can be. An object that has crashed the handlers of two
+// controllers is hidden from all, since each further one would take two more crashes.
+base::Task<std::string> record_crash(kvstore::Client* store, RoleCrash crash);
 
 // The role's quarantined activities, as this member knows them.
 base::Task<std::vector<std::string>> read_quarantine(kvstore::Client* store, std::string role);

@@ -93,15 +93,18 @@ struct RoleSupervisor::Impl {
     base::Task<void> note_crash(Supervised* s) const {
         if (!s->channel) co_return base::Status();
         const RoleCrash crash{s->role.name, std::string(s->channel->activity().text())};
-        CO_TRY(const bool is_quarantined, co_await record_crash(store.get(), crash));
-        if (!is_quarantined) co_return base::Status();
+        if (crash.activity.empty()) co_return base::Status();
+        CO_TRY(const std::string skipped, co_await record_crash(store.get(), crash));
         const std::string message =
-            fmt::format("skipping {:?} for a day, because it has crashed the {} twice",
-                        crash.activity, crash.role);
-        LOG_ERROR("supervisor", "{}", message);
+            skipped.empty()
+                ? fmt::format("the {} failed during {:?}", crash.role, crash.activity)
+                : fmt::format("skipping {:?} for a day, because it has crashed the {} twice",
+                              skipped, crash.role);
+        if (!skipped.empty()) LOG_ERROR("supervisor", "{}", message);
         CO_TRY(const auto lease,
                co_await s->client->get<api::coordination::Lease>("kube-system", s->role.component));
-        s->events->warning(*lease, "Quarantined", message);
+        s->events->warning(*lease, skipped.empty() ? "Crashed" : "Quarantined", message);
+        if (skipped.empty()) co_return base::Status();
         // Until the member that takes over knows it too.
         co_return co_await base::sleep_for(kQuarantinePoll + 2 * kPollPeriod);
     }

@@ -83,6 +83,8 @@ def one_command_makes_the_first_master():
     init = ("init", "--name", "a", "--address", a.address, "--api-address", f"127.0.0.10:{balancer}", *FLAGS, "--set", "certificate-lifetime: 20s",
             "--set", "authority-lifetime: 60s", "--set", "snapshot-schedule: 3s", "--set", "snapshot-keep: 2")
     contains(a.coxctl(*init, "--dry-run"), "write ")
+    contains(a.coxctl(*init, "--dry-run", "--set", "emulated-version: 1.33", check=False)[1], "1.34 to")
+    a.coxctl(*init, "--dry-run", "--set", f"kubelet-certificate-authority: {a.dir}/users-ca.crt")
     equal(a.dir.exists(), False, "a dry run makes nothing")
     code, out = a.coxctl(*init, "--set", "heartbeat-ms", check=False)
     contains(out, 'expected "flag: value"')

@@ -147,6 +147,14 @@ base::Status wait_for_vip(const MasterHost& host, const std::string& url) {
     return ready.error().with_context("--vip");
 }
 
+base::Status check_dry_run(const MasterHost& host, hosts::Keyring keyring) {
+    // A setting may name a file that init has yet to write.
+    std::erase_if(keyring.settings, [&](const std::string& line) {
+        return line.find(host.files().path("")) != line.npos;
+    });
+    return check_planned_config(flags.host, keyring);
+}
+
 base::Status init() {
     if (!flags.vip.empty()) flags.settings.push_back(spec_lines({{"vip", {flags.vip}}}).front());
     if (!flags.spec.empty()) {
@@ -165,6 +173,7 @@ base::Status init() {
     TRY(const hosts::Keyring keyring, first_keyring(host));
     say("initializing the first control-plane node, {}, at {}", host.name(), host.address());
     if (flags.dry_run) {
+        if (!keyring.is_adopted) TRY_VOID(check_dry_run(host, keyring));
         fmt::print(
             "generate CAs, certificates and keys in {}\n"
             "write {}\n"

@@ -13,6 +13,7 @@
 #include "hosts/lifecycle/progress.h"
 #include "hosts/lifecycle/retry.h"
 #include "hosts/lifecycle/shell.h"
+#include "hosts/lifecycle/spec/spec.h"
 #include "kvstore/admin/key_calls.h"
 #include "kvstore/admin/snapshots.h"
 
@@ -22,6 +23,11 @@ namespace json = boost::json;
 namespace pb = etcdserverpb;
 
 namespace {
+
+base::Result<api::Release> release_in(const hosts::Keyring& keyring) {
+    TRY(const Spec spec, spec_from_lines(keyring.settings));
+    return release_of(spec);
+}
 
 class InPlaceRestore {
   public:
@@ -128,16 +134,30 @@ class InPlaceRestore {
             "that restore was of another snapshot; run the command again for " + options_.file);
     }
 
+    // An earlier version would store the policies of a later one without enforcing them.
+    base::Status check_release(const hosts::Keyring& of_snapshot) const {
+        TRY(const hosts::Keyring current, host_.files().open_keyring());
+        TRY(const api::Release running, release_in(current));
+        TRY(const api::Release saved, release_in(of_snapshot));
+        if (saved <= running) return {};
+        return base::invalid_argument(
+            fmt::format("{} is of Kubernetes {}, but the cluster runs {}; raise it first with "
+                        "coxctl upgrade --kubernetes",
+                        options_.file, saved.text(), running.text()));
+    }
+
     base::Result<kvstore::SnapshotSummary> check_snapshot() const {
         TRY(auto summary, verify_snapshot(options_.file));
         TRY(const std::string sealed, keyring_in(options_.file));
         TRY(const std::string key, options_.cluster_key.empty() ? host_.files().cluster_key()
                                                                 : given_key(options_.cluster_key));
-        if (!hosts::open_keyring(sealed, key))
+        const auto keyring = hosts::open_keyring(sealed, key);
+        if (!keyring)
             return base::invalid_argument(
                 options_.file +
                 " is of another cluster, or older than the last coxctl revoke keys or revoke node. "
                 "In the second case, pass its cluster.key.before-N as --cluster-key");
+        TRY_VOID(check_release(*keyring));
         TRY_VOID(
             inspect_config(host_.config_file(),
                            kWithRunningKeys + std::filesystem::absolute(options_.file).string()));

@@ -9,6 +9,7 @@
 #include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/host_api.h"
 #include "hosts/lifecycle/member_warning.h"
+#include "hosts/lifecycle/quarantine.h"
 #include "hosts/lifecycle/shell.h"
 
 namespace tools {
@@ -42,6 +43,11 @@ bool is_known(const json::value& fact) {
 
 std::string read_log(const std::string& name, std::string_view word) {
     return fmt::format("Run journalctl -u coxswain -g {} on {}.", word, name);
+}
+
+RoleCrash crash_at(const json::value& key) {
+    const std::string text = string_at(key, "");
+    return {text.substr(0, text.find('/')), text.substr(text.find('/') + 1)};
 }
 
 class Diagnosis {
@@ -218,7 +224,7 @@ class Diagnosis {
         if (value_at(report, "/trial/active") == true)
             add(kWarning, "trial", name,
                 name + " will return to its previous configuration unless coxctl confirms this one",
-                "If coxctl config apply was interrupted, run it again.");
+                "If coxctl config apply or coxctl upgrade was interrupted, run it again.");
         if (!string_at(report, "/restore/staged").empty())
             add(kWarning, "restore", name,
                 name + " has prepared a restore, but has not carried it out",
@@ -317,9 +323,13 @@ class Diagnosis {
             for (const auto& [name, own] : settings)
                 values[own.contains(key) ? string_at(own.at(key), "") : "unset"].push_back(name);
             if (values.size() <= 1) continue;
-            const char* cure =
+            std::string cure =
                 "Run coxctl config diff, and then coxctl config apply --reset-overrides.";
-            if (key == kReleaseKey) cure = "Finish the upgrade with coxctl upgrade --kubernetes.";
+            if (key == kReleaseKey) {
+                const std::string& newest = values.rbegin()->first;
+                cure = fmt::format("Finish the upgrade with coxctl upgrade --kubernetes {}.",
+                                   newest == "unset" ? api::kDefaultRelease.text() : newest);
+            }
             if (is_per_host(key)) cure = "Edit config.yaml, and run coxctl restart.";
             if (values.begin()->first.starts_with("a file") && !values.contains("unset"))
                 cure = "Copy the right file to all nodes, and run coxctl restart --all.";
@@ -347,20 +357,31 @@ class Diagnosis {
     void check_canaries() {
         for (const char* role : {"controllers", "scheduler"}) {
             const json::value& canary = value_at(facts_, std::string("/") + role);
-            if (has(canary, std::string("the ") + role) && value_at(canary, "/acted") != true)
-                add(kError, role, "",
-                    fmt::format("The {} did not act on a new object in time", role),
-                    read_log("each node", "supervisor"));
+            if (!has(canary, std::string("the ") + role) || value_at(canary, "/acted") == true)
+                continue;
+            std::string problem = fmt::format("The {} did not act on a new object in time", role);
+            std::string cure = read_log("each node", "supervisor");
+            const json::array skipped = array_at(facts_, "/quarantine");
+            for (const auto& key : array_at(facts_, "/crashes"))
+                if (crash_at(key).role == role && std::ranges::count(skipped, key) == 0) {
+                    problem += fmt::format(", after a crash during {:?}", crash_at(key).activity);
+                    cure = "Correct or delete that object. " + cure;
+                    break;
+                }
+            add(kError, role, "", problem, cure);
         }
     }
 
     void check_quarantine() {
         if (!has(value_at(facts_, "/quarantine"), "the quarantine")) return;
-        for (const auto& [key, activity] : object_at(facts_, "/quarantine"))
-            add(kError, "quarantine", string_at(activity, ""),
-                fmt::format("The control plane skips {:?}, which has crashed it twice",
-                            string_at(activity, "")),
-                "Correct or delete that object, and run coxctl del " + shell_word(key) + ".");
+        for (const auto& key : array_at(facts_, "/quarantine")) {
+            const RoleCrash crash = crash_at(key);
+            add(kError, "quarantine", crash.activity,
+                fmt::format("The control plane skips {:?}, which has crashed the {} twice",
+                            crash.activity, crash.role),
+                "Correct or delete that object, and run coxctl del " +
+                    shell_word(kQuarantinePrefix + string_at(key, "")) + ".");
+        }
     }
 
     void check_kubelets() {

@@ -176,14 +176,14 @@ class Gatherer {
         return json::object{{"hash", h.hash()}, {"compacted", h.compact_revision()}};
     }
 
-    // The quarantined activities, by key. The scheduler and the controllers may have the same one.
-    Fact quarantine_at(const ClusterNode& node) const {
+    // The activities under a prefix of quarantine.h, each as ROLE/ACTIVITY.
+    Fact activities_at(const ClusterNode& node, const char* prefix) const {
         TRY(const Target store, store_of(node, prober_.time_left()));
         StoreSession session(store, store.timeout);
-        TRY(const KeyValues found, read_prefix(session, kQuarantinePrefix));
-        json::object out;
+        TRY(const KeyValues found, read_prefix(session, prefix));
+        json::array out;
         for (const auto& [name, kv] : found)
-            out[kv.key()] = name.substr(name.find('/') + 1);
+            out.emplace_back(name);
         return out;
     }
 
@@ -196,8 +196,12 @@ class Gatherer {
         Round round;
         const auto current = std::ranges::find_if(
             members_, [](const Member& m) { return has_fact(m.facts, "quorum"); });
-        if (current != members_.end())
-            round.seek(&facts_, "quarantine", [&] { return quarantine_at(current->node); });
+        if (current != members_.end()) {
+            round.seek(&facts_, "quarantine",
+                       [&] { return activities_at(current->node, kQuarantinePrefix); });
+            round.seek(&facts_, "crashes",
+                       [&] { return activities_at(current->node, kCrashPrefix); });
+        }
         std::shared_future<Fact> webhooks;
         if (!prober_.server.url.empty()) {
             webhooks = std::async(std::launch::async, [this] { return prober_.webhooks(); });

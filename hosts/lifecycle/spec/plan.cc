@@ -19,11 +19,14 @@ base::Result<hosts::Keyring> stored_keyring(const MasterHost& host) {
     TRY(const Target store, host_target(host));
     etcdserverpb::RangeRequest request;
     request.set_key(std::string(hosts::kKeyringKey));
-    TRY(const auto found,
-        call_at<etcdserverpb::RangeResponse>(store, "/etcdserverpb.KV/Range", request));
-    if (found.kvs().empty()) return base::not_found("the datastore has no keyring");
+    const auto found =
+        call_at<etcdserverpb::RangeResponse>(store, "/etcdserverpb.KV/Range", request);
+    if (!found)
+        return found.error().with_context(
+            "cannot read the specification, which needs a quorum (see coxctl doctor)");
+    if (found->kvs().empty()) return base::not_found("the datastore has no keyring");
     TRY(const std::string key, host.files().cluster_key());
-    return hosts::open_keyring(found.kvs(0).value(), key);
+    return hosts::open_keyring(found->kvs(0).value(), key);
 }
 
 base::Result<NodePlan> plan_node(const MasterHost& host, const ClusterNode& node,

@@ -8,13 +8,27 @@ import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "integration"))
-from harness import equal, eventually, main
+from harness import contains, equal, eventually, main
 from host_cluster import Node, start
 
 a, b, c = nodes = [Node(name, 11 + i) for i, name in enumerate("abc")]
 CRASHES = [f"handling a change of {kind} default/poison" for kind in ("Pod", "Deployment", "Service")]
 HOLDERS = ["handling a change of " + name for name in ("Node bad", "ResourceClaim default/bad", "Pod default/db-0")]
-os.environ["COXSWAIN_FAILPOINT"] = ";".join("abort:" + crash for crash in CRASHES + HOLDERS)
+ONE = "deployment-controller: handling a change of Deployment default/shop"
+SHARED = "handling a change of Pod default/shared"
+MANY = [f"{name}-controller: {SHARED}" for name in ("replicaset", "statefulset", "daemonset", "job")]
+INDEX = "indexing Pod default/index"
+os.environ["COXSWAIN_FAILPOINT"] = ";".join("abort:" + crash for crash in [*CRASHES, *HOLDERS, ONE, *MANY, INDEX])
+
+
+def release_all() -> None:
+    for finding in a.findings():
+        for key in finding["cure"].split("'")[1::2]:
+            a.coxctl("del", key)
+    a.coxctl("del", "--prefix", "/coxswain/crashes/")
+    for node in nodes:
+        node.coxctl("restart")  # resets the back-off
+    a.is_healthy()
 
 
 def doctor_keeps_its_time_without_a_warning() -> None:
@@ -48,10 +62,33 @@ def handlers_skip_an_object_and_its_dependents_stay() -> None:
     eventually("all else works", lambda: equal({(f["check"], f["subject"]) for f in a.findings()}, wanted) is None, 90)
     a.kubectl("get", "configmap", "owned")
     a.kubectl("delete", "pod,deployment,service", "poison")
-    for finding in a.findings():
-        for key in finding["cure"].split("'")[1::2]:
-            a.coxctl("del", key)
-    a.is_healthy()
+    release_all()
+
+
+def only_the_controller_that_crashed_skips_an_object() -> None:
+    a.kubectl("create", "deployment", "shop", "--image=a")
+    a.names(quarantine=ONE)
+    a.kubectl("expose", "deployment", "shop", "--port=80")
+    eventually("its Service is synced", lambda: "shop-" in a.kubectl("get", "endpointslices"), 60)
+    equal(a.kubectl("get", "replicasets", "-l=app=shop", "-o=name"), "")
+    a.kubectl("delete", "deployment,service", "shop")
+    release_all()
+
+
+def an_object_that_crashes_two_controllers_is_hidden_from_all() -> None:
+    a.kubectl("run", "shared", "--image=a")
+    eventually("the controllers work", lambda: [f["check"] for f in a.findings()] == ["quarantine"] * 2, 150)
+    equal(SHARED in [f["subject"] for f in a.findings()], True)
+    a.kubectl("delete", "pod", "shared")
+    release_all()
+
+
+def an_object_that_cannot_be_skipped_is_named() -> None:
+    a.kubectl("run", "index", "--image=a")
+    a.names(controllers=INDEX)
+    contains(a.kubectl("get", "events", "-n=kube-system", "--field-selector=reason=Crashed"), INDEX)
+    a.kubectl("delete", "pod", "index")
+    release_all()
 
 
 def skipped_objects_keep_what_they_hold() -> None:
@@ -107,6 +144,9 @@ main(
     [
         doctor_keeps_its_time_without_a_warning,
         handlers_skip_an_object_and_its_dependents_stay,
+        only_the_controller_that_crashed_skips_an_object,
+        an_object_that_crashes_two_controllers_is_hidden_from_all,
+        an_object_that_cannot_be_skipped_is_named,
         skipped_objects_keep_what_they_hold,
         a_skipped_service_keeps_its_endpoints,
     ]
