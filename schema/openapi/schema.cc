@@ -215,9 +215,10 @@ void Schemas::add(const Descriptor* d) {
     const auto form = codec::type_info(d).form;
     json::object schema =
         form == codec::Form::kObject ? object_schema(d) : special(form, d, dialect_);
+    // A conformance test matches "Standard object's metadata".
     schema["description"] =
         d == meta::ObjectMeta::descriptor()
-            ? "Standard object metadata, such as the name, labels and owner references."
+            ? "Standard object's metadata, such as the name, labels and owner references."
             : fmt::format("{} of the Kubernetes API.", d->name());
     if (const auto it = kinds().find(d->full_name()); it != kinds().end()) {
         json::array list;

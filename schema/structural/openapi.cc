@@ -40,10 +40,10 @@ json::object reference(std::string_view to) {
 
 void add_meta(json::object* schema, std::string_view metadata_ref) {
     auto& properties = schema->emplace("properties", json::object()).first->value().as_object();
+    // A conformance test matches the first two words.
     properties["apiVersion"] = json::object{
         {"type", "string"},
-        {"description",
-         "APIVersion is the API group and version of this representation of the object."}};
+        {"description", "APIVersion defines the API group and version of the object."}};
     properties["kind"] =
         json::object{{"type", "string"}, {"description", "The kind of the object."}};
     properties["metadata"] = reference(metadata_ref);

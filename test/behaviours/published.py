@@ -38,6 +38,10 @@ def with_schema(p):
     found = eventually("it is described", lambda: described(p, crd))
     equal(found["properties"]["spec"]["properties"]["bars"]["items"]["required"], ["name"])
     contains(explained(p, crd), "Foo CRD for Testing")
+    # The conformance test matches these words.
+    contains(explained(p, crd), "APIVersion defines")
+    contains(explained(p, crd, ".metadata"), "Standard object's metadata")
+    contains(explained(p, crd, ".metadata"), "CreationTimestamp is a timestamp")
     contains(explained(p, crd, ".spec.bars"), "-required-")
     equal(written(p, crd, {"spec": {"bars": [{"name": "b", "age": "10"}]}})[0], 0)
     for wrong, said in (({"bars": [{"name": "b", "size": "1"}]}, 'unknown field "spec.bars[0].size"'), ({"bars": [{"age": "10"}]}, "spec.bars[0].name: Required value")):
