@@ -271,8 +271,9 @@ void Informer::notify(const ObjectPtr& before, const ObjectPtr& now) {
     const auto& m = meta_of(now != nullptr ? *now : *before);
     const bool is_hidden = is_hidden_from_all(resource_, m);
     for (const Subscription& one : subscriptions_) {
-        const base::Activity activity = handling_of(resource_, m, one.controller);
-        const bool is_quarantined = is_hidden || base::is_quarantined();
+        const base::Activity activity =
+            handling_of(resource_, m, is_hidden ? std::string_view() : one.controller);
+        const bool is_quarantined = base::is_quarantined();
         if (is_quarantined && before != nullptr) quarantined_.erase(key_of(*before));
         if (is_quarantined && now != nullptr) quarantined_.insert(key_of(*now));
         if (is_quarantined == one.wants_quarantined) one.handler(before, now);
