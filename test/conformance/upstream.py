@@ -19,6 +19,8 @@ DIRECTORY = pathlib.Path(__file__).resolve().parents[2] / ".cache/upstream" / VE
 PACKAGES = {
     "kube-apiserver": "k8s.io/kubernetes/cmd/kube-apiserver",
     "apiextensions-apiserver": "k8s.io/apiextensions-apiserver",
+    "kubelet": "k8s.io/kubernetes/cmd/kubelet",
+    "nonewprivs": "k8s.io/kubernetes/test/images/nonewprivs",
     "e2e.test": "k8s.io/kubernetes/test/e2e",
     "agnhost": "k8s.io/kubernetes/test/images/agnhost",
     "sample-apiserver": "k8s.io/sample-apiserver",
@@ -54,7 +56,10 @@ def program(name):
         if not (DIRECTORY / "go.mod").exists():
             make_module()
         how = ("test", "-c", "-vet=off") if name.endswith(".test") else ("build",)
-        go(*how, f"-ldflags=-s -w -X k8s.io/component-base/version.gitVersion={VERSION}", "-o", path, PACKAGES[name])
+        # Some specs choose their pods by the major and minor version.
+        version = {"gitVersion": VERSION, **({"gitMajor": 1, "gitMinor": MINOR[2:]} if name.endswith(".test") else {})}
+        flags = " ".join(f"-X k8s.io/component-base/version.{key}={value}" for key, value in version.items())
+        go(*how, f"-ldflags=-s -w {flags}", "-o", path, PACKAGES[name])
     return path
 
 

@@ -4,7 +4,7 @@ import argparse
 import subprocess
 import sys
 
-from real_cluster import WAIT, RealCluster, coredns
+from real_cluster import NODE_PROGRAMS, WAIT, RealCluster, coredns
 import provisioner
 from harness import KUBECTL, kubectl_env, run
 from hosts import isolate
@@ -12,10 +12,10 @@ from images import Archive, layer, with_libraries
 from upstream import program, source
 
 # By a part of their names.
+NEED_NEW_KUBELET = r"MinimumKubeletVersion:1\.3[5-9]|FeatureGate:ClusterTrustBundleProjection"
 LEFT_OUT = {
-    r"MinimumKubeletVersion:1\.3[5-9]|FeatureGate:ClusterTrustBundleProjection": "the kubelet is of 1.34",
+    "ImageVolume should succeed": "it needs containerd 2.1 and a registry",
     "should not write to root filesystem": "it compares the words of a shell that is bash here",
-    "AllowPrivilegeEscalation": "its image is not made",
 }
 # --extended: the control plane's specs that are not conformance tests and need no cloud provider or optional feature.
 EXTENDED_LABELS = ("(sig-api-machinery || sig-apps || sig-auth || sig-scheduling || sig-storage) && !Conformance && !Alpha && "
@@ -48,6 +48,7 @@ def images(base):
         "glibc-dns-testing": ([tools], {}),
         "nautilus": ([tools, pages], {"Entrypoint": ["/agnhost"], "Cmd": ["test-webserver"]}),
         "nginx": ([tools], {"Cmd": ["/agnhost", "test-webserver"]}),
+        "nonewprivs": ([layer({"/usr/local/bin/nnp": program("nonewprivs")}, mode=0o4755)], {"Cmd": ["nnp"]}),
         "pause": ([], {"Entrypoint": WAIT, "User": "65535:65535"}),
         "sample-apiserver": ([layer({"/sample-apiserver": program("sample-apiserver")})], {"Entrypoint": ["/sample-apiserver"]}),
     }
@@ -61,18 +62,21 @@ def images(base):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--extended", action="store_true", help="run the non-conformance specs of the control plane's SIGs instead")
+    parser.add_argument("--new-kubelet", action="store_true", help="build the tested release's kubelet, and also run the specs that 1.34's cannot")
     parser.add_argument("--focus", help="a regular expression for their names")
     parser.add_argument("--labels", help="as Ginkgo's --label-filter")
-    parser.add_argument("--at-once", type=int, default=10)
+    parser.add_argument("--at-once", type=int, default=10, help="each takes about 800 MB")
     parser.add_argument("--report", help="write Ginkgo's JSON report to this file")
     args = parser.parse_args()
     labels, focus = (EXTENDED_LABELS, EXTENDED_FOCUS) if args.extended else ("Conformance", ".")
     left_out = [*LEFT_OUT, *(EXTENDED_LEFT_OUT if args.extended else ())]
-    for name in ("e2e.test", "ginkgo", "agnhost", "sample-apiserver"):
+    left_out += [] if args.new_kubelet else [NEED_NEW_KUBELET]
+    kubelet = program("kubelet") if args.new_kubelet else NODE_PROGRAMS / "kubelet"
+    for name in ("e2e.test", "ginkgo", "agnhost", "nonewprivs", "sample-apiserver"):
         program(name)
     coredns()
     isolate()
-    cluster = RealCluster(workers=3 if args.extended else 2)
+    cluster = RealCluster(workers=3 if args.extended else 2, kubelet=kubelet)
     cluster.join()
     if args.extended:
         # Before kube-proxy starts: that of 1.34 loses its nftables service map when its node's zone changes.

@@ -25,13 +25,13 @@ def busybox():
     return {**links, "/bin/busybox": pathlib.Path(shutil.which("busybox")), "/tmp": None, "/var/tmp": None, "/root": None, "/etc/passwd": b"root:x:0:0::/root:/bin/sh\n", "/etc/group": b"root:x:0:\n"}
 
 
-def layer(files):
+def layer(files, mode=0o755):
     """A tar file. By path: a Path that is copied, bytes, the text of a link, or None for a folder."""
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as tar:
         for path, what in files.items():
             entry, content = tarfile.TarInfo(path.lstrip("/")), b""
-            entry.mode = 0o755
+            entry.mode = mode
             if what is None:
                 entry.type, entry.mode = tarfile.DIRTYPE, 0o1777
             elif isinstance(what, str):

@@ -30,11 +30,12 @@ sandbox_image = "{PAUSE}"
 restrict_oom_score_adj = true
 cni.bin_dir = "/usr/lib/cni"
 """
-# What systemd and kubeadm's unit do: the kubelet is started until it stays.
-KUBELET = f"""while :; do
+# What systemd and kubeadm's unit do: the kubelet is started until it stays. Kubelets after 1.34 lack one of the flags that this kubeadm writes.
+KUBELET = """while :; do
     [ -e /var/lib/kubelet/config.yaml -a -e /var/lib/kubelet/kubeadm-flags.env ] && . /var/lib/kubelet/kubeadm-flags.env &&
-    {NODE_PROGRAMS}/kubelet --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf \\
-        --config=/var/lib/kubelet/config.yaml --cgroup-driver=cgroupfs --fail-swap-on=false $KUBELET_KUBEADM_ARGS
+    {kubelet} --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf \\
+        --config=/var/lib/kubelet/config.yaml --cgroup-driver=cgroupfs --fail-swap-on=false --fail-cgroupv1=false \\
+        $(echo $KUBELET_KUBEADM_ARGS | sed 's/--pod-infra-container-image=[^ ]*//')
     sleep 1
 done"""
 
@@ -69,7 +70,7 @@ def own_control_groups():
 
 
 class Node(Host):
-    def __init__(self, name, number):
+    def __init__(self, name, number, kubelet=NODE_PROGRAMS / "kubelet"):
         super().__init__(name, number, disk_mb=4096)
         self.groups = []
         atexit.register(self.remove)
@@ -77,7 +78,7 @@ class Node(Host):
                   "mount --bind /dev/null /dev/kmsg", "mount --make-rshared /", "echo 1 >/proc/sys/net/ipv4/ip_forward"]
         self.run("sh", "-ec", "\n".join(script))
         self.write("/etc/containerd/config.toml", CONTAINERD)
-        self.in_own_control_groups(f"containerd >{self.disk}/containerd.log 2>&1 &\n{KUBELET}")
+        self.in_own_control_groups(f"containerd >{self.disk}/containerd.log 2>&1 &\n{KUBELET.format(kubelet=kubelet)}")
         eventually("containerd answers", lambda: self.run("ctr", "version"))
 
     def own_files(self):
@@ -115,10 +116,10 @@ class Node(Host):
 
 
 class RealCluster(Cluster):
-    def __init__(self, workers=2):
+    def __init__(self, workers=2, kubelet=NODE_PROGRAMS / "kubelet"):
         super().__init__(nodes=0, settings=("allocate-node-cidrs: true", f"cluster-cidr: {PODS}"), haproxy=("--patience", "5s"))
         os.environ["PATH"] += f":{NODE_PROGRAMS}"
-        self.workers = [Node(f"n{i}", 50 + i) for i in range(1, workers + 1)]
+        self.workers = [Node(f"n{i}", 50 + i, kubelet) for i in range(1, workers + 1)]
         self.base = layer(busybox())
         images = Archive()
         images.add(BUSYBOX, [self.base], Cmd=WAIT)
