@@ -15,6 +15,7 @@ from upstream import program, source
 NEED_NEW_KUBELET = r"MinimumKubeletVersion:1\.3[5-9]|FeatureGate:ClusterTrustBundleProjection"
 LEFT_OUT = {
     "ImageVolume should succeed": "it needs containerd 2.1 and a registry",
+    "to establish an mTLS connection": "its pods always pull their image, which needs a registry",
     "should not write to root filesystem": "it compares the words of a shell that is bash here",
 }
 # --extended: the control plane's specs that are not conformance tests and need no cloud provider or optional feature.
