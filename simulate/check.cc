@@ -115,7 +115,7 @@ std::string class_of(const Node& node) {
 // How much longer than usual a pod may stay on one of these nodes after it has failed.
 std::int64_t extra_toleration_seconds(const std::vector<NodePtr>& nodes, const Mirror& mirror) {
     constexpr std::int64_t kUsual = 300;
-    constexpr std::int64_t kLongest = 86'400;  // counts as forever
+    constexpr std::int64_t kLongest = 86'400;  // a longer one counts as forever
     std::int64_t out = kUsual;
     for (const NodePtr& node : nodes)
         for (const auto& [key, pod] : mirror.pods_on(node->metadata().name()))
