@@ -27,12 +27,15 @@ PACKAGES = {
     "etcd": "go.etcd.io/etcd/server/v3",
     "ginkgo": "github.com/onsi/ginkgo/v2/ginkgo",
 }
+# Benchmarks compare with these. Optimizing the others would take longer than the tests gain.
+OPTIMIZED = ("kube-apiserver", "apiextensions-apiserver", "etcd")
+QUICK_BUILD = [f"-gcflags={flags} -dwarf=false" for flags in ("all=-l", "std=", "k8s.io/kubernetes/...=-N -l")]
 
 
 def go(*args):
     if shutil.which("go") is None:
         sys.exit("upstream's programs are built by Go 1.26 or newer, which is not here")
-    env = {**os.environ, "GOFLAGS": "-mod=mod -gcflags=all=-dwarf=false", "CGO_ENABLED": "0"}
+    env = {**os.environ, "GOFLAGS": "-mod=mod -gcflags=all=-dwarf=false", "CGO_ENABLED": "0", "GOGC": "400"}
     return subprocess.run(["go", *map(str, args)], cwd=DIRECTORY, env=env, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
@@ -59,7 +62,7 @@ def program(name):
         # Some specs choose their pods by the major and minor version.
         version = {"gitVersion": VERSION, **({"gitMajor": 1, "gitMinor": MINOR[2:]} if name.endswith(".test") else {})}
         flags = " ".join(f"-X k8s.io/component-base/version.{key}={value}" for key, value in version.items())
-        go(*how, f"-ldflags=-s -w {flags}", "-o", path, PACKAGES[name])
+        go(*how, *([] if name in OPTIMIZED else QUICK_BUILD), f"-ldflags=-s -w {flags}", "-o", path, PACKAGES[name])
     return path
 
 

@@ -11,15 +11,13 @@ import patches
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent))
-from upstream import LIBRARIES, VERSION  # noqa: E402
+from upstream import LIBRARIES, QUICK_BUILD, VERSION  # noqa: E402
 
 SOURCE = HERE.parents[2]
 DIRECTORY = SOURCE / ".cache/integration" / VERSION
 PROGRAM = DIRECTORY / "suite"
 KEYS = DIRECTORY / "keys"
 TESTS = "test/integration/"
-# Optimizing all of it would take longer than the tests gain.
-COMPILER_FLAGS = ["all=-l", "std=", "k8s.io/kubernetes/...=-N -l"]
 
 
 def go(*arguments, cwd):
@@ -98,7 +96,6 @@ def build(is_excluded):
     names = link_tests(files, is_excluded)
     write_tree(files)
     make_keys()
-    compiler = [f"-gcflags={flags} -dwarf=false" for flags in COMPILER_FLAGS]
     linker = f"-ldflags=-s -w -X testing.testBinary=1 -X k8s.io/component-base/version.gitVersion={VERSION}"
-    go("build", *compiler, linker, "-o", PROGRAM, "./shim", cwd=DIRECTORY)
+    go("build", *QUICK_BUILD, linker, "-o", PROGRAM, "./shim", cwd=DIRECTORY)
     return names
