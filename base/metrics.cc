@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <cmath>
 #include <cstdio>
 #include <filesystem>
 #include <map>
@@ -120,10 +121,37 @@ Histogram::Histogram(std::vector<double> bounds)
     CHECK(std::is_sorted(bounds_.begin(), bounds_.end()));
 }
 
+Histogram::~Histogram() {
+    for (const auto& page : native_)
+        delete page.load();
+}
+
 void Histogram::observe(double v) {
+    constexpr std::size_t kPage = std::tuple_size_v<NativePage>;
+    const double index = v > 0 ? std::ceil(std::log2(v) * (1 << kNativeSchema)) : -HUGE_VAL;
+    const auto slot = static_cast<std::size_t>(std::clamp(
+        index - kFirstNativeBucket, 0.0, static_cast<double>(native_.size() * kPage - 1)));
+    NativePage* page = native_[slot / kPage];
+    if (page == nullptr) {
+        auto made = std::make_unique<NativePage>();
+        if (native_[slot / kPage].compare_exchange_strong(page, made.get())) page = made.release();
+    }
+    (*page)[slot % kPage].fetch_add(1, std::memory_order_relaxed);
     const auto at = std::lower_bound(bounds_.begin(), bounds_.end(), v) - bounds_.begin();
-    counts_[static_cast<std::size_t>(at)].fetch_add(1, std::memory_order_relaxed);
+    counts_[static_cast<std::size_t>(at)].fetch_add(1, std::memory_order_release);
     sum_.fetch_add(v, std::memory_order_relaxed);
+}
+
+std::vector<std::pair<int, std::uint64_t>> Histogram::native_buckets() const {
+    std::vector<std::pair<int, std::uint64_t>> out;
+    for (std::size_t p = 0; p < native_.size(); ++p) {
+        const NativePage* const page = native_[p];
+        for (std::size_t i = 0; page != nullptr && i < page->size(); ++i)
+            if (const std::uint64_t count = (*page)[i]; count > 0)
+                out.emplace_back(kFirstNativeBucket + static_cast<int>(p * page->size() + i),
+                                 count);
+    }
+    return out;
 }
 
 std::vector<double> exponential_bounds(double first, double factor, int count) {
@@ -223,7 +251,7 @@ void Registry::set_appendix(std::string text) {
     impl_->appendix = std::move(text);
 }
 
-std::string Registry::render(std::string_view prefix) const {
+std::string Registry::render(std::string_view prefix, bool with_native) const {
     struct Row {
         std::string_view name;
         const Impl::Family* family;
@@ -263,6 +291,11 @@ std::string Registry::render(std::string_view prefix) const {
             std::ranges::transform(bounds, bound_texts.begin(), bound_text);
         }
         render_histogram(row.name, row.labels, *row.histogram, bound_texts, &out);
+        if (!with_native) continue;
+        out += "# NATIVE";
+        for (const auto& [index, count] : row.histogram->native_buckets())
+            out += fmt::format(" {} {}", index, count);
+        out += '\n';
     }
     out += appendix;
     return out;

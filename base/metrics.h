@@ -3,6 +3,7 @@
 // the process; the references it hands out stay valid as long as it does. Updating is lock-free
 // from any thread.
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -37,19 +38,31 @@ class Gauge {
     std::atomic<std::int64_t> value_{0};
 };
 
-// Counts observations in buckets with the given upper bounds (ascending; +Inf is added).
+// Counts observations in buckets with the given upper bounds (ascending; +Inf is added), and in
+// those of a Prometheus native histogram. Observations are not negative.
 class Histogram {
   public:
+    // Native bucket i ends at 2^(i / 2^kNativeSchema). The first and the last one are open-ended.
+    static constexpr int kNativeSchema = 3;
+    static constexpr int kFirstNativeBucket = -30 * (1 << kNativeSchema);
+
     explicit Histogram(std::vector<double> bounds);
+    ~Histogram();
     void observe(double v);
     void observe(std::chrono::nanoseconds time) {
         observe(std::chrono::duration<double>(time).count());
     }
     const std::vector<double>& bounds() const { return bounds_; }
-    std::uint64_t bucket(std::size_t i) const { return counts_[i].load(std::memory_order_relaxed); }
+    std::uint64_t bucket(std::size_t i) const { return counts_[i].load(std::memory_order_acquire); }
     double sum() const { return sum_.load(std::memory_order_relaxed); }
+    // The index and count of each native bucket that is not empty, in ascending order. They include
+    // every observation that an earlier call of bucket() has seen.
+    std::vector<std::pair<int, std::uint64_t>> native_buckets() const;
 
   private:
+    using NativePage = std::array<std::atomic<std::uint64_t>, 32>;
+
+    std::array<std::atomic<NativePage*>, 16> native_{};  // owned; allocated at their first use
     std::vector<double> bounds_;
     std::vector<std::atomic<std::uint64_t>> counts_;  // one more than bounds_
     std::atomic<double> sum_{0};
@@ -101,8 +114,9 @@ class Registry {
     void set_appendix(std::string text);
 
     // The families whose names start with `prefix`, and the appendix. Other threads can create
-    // series meanwhile.
-    std::string render(std::string_view prefix = {}) const;
+    // series meanwhile. `with_native` follows each histogram with the comment line
+    // "# NATIVE INDEX COUNT INDEX COUNT ...", because the text format has no native buckets.
+    std::string render(std::string_view prefix = {}, bool with_native = false) const;
 
   private:
     struct Impl;

@@ -191,8 +191,8 @@ base::Awaitable<bool> serve_health(Worker& server, std::shared_ptr<RequestContex
     const std::string_view accept = context.exchange->header("accept");
     if (path == "/metrics") {
         CHECK(context.workers != nullptr);
-        std::string text = co_await render_metrics(server, *context.workers);
-        respond_json(context, 200, std::move(text), api::kMetricsContentType);
+        auto page = co_await render_metrics(server, *context.workers, std::string(accept));
+        respond_page(context, std::move(page));
     } else if (path == "/metrics/slis") {
         respond_page(context, api::slis_page(health_slis()));
     } else if (path == "/statusz" && api::is_enabled("ComponentStatusz")) {

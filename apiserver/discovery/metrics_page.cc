@@ -10,7 +10,7 @@
 #include "apiserver/proxy/availability.h"
 #include "apiserver/worker.h"
 #include "base/metrics.h"
-#include "client/diagnostics/pages.h"
+#include "client/diagnostics/scrape.h"
 
 namespace apiserver {
 namespace {
@@ -83,16 +83,19 @@ std::string render_census(const CacheCensus& census, const std::string& version)
 
 }  // namespace
 
-base::Awaitable<std::string> render_metrics(Worker& server, base::WorkerPool& pool) {
+base::Awaitable<api::DiagnosticPage> render_metrics(Worker& server, base::WorkerPool& pool,
+                                                    std::string accept) {
     const CacheCensus census = take_census(server);
     const std::string version = server.options().version;
     // The task owns copies, since it outlives this coroutine if the loop stops first.
-    auto start = [&](base::UniqueFunction<void(std::string)> resolve) {
-        pool.submit([census, version, done = std::move(resolve)]() mutable {
-            done(base::metrics().render() + render_census(census, version));
+    auto start = [&](base::UniqueFunction<void(api::DiagnosticPage)> resolve) {
+        pool.submit([census, version, accept, done = std::move(resolve)]() mutable {
+            done(api::scrape_page(accept, [&](bool with_native) {
+                return base::metrics().render("", with_native) + render_census(census, version);
+            }));
         });
     };
-    co_return co_await base::suspend<std::string>(start);
+    co_return co_await base::suspend<api::DiagnosticPage>(start);
 }
 
 base::Awaitable<void> report_storage_size(Registry& registry, const base::TaskGroup& tasks) {

@@ -5,6 +5,7 @@
 
 #include "apiserver/registry/registry.h"
 #include "base/coro.h"
+#include "client/diagnostics/pages.h"
 
 namespace apiserver {
 
@@ -12,7 +13,8 @@ class Worker;
 
 // The process's metrics, and those that describe the objects in the caches. The text is formatted
 // on `pool`, so the loop only counts.
-base::Awaitable<std::string> render_metrics(Worker& server, base::WorkerPool& pool);
+base::Awaitable<api::DiagnosticPage> render_metrics(Worker& server, base::WorkerPool& pool,
+                                                    std::string accept);
 
 // Keeps apiserver_storage_size_bytes current until `tasks` stops, so that a scrape never waits for
 // the datastore.

@@ -7,6 +7,7 @@
 #include "api/release.h"
 #include "api/status.h"
 #include "base/log.h"
+#include "client/diagnostics/scrape.h"
 #include "net/pki.h"
 
 namespace api {
@@ -119,7 +120,8 @@ base::Task<DiagnosticPage> ComponentServer::page_for(std::shared_ptr<net::Exchan
         extra->second.is_busy = false;
         CO_TRY(page.body, std::move(text));
     } else if (path == "/metrics") {
-        page.body = metrics_.render();
+        page = scrape_page(exchange->header("accept"),
+                           [this](bool with_native) { return metrics_.render("", with_native); });
     } else if (path == "/metrics/slis") {
         page = slis_page(slis_);
     } else if (path == "/statusz" && api::is_enabled("ComponentStatusz")) {
