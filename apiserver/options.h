@@ -45,6 +45,9 @@ struct ApiServerOptions {
     std::uint16_t advertise_port = 0;
     // If false, another component maintains those endpoints.
     bool reconciles_endpoints = true;
+    // All servers of the cluster have the same client CAs, as on control-plane nodes. One that is
+    // removed is then also withdrawn from aggregated API servers.
+    bool shares_client_cas = false;
     KubeletOptions kubelets;
     Egress egress;
     audit::Options audit;

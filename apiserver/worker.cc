@@ -17,11 +17,11 @@ namespace apiserver {
 
 namespace {
 
-// The contents of the files that the ConfigMap extension-apiserver-authentication publishes.
-std::string read_client_cas(const net::ServerTls& tls) {
+// Changes when the ConfigMap extension-apiserver-authentication must.
+std::string published_cas(const net::ServerTls& tls, ApiServices& services) {
     auto sources = tls.client_ca;
     sources.push_back(tls.front_proxy_ca);
-    std::string out;
+    std::string out = services.versions().empty() ? "" : "built-in";
     for (const auto& source : sources)
         if (const auto pem = base::read_file(source.file)) out += *pem;
     return out;
@@ -29,11 +29,11 @@ std::string read_client_cas(const net::ServerTls& tls) {
 
 // Sleeps for `pause`, or until the CAs differ from `published`. `tls` may be null.
 base::Task<void> wait_for_new_cas(base::Millis pause, const net::ServerTls* tls,
-                                  std::string published) {
+                                  ApiServices* services, std::string published) {
     constexpr base::Millis kCheckEvery{1000};
     for (; tls != nullptr && pause > kCheckEvery; pause -= kCheckEvery) {
         CO_TRY_VOID(co_await base::sleep_for(kCheckEvery));
-        if (read_client_cas(*tls) != published) co_return base::Status();
+        if (published_cas(*tls, *services) != published) co_return base::Status();
     }
     co_return co_await base::sleep_for(pause);
 }
@@ -150,7 +150,8 @@ base::Awaitable<void> Worker::bootstrap() {
         base::Status done = base::unavailable("the caches are not loaded");
         const bool is_trying = caches_.ready() && tokens().is_ready() &&
                                (leader() == nullptr || server_.is_bootstrapped_);
-        const std::string cas = is_trying && tls != nullptr ? read_client_cas(*tls) : "";
+        ApiServices* const services = api_services_.get();
+        const std::string cas = is_trying && tls != nullptr ? published_cas(*tls, *services) : "";
         if (is_trying) done = base::Status();
         if (is_trying && leader() == nullptr) {
             // After a reload this enqueues the CRDs, also where no request asks for one.
@@ -171,7 +172,7 @@ base::Awaitable<void> Worker::bootstrap() {
                      done.error().message);
         const auto pause =
             bootstrapped_ ? options().bootstrap_interval : base::Millis(is_trying ? 250 : 10);
-        if (auto slept = co_await wait_for_new_cas(pause, tls, cas); !slept) co_return;
+        if (auto slept = co_await wait_for_new_cas(pause, tls, services, cas); !slept) co_return;
     }
 }
 

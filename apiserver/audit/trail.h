@@ -2,7 +2,7 @@
 // Trail: what the audit log says of one request. It is told what happens, keeps as much as the
 // policy asks for, and writes an Event of audit.k8s.io/v1 at each stage. API loop.
 
-#include <boost/json/object.hpp>
+#include <boost/json/value.hpp>
 #include <memory>
 #include <optional>
 #include <string>
@@ -35,6 +35,7 @@ class Trail {
     static std::shared_ptr<Trail> begin(Log& log, net::Exchange& exchange, const RequestInfo& info,
                                         const User& user);
 
+    std::string_view id() const { return event_.at("auditID").get_string(); }
     // Whether what the client sent is logged; annotations that show objects depend on it, too.
     bool shows_request() const;
 

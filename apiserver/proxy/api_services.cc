@@ -111,7 +111,7 @@ void ApiServices::lead(std::vector<ApiServices*> followers) {
 }
 
 base::Task<void> ApiServices::refresh_identity() {
-    CO_TRY_VOID(co_await front_proxy_.refresh());
+    CO_TRY_VOID(co_await front_proxy_.refresh(!versions().empty()));
     if (!std::exchange(has_identity_, true)) enqueue_all();
     co_return base::Status();
 }

@@ -157,7 +157,7 @@ void FrontProxy::present(net::ClientTls* tls) const {
     tls->key = {options_.client_key, identity_.key};
 }
 
-base::Task<void> FrontProxy::refresh() {
+base::Task<void> FrontProxy::refresh(bool has_backends) {
     std::string configured;
     if (!options_.ca_file.empty()) {
         CO_TRY(configured, base::read_file(options_.ca_file));
@@ -173,7 +173,8 @@ base::Task<void> FrontProxy::refresh() {
         CO_TRY(identity_, net::issue_certificate(authority.pair, spec));
         signed_by_ = authority.pair.certificate;
     }
-    co_return co_await publish(configured + authority.believed);
+    if (has_backends || configured.empty()) configured += authority.believed;
+    co_return co_await publish(std::move(configured));
 }
 
 // What else stands in the ConfigMap is made with it (registry/bootstrap.cc).

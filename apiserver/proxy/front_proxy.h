@@ -22,8 +22,9 @@ class FrontProxy {
     FrontProxy(Registry& registry, FrontProxyOptions options)
         : registry_(registry), options_(std::move(options)) {}
 
-    // Makes and renews what is due. To be called at the start, and now and then.
-    base::Task<void> refresh();
+    // Makes and renews what is due. To be called at the start, and now and then. The built-in CA
+    // is published beside a configured one only if there is an aggregated API server to use it.
+    base::Task<void> refresh(bool has_backends);
     // Sets the client certificate. There may be none until refresh() has succeeded.
     void present(net::ClientTls* tls) const;
     const FrontProxyOptions& options() const { return options_; }

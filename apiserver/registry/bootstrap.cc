@@ -191,9 +191,9 @@ base::Task<void> ensure_authentication_config(Worker& server) {
     if (stored) {
         const auto present = api::as<core::ConfigMap>(stored->object());
         const auto it = present->data().find(kClientAuthority);
-        // kube-apiserver would add its CAs again. Without one, a retired CA must disappear.
-        CO_TRY(const bool is_shared, co_await has_kube_apiserver(server.registry().store()));
-        if (is_shared && it != present->data().end())
+        // A server with other CAs would add them again.
+        CO_TRY(const bool is_mixed, co_await has_kube_apiserver(server.registry().store()));
+        if ((is_mixed || !server.options().shares_client_cas) && it != present->data().end())
             authorities = unexpired_certificates(it->second + authorities, api::wall_now());
         if (it != present->data().end() && it->second == authorities) co_return base::Status();
         Registry::Transform renew =

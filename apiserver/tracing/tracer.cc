@@ -87,6 +87,7 @@ otlp::Span make_span(const RequestContext& context, std::chrono::nanoseconds dur
     add_attribute(&span, "http.response.status_code")->set_number(exchange.status());
     add_attribute(&span, "url.path")->set_text(span_text(context.info.path));
     add_attribute(&span, "user_agent.original")->set_text(span_text(exchange.header("user-agent")));
+    if (context.trail) add_attribute(&span, "audit-id")->set_text(span_text(context.trail->id()));
     const auto add_time = [&](const char* phase, std::chrono::nanoseconds time) {
         if (time.count() > 0)
             add_attribute(&span, fmt::format("coxswain.{}_ns", phase))->set_number(time.count());

@@ -101,13 +101,15 @@ BINDING["spec"] = {"policyName": STATIC["name"], "validationActions": ["Deny"]}
 signer, collector = Signer(f"{ROOT}/signer"), Collector(f"{ROOT}/otlp")
 port, ca = serve(SlowHook, "localhost")
 hooks = config("List", "v1", items=[webhooks(url=f"https://localhost:{port}", caBundle=ca)])
-api = ConfiguredApi("files")
+PROXY_FLAGS = ["--requestheader-client-ca-file=" + certificate("proxy")[0], "--requestheader-username-headers=X-User"]
+api = ConfiguredApi("files", *PROXY_FLAGS)
 api.base = [word for word in api.base if not (word.startswith("--service-account-") and "key-file" in word)]
 api.configure(
     admission_flag(
         {POLICY: manifests("policies", "# comment", policy("a"), BINDING), WEBHOOK: manifests("hooks", hooks)}
     ),
     tracing_flag(),
+    *PROXY_FLAGS,
     f"--service-account-signing-endpoint={ROOT}/signer",
     "--client-ca-file=" + write("clients.crt", pathlib.Path(api.ca).read_text()),
     "--authentication-config=" + write("authentication.yaml", config("AuthenticationConfiguration")),
@@ -139,10 +141,25 @@ def files_are_reloaded_unless_they_are_invalid():
     eventually("the reloads", lambda: all(one in api.metrics() for one in wanted))
     api.expect(201, "POST", MAPS, named("a"))
     api.expect(422, "POST", MAPS, named("b"))
+    expect_published("client-ca-file", 2)
+
+
+def expect_published(key, count):
     path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication"
-    eventually(
-        "the new CA", lambda: api.expect(200, "GET", path)["data"]["client-ca-file"].count("BEGIN ") == 2, seconds=10
-    )
+    eventually(key, lambda: api.expect(200, "GET", path)["data"][key].count("BEGIN ") == count, seconds=10)
+
+
+def a_replaced_client_ca_stays_published():
+    write("clients.crt", "".join(pathlib.Path(file).read_text() for file in (api.ca, OLD[0])))
+    expect_published("client-ca-file", 3)
+
+
+def the_built_in_proxy_ca_is_published_once_it_is_needed():
+    expect_published("requestheader-client-ca-file", 1)
+    spec = {"group": "a.example", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1}
+    spec["service"] = {"namespace": "default", "name": "absent"}
+    api.expect(201, "POST", "/apis/apiregistration.k8s.io/v1/apiservices", named("v1.a.example") | {"spec": spec})
+    expect_published("requestheader-client-ca-file", 2)
 
 
 def a_call_to_a_static_webhook_is_traced_and_audited():
@@ -154,6 +171,8 @@ def a_call_to_a_static_webhook_is_traced_and_audited():
     eventually("the span", lambda: message(bytes.fromhex(trace), bytes.fromhex(span)) in collector.received)
     equal([bytes.fromhex(one) in collector.received for one in (parent, untrusted)], [True, False])
     eventually("the latency", lambda: "apiserver.latency.k8s.io/total" in (ROOT / "audit.log").read_text())
+    slow = next(line for line in (ROOT / "audit.log").read_text().splitlines() if path in line)
+    contains(collector.received, json.loads(slow)["auditID"].encode())
 
 
 def tokens_follow_the_keys_of_the_signer():
@@ -216,6 +235,8 @@ main(
     [
         a_static_policy_also_guards_policies,
         files_are_reloaded_unless_they_are_invalid,
+        a_replaced_client_ca_stays_published,
+        the_built_in_proxy_ca_is_published_once_it_is_needed,
         a_call_to_a_static_webhook_is_traced_and_audited,
         tokens_follow_the_keys_of_the_signer,
         metrics_are_filtered_and_count_impersonations,

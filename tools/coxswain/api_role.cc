@@ -144,6 +144,7 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     options.flow = config.api.flow;
     options.anonymous = config.api.anonymous;
     options.reconciles_endpoints = config.api.endpoint_reconciler != "none";
+    options.shares_client_cas = !config.host_dir.empty();
     options.advertise_address =
         config.api.advertise_address.empty() ? listen.host : config.api.advertise_address;
     if (!config.api.token_file.empty()) {
