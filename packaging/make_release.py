@@ -6,6 +6,7 @@ They go to BUILD-DIRECTORY/release. BASE-URL is where that directory will be ser
 cross build in BUILD-DIRECTORY-ARCHITECTURE.
 """
 
+import datetime
 import gzip
 import hashlib
 import io
@@ -19,7 +20,7 @@ import tarfile
 import tempfile
 import time
 
-from third_party import host_architecture, libraries, linked_packages, output, spdx_document
+from third_party import host_architecture, libraries, linked_packages, output, require_pinned, spdx_document
 
 HERE = pathlib.Path(__file__).resolve().parent
 UPSTREAM_NAMES = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
@@ -149,6 +150,8 @@ def write_artifacts(build: pathlib.Path, kubectl: str, url: str, architecture: s
 
 def main(build: pathlib.Path, kubectl: str, url: str, *foreign: str) -> None:
     require_security_updates(build)
+    for architecture in (host_architecture(), *foreign):
+        require_pinned(libraries(build, architecture), datetime.date.today())
     out = build / "release"
     shutil.rmtree(out, ignore_errors=True)
     index: dict[str, list[str]] = {}  # the lines below each version

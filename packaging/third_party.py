@@ -5,38 +5,20 @@ Usage: third_party.py BUILD-DIRECTORY ARCHITECTURE
 Prints their license notices. The build is the host's own: other architectures link the same packages.
 """
 
+import csv
 import dataclasses
+import datetime
 import fnmatch
 import pathlib
+import re
 import shlex
 import subprocess
 import sys
 import urllib.parse
 
 CACHE = pathlib.Path(__file__).resolve().parents[1] / ".cache"
-# By Debian package: the SPDX license of the part that is linked or embedded.
-LICENSES = {
-    "libabsl-dev": "Apache-2.0",
-    "libboost*-dev": "BSL-1.0",
-    "libc6-dev": "LGPL-2.1-or-later",
-    "libcli11-dev": "BSD-3-Clause",
-    "libcrypt-dev": "LGPL-2.1-or-later",
-    "libfmt-dev": "MIT",
-    "libgcc-*-dev": "GPL-3.0-or-later WITH GCC-exception-3.1",
-    "libjemalloc-dev": "BSD-2-Clause",
-    "libleveldb-dev": "BSD-3-Clause",
-    "libnghttp2-dev": "MIT",
-    "libprotobuf-dev": "BSD-3-Clause",
-    "libre2-dev": "BSD-3-Clause",
-    "libsnappy-dev": "BSD-3-Clause",
-    "libsodium-dev": "ISC",
-    "libspdlog-dev": "MIT",
-    "libstdc++-*-dev": "GPL-3.0-or-later WITH GCC-exception-3.1",
-    "libxxhash-dev": "BSD-2-Clause",
-    "libyaml-dev": "MIT",
-    "tzdata": "NOASSERTION",  # public domain, which has no SPDX identifier
-    "zlib1g-dev": "Zlib",
-}
+# By Debian release: the last day of its long-term support.
+SUPPORT_ENDS = {"12": datetime.date(2028, 6, 30), "13": datetime.date(2030, 6, 30)}
 # These reach the programs without an archive on the link line.
 COMPILED_IN = (
     *("/usr/include/" + name for name in ("CLI/CLI.hpp", "boost/version.hpp", "fmt/format.h", "spdlog/spdlog.h")),
@@ -76,11 +58,26 @@ def linked_packages(build: pathlib.Path) -> list[str]:
     return sorted({line.split(":")[0] for line in owners.splitlines()})
 
 
-def license_of(package: str) -> str:
-    for pattern, name in LICENSES.items():
-        if fnmatch.fnmatch(package, pattern):
-            return name
-    sys.exit(f"packaging/third_party.py has no license for {package}")
+def listed(package: str) -> dict[str, str]:
+    """Its row of libraries.tsv."""
+    lines = pathlib.Path(__file__).with_name("libraries.tsv").read_text().splitlines()
+    for row in csv.DictReader((line for line in lines if not line.startswith("#")), delimiter="\t"):
+        if fnmatch.fnmatch(package, row["package"]):
+            return row
+    sys.exit(f"packaging/libraries.tsv does not list {package}")
+
+
+def require_pinned(contents: list[Library], today: datetime.date) -> None:
+    """Exits unless each library has its pinned version, and still gets security updates."""
+    for library in contents:
+        release = library.debian_release
+        if today > SUPPORT_ENDS.get(release, datetime.date.min):
+            sys.exit(f"{library.package} is from Debian {release}, which gets no security updates")
+        pinned = listed(library.package)[release]
+        # Without Debian's epoch and revision.
+        version = re.sub(r"^\d+:|.*\+really|(\.dfsg|[-+~]).*", "", library.version)
+        if not fnmatch.fnmatch(version, pinned):
+            sys.exit(f"packaging/libraries.tsv pins {library.package} to {pinned}, but {library.version} is linked")
 
 
 def libraries(build: pathlib.Path, architecture: str) -> list[Library]:
@@ -91,7 +88,7 @@ def libraries(build: pathlib.Path, architecture: str) -> list[Library]:
     for name in linked_packages(build):
         version, source = output(*query, name).split()[:2]
         notice = (root / "usr/share/doc" / name / "copyright").read_text()
-        found.append(Library(name, version, source, release, license_of(name), notice))
+        found.append(Library(name, version, source, release, listed(name)["license"], notice))
     version, notice = ((CACHE / architecture / "openssl" / name).read_text() for name in ("version", "copyright"))
     return [*found, Library("openssl", version.strip(), "openssl", "13", "Apache-2.0", notice)]
 

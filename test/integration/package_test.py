@@ -3,9 +3,12 @@
 where there is one); and the libraries, by pkg-config from an installed prefix and as another project's subproject."""
 import atexit
 import contextlib
+import dataclasses
+import datetime
 import os
 import pathlib
 import re
+import runpy
 import shlex
 import shutil
 import signal
@@ -305,10 +308,25 @@ def another_project_builds_what_it_asks_for():
         equal(unwanted in targets, False, unwanted)
 
 
+def a_release_rejects_unpinned_and_unsupported_libraries():
+    module = runpy.run_path(str(SOURCE / "packaging/third_party.py"))
+    linked = module["libraries"](BUILD, module["host_architecture"]())
+
+    def error(libraries, year):
+        try:
+            return module["require_pinned"](libraries, datetime.date(year, 1, 1))
+        except SystemExit as stop:
+            return str(stop)
+
+    equal(error(linked, 2027), None)
+    contains(error(linked, 2031), "no security updates")
+    contains(error([dataclasses.replace(linked[0], version="1:9.9-1~bpo12")], 2027), f"pins {linked[0].package} to")
+
+
 if __name__ == "__main__":
     maker.start()
     main([the_package_is_made_of_what_is_built, it_starts_nothing_by_itself, shells_complete_its_commands, each_command_has_a_manual_page,
           init_makes_a_master_of_what_is_installed, the_sandboxed_service_reports_readiness_and_writes_where_it_is_told,
       an_upgrade_restarts_the_master_and_waits_for_it, an_own_unit_of_other_programs_gives_way,
           removal_leaves_the_data_and_says_where, installed_headers_are_whole, a_counter_is_replicated, a_store_is_embedded,
-          another_project_builds_what_it_asks_for])
+          another_project_builds_what_it_asks_for, a_release_rejects_unpinned_and_unsupported_libraries])

@@ -365,7 +365,7 @@ void add_flow_flags(CLI::App& app, apiserver::flow::Options& flow) {
         ->envname(variable_of("memory-limit"));
     flag(app, "max-requests-inflight", flow.max_requests_inflight,
          "This and --max-mutating-requests-inflight add up to the seats that the priority levels "
-         "share on each API worker.")
+         "share on each server.")
         ->check(CLI::Range(0, 1'000'000));
     flag(app, "max-mutating-requests-inflight", flow.max_mutating_requests_inflight,
          "See --max-requests-inflight.")
