@@ -429,7 +429,26 @@ void complete_job(Job* object) {
         *object->mutable_metadata()->mutable_labels() = labels;
 }
 
+Warnings job_warnings(const Job& job, const Job* old) {
+    Warnings out = old == nullptr ? name_warnings(job.metadata()) : Warnings();
+    if (old == nullptr || job.metadata().generation() != old->metadata().generation())
+        add_job_spec_warnings(job.spec(), "spec", &out);
+    return out;
+}
+
 }  // namespace
+
+void add_job_spec_warnings(const api::batch::JobSpec& spec, const std::string& path,
+                           Warnings* out) {
+    if (spec.completionmode() == "Indexed" && spec.completions() > 100'000 &&
+        spec.parallelism() > 10'000)
+        out->push_back(path +
+                       ": In Indexed Jobs with a number of completions higher than 10^5 and a "
+                       "parallelism higher than 10^4, Kubernetes might not be able to track "
+                       "completedIndexes when a big number of indexes fail");
+    for (auto& text : template_warnings(spec.template_(), path + ".template"))
+        out->push_back(std::move(text));
+}
 
 Rows batch_kinds() {
     return {{"jobs",
@@ -444,7 +463,7 @@ Rows batch_kinds() {
               .check_new = typed<check_new_job>,
               .check_update = typed<check_job_update>,
               .check_status = typed<check_job_status>,
-              .warnings = typed<warn_of_name_and_template<Job>>,
+              .warnings = typed<job_warnings>,
               .defaults = {.constants = {{"batch.v1.PodFailurePolicyOnPodConditionsPattern",
                                           "status", "True"}},
                            .completions = {{"batch.v1.Job", typed<complete_job>}}},

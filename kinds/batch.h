@@ -11,6 +11,8 @@ namespace kinds {
 
 // Of a job, or of those that a cron job makes. `at`: the spec.
 void check_job_spec(const api::batch::JobSpec& spec, const Place& at);
+// Appends the warnings for such a spec, which is at `path`.
+void add_job_spec_warnings(const api::batch::JobSpec& spec, const std::string& path, Warnings* out);
 
 BuiltIn cron_job_rules();
 

@@ -97,11 +97,15 @@ void check_cron_job_update(const CronJob& cron, const CronJob& old, const Place&
 }
 
 Warnings cron_job_warnings(const CronJob& cron, const CronJob* old) {
-    if (old == nullptr) return name_warnings(cron.metadata());
-    if (!names_zone(cron.spec().schedule())) return {};
-    return {
-        "cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see "
-        "https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details"};
+    Warnings out = old == nullptr ? name_warnings(cron.metadata()) : Warnings();
+    if (old == nullptr || cron.metadata().generation() != old->metadata().generation())
+        add_job_spec_warnings(cron.spec().jobtemplate().spec(), "spec.jobTemplate.spec", &out);
+    if (old != nullptr && names_zone(cron.spec().schedule()))
+        out.emplace_back(
+            "cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see "
+            "https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more "
+            "details");
+    return out;
 }
 
 Cells cron_job_cells(const api::batch::CronJob& j, const CellContext& c) {

@@ -84,7 +84,9 @@ std::unique_ptr<const Plan> make_plan(const codec::Descriptor* d) {
     if (d->name() == "JSONSchemaProps") return plan;
     for (const auto& f : info) {
         if (f.message == nullptr) continue;
-        if (f.map && f.message == api::resource::Quantity::descriptor())
+        // Other groups keep finer amounts.
+        if (f.map && f.message == api::resource::Quantity::descriptor() &&
+            type.starts_with("core."))
             plan->resource_lists.push_back(&f);
         else if (!f.map && !plan_of(f.message).empty())
             plan->inner.push_back({&f, &plan_of(f.message)});

@@ -45,6 +45,7 @@ void check_address(const std::string& address, const EndpointSlice& slice, const
         list[i].obeys(address, bad_full_name);
         return;
     }
+    if (type != "IPv4" && type != "IPv6") return;
     if (!list[i].obeys(address, type == "IPv6" ? bad_canonical_ip : bad_legacy_ip)) return;
     if (!is_of_masters(slice)) list[i].obeys(address, bad_endpoint_ip);
     if (is_ipv6(address) != (type == "IPv6"))
@@ -94,17 +95,23 @@ void check_ports(const EndpointSlice& slice, const Place& at) {
 }
 
 void check_slice(const EndpointSlice& slice, const Place& root) {
+    (root / "addressType").needs_one_of(slice.addresstype(), {"FQDN", "IPv4", "IPv6"});
+    check_ports(slice, root / "ports");
+}
+
+void check_slice_endpoints(const EndpointSlice& slice, const Place& root) {
     constexpr int kMost = 1000;
     const Place at = root / "endpoints";
-    const bool is_known =
-        (root / "addressType").needs_one_of(slice.addresstype(), {"FQDN", "IPv4", "IPv6"});
-    check_ports(slice, root / "ports");
-    if (!at.has_at_most(slice.endpoints(), kMost) || !is_known) return;
+    if (!at.has_at_most(slice.endpoints(), kMost)) return;
     for (int i = 0; i < slice.endpoints_size(); ++i)
         check_endpoint(slice.endpoints(i), slice, at[i]);
 }
 
 void check_slice_update(const EndpointSlice& now, const EndpointSlice& old, const Place& at) {
+    // Endpoints that were stored under older rules may stay, as long as none of them changes.
+    if (!std::ranges::equal(now.endpoints(), old.endpoints(),
+                            [](const auto& a, const auto& b) { return api::same(a, b); }))
+        check_slice_endpoints(now, at);
     if (now.addresstype() != old.addresstype()) (at / "addressType").changed();
 }
 
@@ -151,6 +158,7 @@ Rows discovery_kinds() {
               .prepare = typed<drop_topology>,
               .prepare_update = typed<prepare_slice_update>,
               .check = typed<check_slice>,
+              .check_new = typed<check_slice_endpoints>,
               .check_update = typed<check_slice_update>,
               .warnings = typed<slice_warnings>,
               .defaults = {.constants = {{"discovery.v1.EndpointPort", "name", ""},

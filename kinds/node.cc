@@ -11,6 +11,7 @@
 #include "kinds/cells.h"
 #include "kinds/core/pod_spec.h"
 #include "kinds/core/resources.h"
+#include "kinds/core/warnings.h"
 #include "kinds/go_json.h"
 #include "kinds/groups.h"
 #include "kinds/shared.h"
@@ -48,6 +49,14 @@ void check_class_update(const RuntimeClass& now, const RuntimeClass& old, const 
     if (now.handler() != old.handler()) (at / "handler").changed();
 }
 
+Warnings runtime_class_warnings(const RuntimeClass& one, const RuntimeClass* /*old*/) {
+    Warnings out;
+    for (const auto key : names_of(one.scheduling().nodeselector()))
+        if (const auto text = old_label(key); !text.empty())
+            out.push_back(fmt::format("scheduling.nodeSelector: {}", text));
+    return out;
+}
+
 Cells runtime_class_cells(const api::node::RuntimeClass& object, const CellContext& c) {
     return {object.metadata().name(), object.handler(), age_of(object, c)};
 }
@@ -59,6 +68,7 @@ Rows node_kinds() {
              {.facts = {.create_on_update = true, .unconditional_update = false},
               .check = typed<check_class>,
               .check_update = typed<check_class_update>,
+              .warnings = typed<runtime_class_warnings>,
               .cells = typed<runtime_class_cells>}}};
 }
 

@@ -98,9 +98,7 @@ void check_allocation(const ResourceClaim& claim, const Place& at) {
     for (int i = 0; i < given.config_size(); ++i) {
         const auto& config = given.config(i);
         (configs[i] / "source").needs_one_of(config.source(), {"FromClaim", "FromClass"});
-        // Of a class, it is for what the class was asked for.
-        if (config.source() == "FromClaim")
-            check_request_names(config.requests(), requests, configs[i] / "requests");
+        check_request_names(config.requests(), requests, configs[i] / "requests");
         check_configuration(config.deviceconfiguration(), configs[i]);
     }
 }

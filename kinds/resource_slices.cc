@@ -19,6 +19,7 @@ namespace kinds {
 
 namespace {
 
+using api::Quantity;
 using devices::Device;
 using devices::DeviceAttribute;
 using devices::ResourceSlice;
@@ -82,9 +83,12 @@ void check_taints(const Device& device, const Place& at) {
 // Where devices can be used, of a slice or of one device. Answers what is said of it.
 template <class T>
 std::vector<std::string> check_nodes(const T& from, const Place& at) {
+    constexpr bool kIsDevice = std::is_same_v<T, Device>;
     std::vector<std::string> said;
     if (from.has_nodename() && from.nodename().empty()) {
-        (at / "nodeName").invalid("", "must be either unset or set to a non-empty string");
+        (at / "nodeName")
+            .invalid("", kIsDevice ? "must not be empty"
+                                   : "must be either unset or set to a non-empty string");
     } else if (from.has_nodename()) {
         said.emplace_back("`nodeName`");
         (at / "nodeName").obeys(from.nodename(), api::bad_dns1123_subdomain);
@@ -97,6 +101,7 @@ std::vector<std::string> check_nodes(const T& from, const Place& at) {
         std::string all;
         for (const auto& term : terms)
             all += (all.empty() ? "" : ",") + go_json(term);
+        // Upstream accepts more terms on a device, but then fails to allocate it.
         if (terms.size() != 1)
             (selector / "nodeSelectorTerms")
                 .invalid_json("[" + all + "]", "must have exactly one node selector term");
@@ -141,27 +146,78 @@ void check_counters(const List& sets, int most, const char* name_field, Name nam
     }
 }
 
-bool allows(const devices::CapacityRequestPolicy& policy, const api::Quantity& amount) {
-    const auto is = [&](const auto& one) { return api::Quantity::from(one) == amount; };
-    if (!policy.has_validrange()) return std::ranges::any_of(policy.validvalues(), is);
-    const auto& range = policy.validrange();
-    return amount >= api::Quantity::from(range.min()) &&
-           (!range.has_max() || amount <= api::Quantity::from(range.max()));
+// `what`: such as "min is larger than max".
+void check_bound(bool is_broken, const Quantity& amount, std::string_view what,
+                 const Quantity& bound, const Place& at) {
+    if (is_broken) at.invalid(amount.to_string(), fmt::format("{}: {}", what, bound.to_string()));
 }
 
-void check_step(const api::Quantity& amount, const devices::CapacityRequestPolicyRange& range,
-                const Place& at) {
-    const auto least = api::Quantity::from(range.min());
-    const auto step = api::Quantity::from(range.step());
-    if (step.value() > 0 && (amount - least).value() % step.value() != 0)
-        at.invalid(amount.to_string(),
-                   fmt::format("value is not a multiple of a given step ({}) from ({})",
-                               step.to_string(), least.to_string()));
+void check_valid_values(const devices::CapacityRequestPolicy& policy, const Quantity& capacity,
+                        const Place& at) {
+    constexpr int kMost = 10;
+    const auto& values = policy.validvalues();
+    const int count = at.has_at_most(values, kMost) ? values.size() : 0;
+    std::set<Quantity> seen;
+    for (int i = 0; i < count; ++i) {
+        const auto value = Quantity::from(values[i]);
+        if (i > 0 && value < Quantity::from(values[i - 1]))
+            at[i].invalid(value.to_string(), "values must be sorted in ascending order");
+        check_bound(value > capacity, value, "option is larger than capacity value", capacity,
+                    at[i]);
+        if (!seen.insert(value).second) at[i].duplicate(std::to_string(value.value()));
+    }
+    if (!seen.contains(Quantity::from(policy.default_())))
+        at.invalid(policy.default_().string(),
+                   "default value is not valid according to the requestPolicy");
+}
+
+void check_steps(const devices::CapacityRequestPolicy& policy, const Quantity& capacity,
+                 const Place& at) {
+    const auto& range = policy.validrange();
+    const auto min = Quantity::from(range.min());
+    const auto step = Quantity::from(range.step());
+    if (step.sign() <= 0)
+        return (at / "step").invalid(step.to_string(), "must be greater than zero");
+    check_bound(min + step > capacity, step,
+                fmt::format("one step {} is larger than capacity value", (min + step).to_string()),
+                capacity, at / "step");
+    if (min.sign() < 0)
+        return (at / "min").invalid(min.to_string(), "must be greater than or equal to 0");
+    const auto check = [&](const Quantity& amount) {
+        // Upstream counts whole units, or thousandths with DRAFractionalCapacityRange.
+        if (amount.sign() < 0 || (amount.value() - min.value()) % step.value() == 0 ||
+            (amount - min).milli_value() % step.milli_value() == 0)
+            return;
+        (at / "step")
+            .invalid(amount.to_string(),
+                     fmt::format("value is not a multiple of a given step ({}) from ({})",
+                                 step.to_string(), min.to_string()));
+    };
+    check(Quantity::from(policy.default_()));
+    if (range.has_max()) check(Quantity::from(range.max()));
+}
+
+void check_valid_range(const devices::CapacityRequestPolicy& policy, const Quantity& capacity,
+                       const Place& at) {
+    const auto& range = policy.validrange();
+    if (!range.has_min()) return (at / "min").required("required when validRange is defined");
+    const auto preset = Quantity::from(policy.default_());
+    const auto min = Quantity::from(range.min());
+    check_bound(min > capacity, min, "min is larger than capacity value", capacity, at / "min");
+    check_bound(preset < min, preset, "default is less than min", min, at / "default");
+    if (range.has_max()) {
+        const auto max = Quantity::from(range.max());
+        check_bound(min > max, min, "min is larger than max", max, at / "max");
+        check_bound(max > capacity, max, "max is larger than capacity value", capacity, at / "max");
+        check_bound(preset > max, preset, "default is more than max", max, at / "default");
+    }
+    if (range.has_step()) check_steps(policy, capacity, at);
 }
 
 // How much of a capacity one claim may ask for.
-void check_request_policy(const devices::CapacityRequestPolicy& policy, bool is_shared,
+void check_request_policy(const devices::DeviceCapacity& capacity, bool is_shared,
                           const Place& at) {
+    const auto& policy = capacity.requestpolicy();
     if (!is_shared) return at.forbidden("allowMultipleAllocations must be true");
     const bool has_values = !policy.validvalues().empty();
     if (has_values && policy.has_validrange())
@@ -173,12 +229,10 @@ void check_request_policy(const devices::CapacityRequestPolicy& policy, bool is_
     if (!policy.has_default_())
         first.required(has_values ? "required when validValues is defined"
                                   : "required when validRange is defined");
-    else if (!allows(policy, api::Quantity::from(policy.default_())))
-        first.invalid(policy.default_().string(),
-                      "default value is not valid according to the requestPolicy");
+    else if (has_values)
+        check_valid_values(policy, Quantity::from(capacity.value()), at / "validValues");
     else
-        check_step(api::Quantity::from(policy.default_()), policy.validrange(),
-                   at / "validRange" / "step");
+        check_valid_range(policy, Quantity::from(capacity.value()), at / "validRange");
 }
 
 void check_device(const Device& device, const ResourceSliceSpec& spec, const Place& at) {
@@ -196,7 +250,7 @@ void check_device(const Device& device, const ResourceSliceSpec& spec, const Pla
         check_attribute_name(name, at / "capacity");
         const auto& capacity = device.capacity().at(std::string(name));
         if (capacity.has_requestpolicy())
-            check_request_policy(capacity.requestpolicy(), device.allowmultipleallocations(),
+            check_request_policy(capacity, device.allowmultipleallocations(),
                                  (at / "capacity").key(name) / "requestPolicy");
     }
     check_taints(device, at / "taints");
@@ -265,6 +319,15 @@ void check_slice_update(const ResourceSlice& now, const ResourceSlice& old, cons
     stands(spec.nodename(), had.nodename(), at / "nodeName");
 }
 
+Warnings resource_slice_warnings(const ResourceSlice& slice, const ResourceSlice* /*old*/) {
+    const std::string& driver = slice.spec().driver();
+    if (std::ranges::none_of(driver, [](unsigned char c) { return std::isupper(c) != 0; }))
+        return {};
+    return {fmt::format(
+        "spec.driver: driver names should be lowercase; \"{}\" contains uppercase characters",
+        driver)};
+}
+
 Cells slice_cells(const devices::ResourceSlice& object, const CellContext& c) {
     const auto& spec = object.spec();
     return {object.metadata().name(), or_else(spec.nodename(), "<unset>"), spec.driver(),
@@ -295,12 +358,17 @@ void check_binding(const Listed<std::string>& conditions, const Listed<std::stri
     };
     check(conditions, "bindingConditions", "bindingFailureConditions");
     check(failures, "bindingFailureConditions", "bindingConditions");
+    for (int i = 0; i < std::min(failures.size(), kMost); ++i)
+        if (std::ranges::count(conditions, failures[i]) > 0)
+            (at / "bindingFailureConditions")[i].invalid(
+                failures[i], "bindingFailureConditions must not overlap with bindingConditions");
 }
 
 BuiltIn resource_slice_rules() {
     return {.facts = {.generation = true, .counts_dropped_fields = true, .returns_deleted = true},
             .check = typed<check_slice>,
             .check_update = typed<check_slice_update>,
+            .warnings = typed<resource_slice_warnings>,
             .cells = typed<slice_cells>};
 }
 

@@ -10,6 +10,7 @@
 #include "kinds/apps_status.h"
 #include "kinds/cells.h"
 #include "kinds/core/claims.h"
+#include "kinds/core/warnings.h"
 #include "kinds/go_json.h"
 #include "kinds/workloads.h"
 
@@ -110,6 +111,14 @@ void check_stateful_set_update(const StatefulSet& set, const StatefulSet& old, c
 
 Warnings stateful_set_warnings(const StatefulSet& set, const StatefulSet* old) {
     Warnings out = warn_of_template(set, old);
+    Notes notes(&out);
+    for (int i = 0; i < set.spec().volumeclaimtemplates_size(); ++i) {
+        const auto& resources = set.spec().volumeclaimtemplates(i).spec().resources();
+        const Place at = Place("spec.volumeClaimTemplates", nullptr)[i] /
+                         (old == nullptr ? "resources" : "Spec.resources");
+        warn_of_fractions(resources.requests(), at / "requests", &notes);
+        warn_of_fractions(resources.limits(), at / "limits", &notes);
+    }
     // A label value has 63 characters; a dash and a hash of up to 10 follow the name.
     constexpr std::size_t kLongestName = 52;
     if (old == nullptr && set.metadata().name().size() > kLongestName)

@@ -18,6 +18,7 @@
 #include "base/ascii.h"
 #include "kinds/cells.h"
 #include "kinds/conditions.h"
+#include "kinds/core/warnings.h"
 #include "kinds/go_json.h"
 #include "kinds/groups.h"
 #include "kinds/shared.h"
@@ -196,6 +197,20 @@ void check_capacity(const CSIStorageCapacity& capacity, const Place& at) {
             .invalid(capacity.capacity().string(), "must be greater than or equal to 0");
 }
 
+Warnings capacity_warnings(const CSIStorageCapacity& capacity, const CSIStorageCapacity* /*old*/) {
+    Warnings out;
+    Notes notes(&out);
+    const Place at("nodeTopology", nullptr);
+    const auto& all = capacity.nodetopology().matchexpressions();
+    for (int i = 0; i < all.size(); ++i)
+        if (const auto text = old_label(all[i].key()); !text.empty())
+            notes.add((at / "matchExpressions")[i] / "key", "{} is {}", all[i].key(), text);
+    for (const auto key : names_of(capacity.nodetopology().matchlabels()))
+        if (const auto text = old_label(key); !text.empty())
+            notes.add(at / "matchLabels" / key, "{}", text);
+    return out;
+}
+
 void check_capacity_update(const CSIStorageCapacity& now, const CSIStorageCapacity& old,
                            const Place& at) {
     if (now.has_nodetopology() != old.has_nodetopology() ||
@@ -282,7 +297,8 @@ Rows storage_kinds() {
         {"csistoragecapacities",
          {.facts = kFacts,
           .check = typed<check_capacity>,
-          .check_update = typed<check_capacity_update>}},
+          .check_update = typed<check_capacity_update>,
+          .warnings = typed<capacity_warnings>}},
         {"volumeattachments",
          {.facts = {.unconditional_update = false, .returns_deleted = true},
           .check = typed<check_attachment>,

@@ -9,6 +9,7 @@
 #include "api/selector.h"
 #include "base/ascii.h"
 #include "kinds/cells.h"
+#include "kinds/core/warnings.h"
 #include "kinds/go_json.h"
 #include "kinds/storage.h"
 
@@ -100,6 +101,19 @@ void check_attributes_update(const VolumeAttributesClass& now, const VolumeAttri
         (at / "parameters").forbidden("updates to parameters are forbidden.");
 }
 
+Warnings storage_class_warnings(const StorageClass& one, const StorageClass* /*old*/) {
+    Warnings out;
+    Notes notes(&out);
+    const Place at("allowedTopologies", nullptr);
+    for (int i = 0; i < one.allowedtopologies_size(); ++i) {
+        const auto& all = one.allowedtopologies(i).matchlabelexpressions();
+        for (int k = 0; k < all.size(); ++k)
+            if (const auto text = old_label(all[k].key()); !text.empty())
+                notes.add((at[i] / "matchLabelExpressions")[k] / "key", "{}", text);
+    }
+    return out;
+}
+
 Cells storage_class_cells(const api::storage::StorageClass& s, const CellContext& c) {
     std::string name = s.metadata().name();
     if (api::annotation(s, "storageclass.kubernetes.io/is-default-class") == "true")
@@ -124,6 +138,7 @@ BuiltIn storage_class_rules() {
         .facts = {.returns_deleted = true},
         .check = typed<check_class>,
         .check_update = typed<check_class_update>,
+        .warnings = typed<storage_class_warnings>,
         .defaults = {.constants = {{"storage.v1.StorageClass", "reclaimPolicy", "Delete"},
                                    {"storage.v1.StorageClass", "volumeBindingMode", "Immediate"}}},
         .cells = typed<storage_class_cells>};

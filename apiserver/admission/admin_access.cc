@@ -6,6 +6,7 @@
 #include "api/proto/resource_v1.pb.h"
 #include "api/status.h"
 #include "apiserver/admission/plugin.h"
+#include "kinds/kind_rules.h"
 
 namespace apiserver {
 
@@ -57,8 +58,15 @@ std::vector<api::FieldError> asking(const Admitting& write) {
 }  // namespace
 
 base::Status check_admin_access(const Admitting& write) {
-    const auto errors = asking(write);
+    auto errors = asking(write);
     if (errors.empty() || is_marked(write)) return {};
+    // The write ends here, so the response must list the other validation errors too.
+    const auto& rules = kinds::rules_of(write.resource);
+    const kinds::Place root("", &errors);
+    if (const auto& old = write.write.old)
+        rules.check_update(write.resource, write.subject(), *old, write.write.subresource, root);
+    else
+        rules.check_new(write.resource, write.subject(), root);
     return api::invalid(write.resource, write.write.name, errors);
 }
 

@@ -39,17 +39,26 @@ api::Quantity size_of(const core::PersistentVolumeClaim& claim) {
     return it == asked.end() ? api::Quantity() : api::Quantity::from(it->second);
 }
 
+// A pod's amounts are rounded up to a thousandth, but not those of its class.
+base::Status match_overhead(const Admitting& write, const RuntimeClass& runtime) {
+    const auto& actual = write.object_as<core::Pod>()->spec().overhead();
+    const auto& wanted = runtime.overhead().podfixed();
+    const auto is_in_pod = [&](const auto& entry) {
+        const auto it = actual.find(entry.first);
+        return it != actual.end() && api::Quantity::from(it->second).rounded_up_to_milli() ==
+                                         api::Quantity::from(entry.second).rounded_up_to_milli();
+    };
+    if (actual.size() == wanted.size() && std::all_of(wanted.begin(), wanted.end(), is_in_pod))
+        return {};
+    return write.refuse(
+        "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead");
+}
+
 base::Status add_overhead(const Admitting& write, const RuntimeClass& runtime,
                           core::PodSpec* spec) {
     if (!runtime.has_overhead()) return {};
-    core::PodSpec wanted;
-    *wanted.mutable_overhead() = runtime.overhead().podfixed();
-    core::PodSpec said;
-    *said.mutable_overhead() = spec->overhead();
-    if (!spec->overhead().empty() && !api::equivalent(wanted, said))
-        return write.refuse(
-            "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead");
-    *spec->mutable_overhead() = wanted.overhead();
+    if (!spec->overhead().empty()) TRY_VOID(match_overhead(write, runtime));
+    *spec->mutable_overhead() = runtime.overhead().podfixed();
     return {};
 }
 
@@ -137,7 +146,7 @@ base::Task<void> apply_runtime_class(Admitting write) {
 base::Task<void> check_overhead(Admitting write) {
     if (write.object_as<core::Pod>()->spec().overhead().empty()) co_return base::Status();
     CO_TRY(const auto runtime, co_await runtime_of(write));
-    if (runtime->has_overhead()) co_return base::Status();
+    if (runtime->has_overhead()) co_return match_overhead(write, *runtime);
     co_return write.refuse(
         "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead");
 }

@@ -247,7 +247,7 @@ void check_ephemeral_container(const core::EphemeralContainer& e, const Place& a
     refuse(c.has_readinessprobe(), "readinessProbe");
     refuse(c.has_startupprobe(), "startupProbe");
     refuse(c.has_lifecycle(), "lifecycle");
-    refuse(!c.resources().limits().empty() || !c.resources().requests().empty(), "resources");
+    refuse(c.resources().ByteSizeLong() > 0, "resources");
     refuse(!c.resizepolicy().empty(), "resizePolicy");
     refuse(c.has_restartpolicy(), "restartPolicy");
     refuse(!c.restartpolicyrules().empty(), "restartPolicyRules");

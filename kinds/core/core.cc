@@ -14,6 +14,7 @@
 #include "api/selector.h"
 #include "kinds/cells.h"
 #include "kinds/core/pod_spec.h"
+#include "kinds/core/pod_warnings.h"
 #include "kinds/groups.h"
 #include "kinds/workloads.h"
 
@@ -159,6 +160,11 @@ Cells namespace_cells(const api::core::Namespace& object, const CellContext& c) 
     return {object.metadata().name(), object.status().phase(), age_of(object, c)};
 }
 
+Warnings pod_template_warnings(const core::PodTemplate& now, const core::PodTemplate* old) {
+    if (old != nullptr && now.metadata().generation() == old->metadata().generation()) return {};
+    return template_warnings(now.template_(), "template");
+}
+
 Cells pod_template_cells(const api::core::PodTemplate& object, const CellContext&) {
     const auto& t = object.template_();
     return {object.metadata().name(), container_names(t.spec()), container_images(t.spec()),
@@ -218,6 +224,7 @@ Rows core_kinds() {
             {"podtemplates",
              {.facts = {.generation = true, .returns_deleted = true},
               .check = typed<check_pod_template>,
+              .warnings = typed<pod_template_warnings>,
               .cells = typed<pod_template_cells>}},
             {"replicationcontrollers",
              {.facts = {.generation = true, .orphans_dependents = true},

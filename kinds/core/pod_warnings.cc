@@ -48,6 +48,8 @@ void warn_of_profiles(const api::Labels& annotations, const core::PodSpec& pod, 
         const std::string seccomp = std::string(kSeccompOf) + c.name();
         if (annotations.contains(seccomp) && !c.securitycontext().has_seccompprofile())
             notes->add(at.key(seccomp), "{}", kUnread);
+        // A pod's field may have been set from the annotation, but not a template's.
+        if (c.securitycontext().has_apparmorprofile() && !at.path().starts_with("metadata")) return;
         const std::string armor = std::string(kAppArmorOf) + c.name();
         const auto found = annotations.find(armor);
         if (found != annotations.end() &&
