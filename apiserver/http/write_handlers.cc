@@ -190,6 +190,7 @@ base::Task<void> handle_create(Worker& server, std::shared_ptr<RequestContext> c
     const auto& info = context->info;
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto decoded, decode_body(*context, body, resource.message_name, type_of(resource)));
+    CO_TRY_VOID(resolve_new_empty_lists(resource, body, decoded.object.get()));
     WriteResponse response(*context);
     CO_TRY(auto created,
            co_await server.registry().create(resource, info.namespace_, std::move(decoded.object),
@@ -244,7 +245,7 @@ base::Task<void> handle_update(Worker& server, std::shared_ptr<RequestContext> c
         boost::json::value source;
         if (!api::is_envelope(body) && may_have_empty_list(body))
             source = api::parse_json(body).value_or(nullptr);
-        resolve_empty_lists(source, current, wanted.get());
+        TRY_VOID(resolve_empty_lists(source, current, wanted.get()));
         return std::exchange(wanted, nullptr);
     };
     WriteResponse response(*context);
@@ -254,6 +255,7 @@ base::Task<void> handle_update(Worker& server, std::shared_ptr<RequestContext> c
     if (!updated && updated.error().code == base::Code::kNotFound && may_create) {
         CO_TRY_VOID(co_await authorize_creation(server, *context));
         CO_TRY(wanted, decode_replacement(*context, body));
+        CO_TRY_VOID(resolve_new_empty_lists(resource, body, wanted.get()));
         CO_TRY(auto created,
                co_await server.registry().create(resource, info.namespace_, std::move(wanted),
                                                  response.write_context()));

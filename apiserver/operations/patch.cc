@@ -41,8 +41,10 @@ bool patch_within(api::Message* object, const api::Message& current, const api::
     const bool right = patched && api::from_json(api::json_text(*patched), after.get(), nullptr,
                                                  problems, &budget);
     scope.swap(object, (right ? after : before).get());
-    if (right) resolve_empty_lists(*patched, current, object);
-    return right;
+    if (!right) return false;
+    if (resolve_empty_lists(*patched, current, object)) return true;
+    scope.swap(object, before.get());
+    return false;
 }
 
 // `problems` has the duplicate fields of a JSON patch. This adds the unknown ones.
@@ -124,7 +126,7 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(
     if (!decoded) return no_object(patched, decoded.error().message);
     if (out->GetDescriptor()->full_name() == api::kCustomObject)
         TRY_VOID(check_type(got, type, patched, api::meta_of(*out), api::meta_of(current).name()));
-    resolve_empty_lists(patched, current, out.get());
+    TRY_VOID(resolve_empty_lists(patched, current, out.get()));
     return out;
 }
 

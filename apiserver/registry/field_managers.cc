@@ -244,11 +244,20 @@ void own_created(const api::ResourceInfo& asked, const WriteContext& context,
                  api::Message* object) {
     if (context.applied) return;
     ManagedFields* entries = api::mutable_meta(object)->mutable_managedfields();
+    std::string empty_lists;
+    if (!entries->empty() && entries->rbegin()->operation() == kEmptyLists)
+        empty_lists = entries->rbegin()->fieldsv1().raw();
     entries->Clear();
     const char* other = not_written(asked, "", false);
     const std::string_view left_out = other == nullptr ? "" : other;
     std::string fields = kinds::rules_of(asked).fields_of_new(asked, *object, left_out);
-    if (fields == "{}") return;
+    if (!empty_lists.empty()) {
+        const auto set = apply::FieldSet::parse(fields);
+        const auto more = apply::FieldSet::parse(empty_lists);
+        if (set && more) fields = set->union_with(*more).to_json();
+    }
+    // As upstream, an object is not tracked if a list element has none of its keys.
+    if (fields == "{}" || fields.find(R"("k:{}":)") != fields.npos) return;
     const apply::Author author = author_of(asked, context.manager, "");
     auto* own = entries->Add();
     own->set_manager(author.manager);
@@ -325,7 +334,7 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
         api::from_json(api::json_text(applied.object), out.get(), nullptr, nullptr, &budget);
     if (!decoded)
         return budget.exceeded() ? budget.error() : api::bad_request(decoded.error().message);
-    if (live != nullptr) resolve_empty_lists(applied.object, *live, out.get());
+    TRY_VOID(resolve_empty_lists(applied.object, live ? *live : asked.prototype(), out.get()));
     // A Node is created with its status, but that gives no ownership.
     if (live == nullptr) {
         for (auto& entry : applied.managers.entries())
