@@ -190,11 +190,12 @@ base::Task<void> handle_create(Worker& server, std::shared_ptr<RequestContext> c
     const auto& info = context->info;
     CO_TRY(std::string body, co_await read_write(context));
     CO_TRY(auto decoded, decode_body(*context, body, resource.message_name, type_of(resource)));
-    CO_TRY_VOID(resolve_new_empty_lists(resource, body, decoded.object.get()));
     WriteResponse response(*context);
+    WriteContext write = response.write_context();
+    CO_TRY(write.empty_lists, owned_empty_lists(resource, body, *decoded.object));
     CO_TRY(auto created,
            co_await server.registry().create(resource, info.namespace_, std::move(decoded.object),
-                                             response.write_context()));
+                                             std::move(write)));
     response.send(201, created);
     co_return base::Status();
 }
@@ -255,10 +256,10 @@ base::Task<void> handle_update(Worker& server, std::shared_ptr<RequestContext> c
     if (!updated && updated.error().code == base::Code::kNotFound && may_create) {
         CO_TRY_VOID(co_await authorize_creation(server, *context));
         CO_TRY(wanted, decode_replacement(*context, body));
-        CO_TRY_VOID(resolve_new_empty_lists(resource, body, wanted.get()));
-        CO_TRY(auto created,
-               co_await server.registry().create(resource, info.namespace_, std::move(wanted),
-                                                 response.write_context()));
+        WriteContext write = response.write_context();
+        CO_TRY(write.empty_lists, owned_empty_lists(resource, body, *wanted));
+        CO_TRY(auto created, co_await server.registry().create(
+                                 resource, info.namespace_, std::move(wanted), std::move(write)));
         response.send(201, created);
         co_return base::Status();
     }

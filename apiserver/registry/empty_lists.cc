@@ -75,14 +75,14 @@ bool may_have_empty_list(std::string_view body) {
     return RE2::PartialMatch({body.data(), body.size()}, kPattern);
 }
 
-base::Status resolve_new_empty_lists(const api::ResourceInfo& resource, std::string_view body,
-                                     api::Message* object) {
+base::Result<std::string> owned_empty_lists(const api::ResourceInfo& resource,
+                                            std::string_view body, const api::Message& object) {
     static const RE2 kEmpty(R"re(\[\s*\])re");
     const bool matters = resource.kind == kAutoscalerKind || resource.kind == kResourceSliceKind ||
                          std::ranges::count(kOwnedLists, resource.kind, &OwnedList::kind) > 0;
     if (!matters || resource.custom != nullptr || api::is_envelope(body) ||
         !RE2::PartialMatch({body.data(), body.size()}, kEmpty))
-        return {};
+        return std::string();
     const boost::json::value source = api::parse_json(body).value_or(nullptr);
     api::apply::FieldSet owned;
     for (const auto& [kind, name, is_in_spec] : kOwnedLists) {
@@ -93,10 +93,8 @@ base::Status resolve_new_empty_lists(const api::ResourceInfo& resource, std::str
         path.push_back({.text = name});
         owned.insert(path);
     }
-    auto* entry = api::mutable_meta(object)->add_managedfields();
-    entry->set_operation(kEmptyLists);
-    entry->mutable_fieldsv1()->set_raw(owned.to_json());
-    return validate_empty_lists(source, *object);
+    TRY_VOID(validate_empty_lists(source, object));
+    return owned.to_json();
 }
 
 base::Status resolve_empty_lists(const boost::json::value& source, const api::Message& current,

@@ -26,10 +26,9 @@ bool may_have_empty_list(std::string_view body);
 base::Status resolve_empty_lists(const boost::json::value& source, const api::Message& current,
                                  api::Message* object);
 
-// The same for a new object that was decoded from `body`. The empty lists that its creator owns go
-// into a last entry of managedFields with the operation kEmptyLists, which own_created() consumes.
-inline constexpr const char* kEmptyLists = "EmptyLists";
-base::Status resolve_new_empty_lists(const api::ResourceInfo& resource, std::string_view body,
-                                     api::Message* object);
+// For a new object that was decoded from `body`: the empty lists that its creator owns, as
+// FieldsV1, or "". Fails in the same way.
+base::Result<std::string> owned_empty_lists(const api::ResourceInfo& resource,
+                                            std::string_view body, const api::Message& object);
 
 }  // namespace apiserver

@@ -244,16 +244,13 @@ void own_created(const api::ResourceInfo& asked, const WriteContext& context,
                  api::Message* object) {
     if (context.applied) return;
     ManagedFields* entries = api::mutable_meta(object)->mutable_managedfields();
-    std::string empty_lists;
-    if (!entries->empty() && entries->rbegin()->operation() == kEmptyLists)
-        empty_lists = entries->rbegin()->fieldsv1().raw();
     entries->Clear();
     const char* other = not_written(asked, "", false);
     const std::string_view left_out = other == nullptr ? "" : other;
     std::string fields = kinds::rules_of(asked).fields_of_new(asked, *object, left_out);
-    if (!empty_lists.empty()) {
+    if (!context.empty_lists.empty()) {
         const auto set = apply::FieldSet::parse(fields);
-        const auto more = apply::FieldSet::parse(empty_lists);
+        const auto more = apply::FieldSet::parse(context.empty_lists);
         if (set && more) fields = set->union_with(*more).to_json();
     }
     // As upstream, an object is not tracked if a list element has none of its keys.
