@@ -109,7 +109,8 @@ void check_slice_endpoints(const EndpointSlice& slice, const Place& root) {
 
 void check_slice_update(const EndpointSlice& now, const EndpointSlice& old, const Place& at) {
     // Endpoints that were stored under older rules may stay, as long as none of them changes.
-    if (!std::ranges::equal(now.endpoints(), old.endpoints(),
+    if (is_of_masters(now) != is_of_masters(old) ||
+        !std::ranges::equal(now.endpoints(), old.endpoints(),
                             [](const auto& a, const auto& b) { return api::same(a, b); }))
         check_slice_endpoints(now, at);
     if (now.addresstype() != old.addresstype()) (at / "addressType").changed();
