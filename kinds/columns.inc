@@ -307,6 +307,7 @@
 {"ServiceCIDR", "Age", "string", "", 0},
 {"IPAddress", "Name", "string", "name", 0},
 {"IPAddress", "ParentRef", "string", "", 0},
+{"IPAddress", "Age", "string", "", 0},
 {"StorageVersionMigration", "Name", "string", "", 0},
 {"StorageVersionMigration", "Resource", "string", "", 0},
 {"StorageVersionMigration", "Status", "string", "", 0},

@@ -186,7 +186,8 @@ void check_steps(const devices::CapacityRequestPolicy& policy, const Quantity& c
     const auto check = [&](const Quantity& amount) {
         // Upstream counts whole units, or thousandths with DRAFractionalCapacityRange.
         if (amount.sign() < 0 || (amount.value() - min.value()) % step.value() == 0 ||
-            (amount - min).milli_value() % step.milli_value() == 0)
+            (amount.milli_value() < INT64_MAX &&
+             (amount - min).milli_value() % step.milli_value() == 0))
             return;
         (at / "step")
             .invalid(amount.to_string(),

@@ -66,10 +66,8 @@ TEST(Table, EveryKindHasAsManyCellsAsColumns) {
         const auto t = table(resource, {full, empty});
         const auto columns = t.at("columnDefinitions").as_array();
         EXPECT_GE(columns.size(), 2U);
-        // Upstream sends an IPAddress's age without a column for it.
-        const std::size_t extra = resource.kind == "IPAddress" ? 1 : 0;
         for (const auto& row : t.at("rows").as_array())
-            EXPECT_EQ(row.at("cells").as_array().size(), columns.size() + extra)
+            EXPECT_EQ(row.at("cells").as_array().size(), columns.size())
                 << json::serialize(row.at("cells"));
     }
 }
