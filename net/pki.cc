@@ -307,7 +307,10 @@ base::Result<CertificateInfo> parse_certificate(std::string_view pem) {
     const auto time_of = [](const ASN1_TIME* t) {
         std::tm parts{};
         ASN1_TIME_to_tm(t, &parts);
-        return std::chrono::system_clock::from_time_t(timegm(&parts));
+        // The clock overflows in 2262, and RFC 5280 gives 9999 to a certificate without expiry.
+        constexpr std::time_t kYear2200 = 7'258'118'400;
+        return std::chrono::system_clock::from_time_t(
+            std::clamp<std::time_t>(timegm(&parts), 0, kYear2200));
     };
     info.not_before = time_of(X509_get0_notBefore(cert.get()));
     info.not_after = time_of(X509_get0_notAfter(cert.get()));

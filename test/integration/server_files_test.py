@@ -150,7 +150,8 @@ def expect_published(key, count):
 
 
 def a_replaced_client_ca_stays_published():
-    write("clients.crt", "".join(pathlib.Path(file).read_text() for file in (api.ca, OLD[0])))
+    beyond_the_clock = openssl("req", "-x509", "-key", OLD[1], "-subj", "/CN=lasting", "-days", "100000")
+    write("clients.crt", pathlib.Path(api.ca).read_text() + beyond_the_clock.decode())
     expect_published("client-ca-file", 3)
 
 
