@@ -59,7 +59,6 @@ Worker::Worker(ApiServer& server, base::Loop& loop, std::shared_ptr<kvstore::Cli
       watches_(loop) {
     ++server_.unbootstrapped_;
     definitions_.on_change = [this](const auto& definition) { end_watches(definition); };
-    watches_.pressure = [this] { return flow_->pressure(); };
 }
 
 Worker::~Worker() = default;

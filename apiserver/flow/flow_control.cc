@@ -78,7 +78,8 @@ Limits::Limits(const Options& settings)
 void Limits::tick() {
     memory.tick();
     fan_out.lock()->forget_idle(base::steady_now());
-    connected = connecting.exchange(0);
+    kubelet_connections.tick();
+    large_body_bytes.tick();
 }
 
 FlowControl::FlowControl(base::Loop& loop, CacheSet& caches, Limits& limits)
@@ -135,7 +136,7 @@ void FlowControl::note_address(const std::string& address, const Usage& of) {
     const std::string_view tenant = tenant_of(of.user);
     limits_.last_tenants.put(address, std::string(tenant), tenant.size());
     if (!of.user.starts_with("system:node:")) return;
-    ++limits_.connecting;
+    limits_.kubelet_connections.add(1);
     // Their heartbeats are waiting for these handshakes.
     if (take(Action::kFavorHandshakes, pressure())) handshakes_->set_weight(kNodeInputWeight);
 }
@@ -224,8 +225,9 @@ void FlowControl::tick() {
 Pressure FlowControl::pressure() const {
     return {.cpu = cpu_severity(cores_, loop_.is_saturated()),
             .memory = memory_.severity(),
-            .reconnects = reconnect_severity(std::max(limits_.connecting, limits_.connected)),
-            .loading = caches_.is_loading_many() ? Severity::kHigh : Severity::kNone};
+            .reconnects = reconnect_severity(limits_.kubelet_connections.rate()),
+            .loading = caches_.is_loading_many() ? Severity::kHigh : Severity::kNone,
+            .writes = write_severity(limits_.large_body_bytes.rate())};
 }
 
 bool FlowControl::should_rebalance() {

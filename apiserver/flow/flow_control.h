@@ -36,6 +36,18 @@ struct LoadReport {
     double busy = 0;  // the thread's share of a core
 };
 
+// A count per second, which rises at once and falls a second later. Any thread.
+class PerSecond {
+  public:
+    void add(std::size_t amount) { current_ += amount; }
+    void tick() { previous_ = current_.exchange(0); }
+    std::size_t rate() const { return std::max(current_, previous_); }
+
+  private:
+    std::atomic<std::size_t> current_ = 0;
+    std::atomic<std::size_t> previous_ = 0;
+};
+
 // What limits a server as a whole, however many workers it has. Any thread.
 struct Limits {
     explicit Limits(const Options& settings);
@@ -47,9 +59,8 @@ struct Limits {
     base::Guarded<FanOut> fan_out;
     MemoryBudget memory;
     base::SharedCache<std::string> last_tenants{4 << 20};  // by address
-    // The kubelets that have connected in this second, and in the previous one.
-    std::atomic<std::size_t> connecting = 0;
-    std::atomic<std::size_t> connected = 0;
+    PerSecond kubelet_connections;
+    PerSecond large_body_bytes;
 };
 
 class FlowControl {
@@ -84,6 +95,7 @@ class FlowControl {
     Priorities& priorities() { return priorities_; }
     base::Guarded<Seats>::Access seats() { return limits_.seats.lock(); }
     base::Guarded<FanOut>::Access fan_out() { return limits_.fan_out.lock(); }
+    void note_large_body(std::size_t bytes) { limits_.large_body_bytes.add(bytes); }
     Ledger& ledger() { return ledger_; }
     MemoryGuard& memory() { return memory_; }
     RequestLog& request_log() { return request_log_; }

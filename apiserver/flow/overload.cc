@@ -13,14 +13,13 @@ constexpr double kHighCores = 0.3;
 constexpr std::size_t kHighMemoryPercent = 80;
 constexpr std::size_t kCriticalMemoryPercent = 92;
 constexpr std::size_t kHighReconnects = 10;
+constexpr std::size_t kHighWriteBytes = 8 << 20;
 
 // An action, its label in the metric, and the pressure from which it applies.
 using OverloadRule = std::tuple<Action, const char*, Severity Pressure::*, Severity>;
 constexpr auto kOverloadRules = std::to_array<OverloadRule>({
-    {Action::kGroupWatchEvents, "group_watch_events", &Pressure::cpu, Severity::kHigh},
-    {Action::kSlowWatchEvents, "slow_watch_events", &Pressure::cpu, Severity::kCritical},
     {Action::kLimitFanOut, "limit_fan_out", &Pressure::cpu, Severity::kHigh},
-    {Action::kTightenFanOut, "tighten_fan_out", &Pressure::cpu, Severity::kCritical},
+    {Action::kPaceLargeWrites, "pace_large_writes", &Pressure::writes, Severity::kHigh},
     {Action::kFavorHandshakes, "favor_handshakes", &Pressure::reconnects, Severity::kHigh},
     {Action::kAcceptSlowly, "accept_slowly", &Pressure::loading, Severity::kHigh},
     {Action::kLimitNodeQueue, "limit_node_queue", &Pressure::memory, Severity::kHigh},
@@ -37,8 +36,7 @@ static_assert(std::ranges::all_of(kOverloadRules, [](const OverloadRule& rule) {
 }  // namespace
 
 Severity cpu_severity(double cores, bool is_saturated) {
-    if (is_saturated) return Severity::kCritical;
-    return cores > kHighCores ? Severity::kHigh : Severity::kNone;
+    return is_saturated || cores > kHighCores ? Severity::kHigh : Severity::kNone;
 }
 
 std::size_t memory_target(std::size_t limit) {
@@ -52,6 +50,10 @@ Severity memory_severity(std::size_t used, std::size_t limit) {
 
 Severity reconnect_severity(std::size_t kubelets_per_second) {
     return kubelets_per_second >= kHighReconnects ? Severity::kHigh : Severity::kNone;
+}
+
+Severity write_severity(std::size_t bytes_per_second) {
+    return bytes_per_second >= kHighWriteBytes ? Severity::kHigh : Severity::kNone;
 }
 
 bool applies(Action action, const Pressure& pressure) {

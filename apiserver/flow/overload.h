@@ -15,6 +15,7 @@ struct Pressure {
     Severity memory = Severity::kNone;      // of the process
     Severity reconnects = Severity::kNone;  // of kubelets
     Severity loading = Severity::kNone;     // of the watch cache, in a large cluster
+    Severity writes = Severity::kNone;      // of large request bodies, to the process
 };
 
 // `cores` is the worker's CPU usage. A saturated worker is never idle, even if it gets less.
@@ -23,13 +24,12 @@ Severity memory_severity(std::size_t used, std::size_t limit);
 // The most that may be in use without pressure.
 std::size_t memory_target(std::size_t limit);
 Severity reconnect_severity(std::size_t kubelets_per_second);
+Severity write_severity(std::size_t bytes_per_second);
 
 // docs/internals/flow-control.md describes each.
 enum class Action : std::uint8_t {
-    kGroupWatchEvents,
-    kSlowWatchEvents,
     kLimitFanOut,
-    kTightenFanOut,
+    kPaceLargeWrites,
     kFavorHandshakes,
     kAcceptSlowly,
     kLimitNodeQueue,

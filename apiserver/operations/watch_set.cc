@@ -7,16 +7,6 @@
 #include "base/clock.h"
 
 namespace apiserver {
-namespace {
-
-constexpr base::Millis kPaceInterval{10};
-// So a grouped event waits 10 ms for every 50 watches, but for about a second at most.
-constexpr std::size_t kWatchesPerInterval = 50;
-constexpr std::size_t kMaxIntervals = 100;
-// A saturated loop sends fewer and fuller packets, which leaves its time to requests.
-constexpr std::size_t kSaturatedSlowdown = 5;
-
-}  // namespace
 
 void WatchSet::cancel_if(const std::function<bool(const CacheWatch&)>& predicate) {
     std::vector<std::shared_ptr<CacheWatch>> chosen;
@@ -95,28 +85,18 @@ bool WatchSet::should_defer(const CacheEvent& event) {
 }
 
 void WatchSet::defer(std::weak_ptr<CacheWatch> watch) {
-    if (deferred_.empty()) schedule_deferred();
+    if (deferred_.empty()) turn_timer_.after(base::Millis(0), [this] { run_deferred(); });
     deferred_.push_back(std::move(watch));
 }
 
-void WatchSet::schedule_deferred() {
-    const bool waits = flow::take(flow::Action::kGroupWatchEvents, pressure());
-    pace_timer_.after(waits ? kPaceInterval : base::Millis(0), [this] { run_deferred(); });
-}
-
 void WatchSet::run_deferred() {
-    longest_round_ = std::max(longest_round_, deferred_.size());
-    std::size_t left = std::max(kWatchesPerInterval, longest_round_ / kMaxIntervals);
-    if (flow::take(flow::Action::kSlowWatchEvents, pressure())) left /= kSaturatedSlowdown;
-    for (; left > 0 && !deferred_.empty(); --left) {
+    constexpr int kAtOnce = 50;
+    for (int i = 0; i < kAtOnce && !deferred_.empty(); ++i) {
         const auto watch = deferred_.front().lock();
         deferred_.pop_front();
         if (watch) watch->deliver();
     }
-    if (deferred_.empty())
-        longest_round_ = 0;
-    else
-        schedule_deferred();
+    if (!deferred_.empty()) turn_timer_.after(base::Millis(0), [this] { run_deferred(); });
 }
 
 }  // namespace apiserver

@@ -1,6 +1,6 @@
 #pragma once
 // WatchSet: the open watches of one API loop. One timer serves all their bookmarks and timeouts,
-// and another paces events that go to many of them. It outlives every watch that has not ended.
+// and another spreads events that go to many of them. It outlives every watch that has not ended.
 
 #include <absl/container/btree_map.h>
 
@@ -10,7 +10,6 @@
 #include <memory>
 
 #include "apiserver/cache/cached.h"
-#include "apiserver/flow/overload.h"
 #include "base/coro.h"
 
 namespace apiserver {
@@ -26,10 +25,7 @@ class WatchSet {
 
     // `lag_tick` is the unit in which CacheWatch measures the time that a client is behind.
     explicit WatchSet(base::Loop& loop, base::Millis lag_tick = base::Millis(1000))
-        : loop_(loop), lag_tick_(lag_tick), tasks_(loop), due_timer_(loop), pace_timer_(loop) {}
-
-    // Tells whether deferred events wait for each other. By default they do not.
-    std::function<flow::Pressure()> pressure = [] { return flow::Pressure(); };
+        : loop_(loop), lag_tick_(lag_tick), tasks_(loop), due_timer_(loop), turn_timer_(loop) {}
 
     std::size_t size() const { return due_.size(); }
     void cancel_if(const std::function<bool(const CacheWatch&)>& predicate);
@@ -64,7 +60,6 @@ class WatchSet {
     // Counts a recipient of `event`.
     bool should_defer(const CacheEvent& event);
     void defer(std::weak_ptr<CacheWatch> watch);
-    void schedule_deferred();
     void run_deferred();
 
     base::Loop& loop_;
@@ -79,8 +74,7 @@ class WatchSet {
     std::pair<std::int64_t, const CacheEvent*> counted_event_;
     std::size_t recipients_ = 0;
     std::deque<std::weak_ptr<CacheWatch>> deferred_;
-    std::size_t longest_round_ = 0;  // of deferred_, since it was last empty
-    base::Timer pace_timer_;
+    base::Timer turn_timer_;
 };
 
 }  // namespace apiserver
