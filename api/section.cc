@@ -16,6 +16,10 @@ namespace {
 
 using google::protobuf::Descriptor;
 
+// What a blank has in place of each byte of a text, and all that it keeps of a varint's.
+constexpr char kBlankText = '0';
+constexpr char kMoreBytes = '\x80';
+
 // The fields that tell replicas and revisions apart. A missing one costs memory, never correctness.
 constexpr auto kVaryingFields = std::to_array<std::string_view>({
     "ContainerStatus.containerID",
@@ -101,7 +105,7 @@ struct Blanker {
             json.remove_prefix(at + marker.size());
             const auto value = json.substr(0, json.find_first_not_of("0123456789.:-Tabcdef"));
             json.remove_prefix(value.size());
-            std::ranges::fill(take(value), '0');
+            std::ranges::fill(take(value), kBlankText);
         }
     }
 
@@ -111,11 +115,11 @@ struct Blanker {
             if (field.number >= std::ssize(plan.fields)) return;
             const BlankPlan::Field& rule = plan.fields[field.number];
             if (rule.varies && field.is_delimited) {
-                std::ranges::fill(take(field.bytes), '0');
+                std::ranges::fill(take(field.bytes), kBlankText);
             } else if (rule.varies) {
                 // Only a number's tenth byte can make it invalid.
                 for (char& byte : take(field.varint.substr(0, 9)))
-                    byte &= '\x80';
+                    byte &= kMoreBytes;
             } else if (rule.inner != nullptr) {
                 blank_fields(*rule.inner, field.bytes);
             } else if (rule.is_field_set) {
@@ -231,6 +235,22 @@ void Section::fill(std::string_view values, std::string* out) const {
     out->append(pattern_);
     for (const Blank& blank : blanks_)
         values.remove_prefix(values.copy(out->data() + start + blank.offset, blank.size));
+}
+
+bool Section::match(const Descriptor* type, std::string_view bytes, std::string* values) const {
+    if (type != type_ || bytes.size() != pattern_.size()) return false;
+    std::size_t at = 0;
+    for (const auto [offset, size] : blanks_) {
+        if (bytes.substr(at, offset - at) != pattern().substr(at, offset - at)) return false;
+        // A number must end where the pattern's does.
+        for (at = offset; pattern_[offset] != kBlankText && at < offset + size; ++at)
+            if ((bytes[at] & kMoreBytes) != (pattern_[at] & kMoreBytes)) return false;
+        at = offset + size;
+    }
+    if (bytes.substr(at) != pattern().substr(at)) return false;
+    for (const auto [offset, size] : blanks_)
+        values->append(bytes, offset, size);
+    return true;
 }
 
 std::size_t Section::decoded_bytes() const {

@@ -46,6 +46,10 @@ class Section {
     std::size_t value_bytes() const { return value_bytes_; }
     // Appends the original bytes to `out`. `values` begins with those of this section.
     void fill(std::string_view values, std::string* out) const;
+    // Whether this is also a section for `bytes`, as of() takes them. If so, it appends their
+    // values to `values`. One comparison, with no parsing and no lookup.
+    bool match(const google::protobuf::Descriptor* type, std::string_view bytes,
+               std::string* values) const;
 
     // At least the bytes that decoding the fields would draw from a Budget. Requires a type.
     std::size_t decoded_bytes() const;

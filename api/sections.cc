@@ -29,43 +29,52 @@ std::string_view take_fields(std::string_view* in, int least, int most) {
 
 }  // namespace
 
-bool Sections::add(const Descriptor* type, std::string_view bytes) {
+bool Sections::add(const Descriptor* type, std::string_view bytes, const Sections* previous) {
+    if (previous != nullptr) {
+        for (const SectionPtr& known : previous->sections_) {
+            if (!known->match(type, bytes, &values_)) continue;
+            sections_.push_back(known);
+            return true;
+        }
+    }
     return sections_.emplace_back(Section::of(type, bytes, &values_)) != nullptr;
 }
 
-bool Sections::add_metadata(std::string_view metadata) {
+bool Sections::add_metadata(std::string_view metadata, const Sections* previous) {
     constexpr int kEntries = ObjectMeta::kManagedFieldsFieldNumber;
     static const Descriptor* const kType = ObjectMeta::descriptor();
-    if (!add(kType, take_fields(&metadata, 1, kEntries - 1))) return false;
+    if (!add(kType, take_fields(&metadata, 1, kEntries - 1), previous)) return false;
     for (std::string_view rest = metadata; !rest.empty();) {
         wire::Field entry;
         if (!wire::take_field(&rest, &entry) || entry.number < kEntries) return false;
         if (sections_.size() >= kMaxMetadataSections && !rest.empty()) continue;
-        if (!add(kType, metadata.substr(0, metadata.size() - rest.size()))) return false;
+        if (!add(kType, metadata.substr(0, metadata.size() - rest.size()), previous)) return false;
         metadata = rest;
     }
     body_ = static_cast<std::uint8_t>(sections_.size());
     return true;
 }
 
-std::optional<Sections> Sections::of_message(const Descriptor& type, std::string_view message) {
+std::optional<Sections> Sections::of_message(const Descriptor& type, std::string_view message,
+                                             const Sections* previous) {
     Sections out;
     out.sections_.reserve(6);
     out.values_.reserve(512);
     wire::Field metadata;
     if (!wire::take_field(&message, &metadata) || metadata.number != kMetadataNumber ||
-        !metadata.is_delimited || !out.add_metadata(metadata.bytes))
+        !metadata.is_delimited || !out.add_metadata(metadata.bytes, previous))
         return std::nullopt;
     const bool may_have_spec = spec_field(type) != nullptr;
     std::string_view rest = message;
     if (wire::Field spec;
         may_have_spec && wire::take_field(&rest, &spec) && spec.number == kSpecNumber) {
-        if (!out.add(&type, message.substr(0, message.size() - rest.size()))) return std::nullopt;
+        if (!out.add(&type, message.substr(0, message.size() - rest.size()), previous))
+            return std::nullopt;
         out.has_spec_ = true;
         message = rest;
     }
     rest = take_fields(&message, (may_have_spec ? kSpecNumber : kMetadataNumber) + 1, INT32_MAX);
-    if (!message.empty() || (!rest.empty() && !out.add(&type, rest))) return std::nullopt;
+    if (!message.empty() || (!rest.empty() && !out.add(&type, rest, previous))) return std::nullopt;
     out.values_.shrink_to_fit();
     return out;
 }

@@ -16,14 +16,21 @@ namespace api {
 class Sections {
   public:
     // Nullopt unless `message` is well-formed, begins with its metadata, and has its own fields and
-    // those of the metadata in ascending order, as every encoder writes them.
+    // those of the metadata in ascending order, as every encoder writes them. A part that is
+    // unchanged since `previous`, which may be null, is not examined again.
     static std::optional<Sections> of_message(const google::protobuf::Descriptor& type,
-                                              std::string_view message);
+                                              std::string_view message,
+                                              const Sections* previous = nullptr);
     // For any bytes. The JSON of a custom resource is split in the same way as a message.
     static Sections of_text(std::string_view text);
 
     // The original bytes. A `resource_version` replaces that of a message.
     std::string join(std::optional<std::int64_t> resource_version = std::nullopt) const;
+
+    // Of a text: whether it begins with `prefix`, which must be a part of its first key.
+    bool starts_with(std::string_view prefix) const {
+        return sections_.front()->pattern().starts_with(prefix);
+    }
 
     // The rest is only for messages.
 
@@ -40,8 +47,9 @@ class Sections {
     std::size_t decoded_bytes() const;
 
   private:
-    bool add(const google::protobuf::Descriptor* type, std::string_view bytes);
-    bool add_metadata(std::string_view metadata);
+    bool add(const google::protobuf::Descriptor* type, std::string_view bytes,
+             const Sections* previous = nullptr);
+    bool add_metadata(std::string_view metadata, const Sections* previous);
     // The values of that section and all later ones.
     std::string_view values_from(std::size_t section) const;
 

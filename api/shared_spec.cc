@@ -151,4 +151,11 @@ void return_spec(const Message& lender, Message* object) {
     (void)field->reflection->UnsafeArenaReleaseMessage(object, field->field);
 }
 
+void unshare_spec(const Message& lender, Message* object) {
+    if (!shares_spec(*object, lender)) return;
+    return_spec(lender, object);
+    const auto* field = spec_access(codec::type_info(*object));
+    field->reflection->MutableMessage(object, field->field)->MergeFrom(field->nested(lender));
+}
+
 }  // namespace api

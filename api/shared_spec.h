@@ -29,5 +29,7 @@ ObjectPtr without_spec(const ObjectPtr& object);
 std::shared_ptr<Message> with_spec_of(const ObjectPtr& lender, std::unique_ptr<Message> object);
 // If `object` has the spec of `lender`, leaves it without a spec.
 void return_spec(const Message& lender, Message* object);
+// If `object` has the spec of `lender`, gives it a copy that it may change.
+void unshare_spec(const Message& lender, Message* object);
 
 }  // namespace api

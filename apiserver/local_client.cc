@@ -192,7 +192,7 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
     // resource comes from the caller's own table: there it is this server's.
     template <class T, class Call>
     base::Task<T> run(const api::ResourceInfo& resource, AccessRequest request, Call call) {
-        const std::string verb = request.verb;
+        const Verb verb = verb_named(request.verb);
         const std::string subresource = request.subresource;
         const RequestMetrics::Call counted{&resource, verb, subresource, !request.name.empty(),
                                            !request.namespace_name.empty()};
@@ -206,9 +206,9 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
         auto result = co_await on_api_loop<T>(&server_.loop(), std::move(make), &calls_);
         if (gave_up_) co_return result;
         const auto latency = base::steady_now() - began;
-        const int status = !result            ? api::http_status(result.error())
-                           : verb == "create" ? 201
-                                              : 200;
+        const int status = !result                 ? api::http_status(result.error())
+                           : verb == Verb::kCreate ? 201
+                                                   : 200;
         client_metrics_.observe(server_metrics_.observe(counted, status, latency), status, latency);
         co_return result;
     }
@@ -319,13 +319,14 @@ class LocalClient final : public api::Client, public std::enable_shared_from_thi
     base::Task<api::ObjectPtr> do_create_sub(const api::ResourceInfo* r, std::string ns,
                                              std::string name, std::string sub,
                                              api::ObjectPtr object, WriteContext write) {
-        if (r->plural == "pods" && sub == "binding")
+        const bool exists = r->subresource(sub) != nullptr;
+        if (exists && sub == "binding")
             co_return co_await bind_pod(server_.registry(), ns, name, object, write);
-        if (r->plural == "pods" && sub == "eviction") {
+        if (exists && sub == "eviction") {
             CO_TRY_VOID(co_await evict_pod(server_.registry(), ns, name, object, write));
             co_return object;
         }
-        if (r->plural == "serviceaccounts" && sub == "token")
+        if (exists && sub == "token")
             co_return co_await request_token(server_.registry(), server_.tokens(), ns, name, object,
                                              write);
         co_return api::not_implemented("the subresource " + std::string(r->plural) + "/" + sub +

@@ -142,7 +142,7 @@ void complete_deployment(api::apps::DeploymentSpec* object) {
 Rows apps_kinds() {
     return {
         {"replicasets",
-         {.facts = {.generation = true, .independent_status = true},
+         {.facts = {.generation = true, .lends_spec = true},
           .check = typed<check_replica_set>,
           .check_update = typed<selector_stands<ReplicaSet>>,
           .check_status = typed<check_replica_set_status>,
@@ -150,7 +150,7 @@ Rows apps_kinds() {
           .defaults = {.constants = {{"apps.v1.ReplicaSetSpec", "replicas", "1"}}},
           .cells = typed<replica_set_cells>}},
         {"deployments",
-         {.facts = {.generation = true, .independent_status = true},
+         {.facts = {.generation = true, .lends_spec = true},
           .prepare_update = typed<prepare_deployment_update>,
           .check = typed<check_deployment>,
           .check_update = typed<selector_stands<Deployment>>,

@@ -9,6 +9,7 @@
 #include "api/codec/envelope.h"
 #include "api/codec/equal.h"
 #include "api/release.h"
+#include "api/shared_spec.h"
 #include "api/util.h"
 #include "kinds/columns.h"
 #include "kinds/groups.h"
@@ -90,6 +91,13 @@ class BuiltInRules final : public KindRules {
         kinds::set_defaults(object);
     }
 
+    void set_update_defaults(const Resource& /*resource*/, api::Message* object,
+                             const api::Message& old) const override {
+        if (!api::shares_spec(*object, old)) return kinds::set_defaults(object);
+        api::codec::type_info(*object).slots.at("status").field->for_each_message(
+            object, [](api::Message* status) { kinds::set_defaults(status); });
+    }
+
     void complete_stored(api::Message* object) const {
         kinds::set_defaults(object);
         if (own_.complete_stored != nullptr) own_.complete_stored(object);
@@ -113,7 +121,7 @@ class BuiltInRules final : public KindRules {
         }
         if (own_.prepare_update != nullptr) own_.prepare_update(object, old, subresource);
         // What the old object had may lack what has become a default since.
-        kinds::set_defaults(resource, object, &old);
+        set_update_defaults(resource, object, old);
         // A node's name is no wish of the pod's owner.
         const bool counts = subresource != "status" && subresource != "binding";
         if (facts().generation && counts && !same_content(*object, old) &&
@@ -123,6 +131,16 @@ class BuiltInRules final : public KindRules {
 
     void prepare_delete(api::Message* object) const override {
         if (own_.prepare_delete != nullptr) own_.prepare_delete(object);
+    }
+
+    std::optional<std::int64_t> grace_seconds(
+        const api::Message& object, std::optional<std::int64_t> requested) const override {
+        if (own_.grace_seconds == nullptr) return std::nullopt;
+        return own_.grace_seconds(object, requested);
+    }
+
+    bool delays_deletion(const api::Message& object) const override {
+        return own_.delays_deletion != nullptr && own_.delays_deletion(object);
     }
 
     void check_new(const Resource& /*resource*/, const api::Message& object,

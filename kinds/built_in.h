@@ -25,8 +25,11 @@ struct BuiltIn {
     // Adjusts `object` against what is stored. `subresource` is "" for the object itself.
     void (*prepare_update)(api::Message* object, const api::Message& old,
                            std::string_view subresource) = nullptr;
-    // Of an object that is asked to end: what has to happen before it does.
+    // These three are as in KindRules.
     void (*prepare_delete)(api::Message* object) = nullptr;
+    std::int64_t (*grace_seconds)(const api::Message& object,
+                                  std::optional<std::int64_t> requested) = nullptr;
+    bool (*delays_deletion)(const api::Message& object) = nullptr;
     // What is asked of each object, new or changed, after defaults. `at` is the object itself.
     void (*check)(const api::Message& object, const Place& at) = nullptr;
     // What is asked of a new object beside.

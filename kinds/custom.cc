@@ -11,6 +11,7 @@
 #include "kinds/scale.h"
 #include "schema/apply/message_types.h"
 #include "schema/custom_resource.h"
+#include "schema/settled_spec.h"
 #include "schema/structural/scale.h"
 
 namespace kinds {
@@ -68,7 +69,8 @@ class CustomRules final : public KindRules {
                      .protobuf = false,
                      .strategic_merge = false,
                      .unstructured = true,
-                     .plain_finalizers = true}) {}
+                     .plain_finalizers = true,
+                     .expands_freely = true}) {}
 
     std::string encode(const Resource& resource, const api::Message& object) const override {
         return api::to_json(object,
@@ -100,6 +102,15 @@ class CustomRules final : public KindRules {
         api::set_custom_defaults(resource, object);
     }
 
+    void set_update_defaults(const Resource& resource, api::Message* object,
+                             const api::Message& old) const override {
+        const api::SettledSpec spec(resource, old);
+        const auto stub = spec.stub_of(*object);
+        if (stub) set_defaults(resource, stub.get());
+        if (!stub || !spec.restore(stub.get())) return set_defaults(resource, object);
+        static_cast<CustomObject*>(object)->set_fields(api::as<CustomObject>(*stub).fields());
+    }
+
     void prepare(const Resource& resource, api::Message* object) const override {
         if (!has_status(resource)) return;
         auto fields = api::custom_fields(*object);
@@ -110,6 +121,7 @@ class CustomRules final : public KindRules {
 
     void prepare_update(const Resource& resource, api::Message* object, const api::Message& old,
                         std::string_view subresource) const override {
+        if (api::as<CustomObject>(*object).fields() == api::as<CustomObject>(old).fields()) return;
         const auto is_status = [](const CustomObject& part) {
             const auto members = api::custom_fields(part);
             return members.size() == members.count("status");
@@ -134,8 +146,6 @@ class CustomRules final : public KindRules {
         if (fields != before) m->set_generation(m->generation() + 1);
     }
 
-    void prepare_delete(api::Message* /*object*/) const override {}
-
     void check_new(const Resource& resource, const api::Message& object,
                    const Place& at) const override {
         const auto now = json_to_check(resource, object);
@@ -145,15 +155,9 @@ class CustomRules final : public KindRules {
 
     void check_update(const Resource& resource, const api::Message& object, const api::Message& old,
                       std::string_view subresource, const Place& at) const override {
-        const auto now = json_to_check(resource, object);
-        const auto before = json_to_check(resource, old);
         const bool is_status = subresource == "status";
-        check_scale(resource, now, is_status, at);
-        const auto& schema = resource.custom->schema();
-        if (is_status)
-            schema.validate_status(now.as_object(), before.as_object(), at.errors());
-        else
-            schema.validate(now.as_object(), &before.as_object(), at.errors());
+        if (is_status && at.errors()->empty() && is_valid_status(resource, object, old)) return;
+        check_whole(resource, object, old, is_status, at);
     }
 
     Warnings warnings(const api::Message& object, const api::Message* old) const override {
@@ -242,6 +246,29 @@ class CustomRules final : public KindRules {
         const auto bare = api::clone(object);
         api::mutable_meta(bare.get())->clear_managedfields();
         return json_of(resource, *bare);
+    }
+
+    static void check_whole(const Resource& resource, const api::Message& object,
+                            const api::Message& old, bool is_status, const Place& at) {
+        const auto now = json_to_check(resource, object);
+        const auto before = json_to_check(resource, old);
+        check_scale(resource, now, is_status, at);
+        const auto& schema = resource.custom->schema();
+        if (is_status)
+            schema.validate_status(now.as_object(), before.as_object(), at.errors());
+        else
+            schema.validate(now.as_object(), &before.as_object(), at.errors());
+    }
+
+    // True only if a status update is valid whatever its unchanged spec says.
+    static bool is_valid_status(const Resource& resource, const api::Message& object,
+                                const api::Message& old) {
+        if (resource.custom->schema().has_rules_on_spec()) return false;
+        const api::SettledSpec spec(resource, old);
+        const auto stub = spec.stub_of(object);
+        FieldErrors errors;
+        if (stub) check_whole(resource, *stub, *spec.stub_of(old), true, Place("", &errors));
+        return stub && errors.empty();
     }
 
     static void check_scale(const Resource& resource, const boost::json::value& object,

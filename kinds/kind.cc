@@ -7,7 +7,6 @@
 
 #include "api/codec/equal.h"
 #include "api/field_errors.h"
-#include "api/shared_spec.h"
 #include "api/util.h"
 #include "kinds/built_in.h"
 #include "kinds/custom.h"
@@ -70,12 +69,8 @@ const api::ResourceInfo* KindRules::in_version(const Resource& resource,
     return nullptr;
 }
 
-void set_defaults(const api::ResourceInfo& resource, api::Message* object,
-                  const api::Message* old) {
-    if (old == nullptr || !api::shares_spec(*object, *old))
-        return rules_of(resource).set_defaults(resource, object);
-    api::codec::type_info(*object).slots.at("status").field->for_each_message(
-        object, [](api::Message* status) { set_defaults(status); });
+void set_defaults(const api::ResourceInfo& resource, api::Message* object) {
+    rules_of(resource).set_defaults(resource, object);
 }
 
 void prepare_create(const api::ResourceInfo& resource, api::Message* object) {

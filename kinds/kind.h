@@ -6,9 +6,8 @@
 
 namespace kinds {
 
-// What a client left out. It skips a spec that is shared with `old`.
-void set_defaults(const api::ResourceInfo& resource, api::Message* object,
-                  const api::Message* old = nullptr);
+// What a client left out.
+void set_defaults(const api::ResourceInfo& resource, api::Message* object);
 // `object` has its name, or a generateName that is completed by then.
 void prepare_create(const api::ResourceInfo& resource, api::Message* object);
 void prepare_update(const api::ResourceInfo& resource, api::Message* object,

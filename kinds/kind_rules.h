@@ -5,6 +5,7 @@
 // the one that the rules are of.
 
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -24,6 +25,8 @@
 namespace kinds {
 
 using Warnings = std::vector<std::string>;
+
+inline constexpr std::size_t kMaxSpecBytes = 2 << 20;
 
 struct Facts {
     // The generation counts changes of all but metadata and status.
@@ -50,9 +53,10 @@ struct Facts {
     bool unstructured = false;
     // Finalizers need not say whose they are.
     bool plain_finalizers = false;
-    // No default of the spec depends on the rest of the object or the other way round, and a status
-    // update never writes to the spec. It can then share the stored one (api/shared_spec.h).
-    bool independent_status = false;
+    // No default of the spec depends on the rest of the object or the other way round, and these
+    // rules never write to an unchanged spec. An update of the status or of the metadata can then
+    // share the stored one (api/shared_spec.h).
+    bool lends_spec = false;
     // An update raises the generation even if it only sets fields that a feature gate drops.
     bool counts_dropped_fields = false;
     // An update gets back annotations that it omits, so it may turn out to change nothing.
@@ -63,6 +67,14 @@ struct Facts {
     bool returns_deleted = false;
     // Updates keep a node or a leader alive, so overload protection lets them through.
     bool is_heartbeat = false;
+    // Objects are not stored, but computed when they are read.
+    bool is_computed = false;
+    // An object is cluster-scoped, but is authorized as if it were in the namespace of its name.
+    bool is_own_namespace = false;
+    // An object may be any number of times larger when it is decoded than when it is stored.
+    bool expands_freely = false;
+    // One template makes any number of them, so a decoded spec has at most kMaxSpecBytes.
+    bool bounds_spec = false;
     // The field numbers of spec.nodeName, if the watch cache indexes it.
     std::span<const int> node_name_path;
     // What is wrong with metadata.name, "" for nothing.
@@ -92,13 +104,23 @@ class KindRules {
     virtual base::Status may_create(const Resource& resource, std::string_view name) const = 0;
 
     virtual void set_defaults(const Resource& resource, api::Message* object) const = 0;
+    // The same for what replaces `old`. It skips a spec that is known to be that of `old`.
+    virtual void set_update_defaults(const Resource& resource, api::Message* object,
+                                     const api::Message& old) const = 0;
     // Sets what a new object begins with.
     virtual void prepare(const Resource& resource, api::Message* object) const = 0;
     // Keeps of `old` what a write through `subresource` ("": the object itself) leaves alone.
     virtual void prepare_update(const Resource& resource, api::Message* object,
                                 const api::Message& old, std::string_view subresource) const = 0;
-    // Of an object that is asked to end: what has to happen before it does.
-    virtual void prepare_delete(api::Message* object) const = 0;
+    // Of an object that has just been marked for deletion: what has to happen before it ends.
+    virtual void prepare_delete(api::Message* /*object*/) const {}
+    // The seconds that a deletion leaves the object. Nullopt if the kind has no grace period.
+    virtual std::optional<std::int64_t> grace_seconds(
+        const api::Message& /*object*/, std::optional<std::int64_t> /*requested*/) const {
+        return std::nullopt;
+    }
+    // Whether anything besides metadata.finalizers delays its deletion.
+    virtual bool delays_deletion(const api::Message& /*object*/) const { return false; }
     // `at`: the object. After defaults.
     virtual void check_new(const Resource& resource, const api::Message& object,
                            const Place& at) const = 0;

@@ -12,7 +12,7 @@ sources = files(
   'core/pod_resize.cc', 'core/pod_security.cc', 'core/pod_spec.cc', 'core/pod_status.cc', 'core/pod_updates.cc', 'core/pod_usage.cc', 'core/pod_warnings.cc',
   'core/pods.cc', 'core/probes.cc', 'core/qos_class.cc', 'core/quota_usage.cc', 'core/quotas.cc', 'core/resources.cc', 'core/security.cc',
   'core/service_addresses.cc', 'core/services.cc', 'core/signer_name.cc', 'core/volume_files.cc', 'core/volume_vendors.cc', 'core/volume_warnings.cc',
-  'core/volumes.cc', 'core/windows.cc', 'status_metadata.cc')
+  'core/volumes.cc', 'core/windows.cc', 'status_metadata.cc', 'empty_lists.cc')
 kinds_lib = static_library('kinds', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/kinds_pch.h',
   dependencies: [schema_dep])

@@ -159,9 +159,7 @@ void complete_stateful_set(api::apps::StatefulSetSpec* spec) {
 
 BuiltIn stateful_set_rules() {
     return {
-        .facts = {.generation = true,
-                  .independent_status = true,
-                  .bad_name = api::bad_dns1123_label},
+        .facts = {.generation = true, .lends_spec = true, .bad_name = api::bad_dns1123_label},
         .check = typed<check_stateful_set>,
         .check_new = typed<check_new_stateful_set>,
         .check_update = typed<check_stateful_set_update>,

@@ -2,7 +2,7 @@
 configure_file(input: 'openapi/tables.inc.in', output: 'openapi_tables.inc',
   configuration: {'KEYWORDS': import('fs').read('../api/facts/kube-openapi.tsv'), 'DESCRIPTIONS': import('fs').read('openapi/descriptions.txt')})
 sources = files(
-  'custom_json.cc', 'custom_resource.cc', 'webhook_client.cc',
+  'custom_json.cc', 'custom_resource.cc', 'settled_spec.cc', 'webhook_client.cc',
   'apply/apply.cc', 'apply/compare.cc', 'apply/conflicts.cc', 'apply/element.cc', 'apply/field_set.cc',
   'apply/fields_text.cc', 'apply/last_applied.cc', 'apply/managers.cc', 'apply/merge.cc', 'apply/message_compare.cc', 'apply/message_types.cc',
   'apply/new_fields.cc', 'apply/shape.cc', 'apply/type.cc', 'cel/checker.cc', 'cel/convert.cc', 'cel/cost.cc', 'cel/evaluator.cc', 'cel/formats.cc',

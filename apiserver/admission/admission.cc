@@ -206,6 +206,7 @@ base::Task<void> Admission::ask_plugins(const api::ResourceInfo& resource,
     const Admitting admitting{registry_, resource, write, context, checks};
     for (const Plugin* plugin : plugins_for(admitting.subject())) {
         if (plugin->at_end != at_end || !plugin->looks_at(write)) continue;
+        if (!at_end && !plugin->shares_spec) write.unshare_spec();
         const auto began = base::steady_now();
         base::Status admitted;
         do {

@@ -21,14 +21,15 @@ constexpr const char* kUnreachable = "node.kubernetes.io/unreachable";
 }  // namespace
 
 base::Status add_default_tolerations(const Admitting& write) {
-    auto* spec = write.object_as<core::Pod>()->mutable_spec();
+    auto* pod = write.object_as<core::Pod>();
     for (const char* key : {kNotReady, kUnreachable}) {
-        const bool has = std::ranges::any_of(spec->tolerations(), [&](const auto& t) {
+        const bool has = std::ranges::any_of(pod->spec().tolerations(), [&](const auto& t) {
             return (t.key() == key || t.key().empty()) &&
                    (t.effect() == "NoExecute" || t.effect().empty());
         });
         if (has) continue;
-        auto* t = spec->add_tolerations();
+        write.write.unshare_spec();
+        auto* t = pod->mutable_spec()->add_tolerations();
         t->set_key(key);
         t->set_operator_("Exists");
         t->set_effect("NoExecute");

@@ -56,6 +56,9 @@ struct Plugin {
     bool at_end = false;
     // Off unless --enable-admission-plugins names it.
     bool is_optional = false;
+    // It calls AdmittedWrite::unshare_spec() itself before it changes an unchanged spec, if it ever
+    // does. Every other mutating plugin gets a copy.
+    bool shares_spec = false;
 
     // By operation and subresource; the caller has matched `of`.
     bool looks_at(const AdmittedWrite& write) const;

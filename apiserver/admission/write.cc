@@ -83,6 +83,10 @@ void AdmittedWrite::replace_object(const api::Message& by) const {
     object->CopyFrom(by);
 }
 
+void AdmittedWrite::unshare_spec() const {
+    if (old && object) api::unshare_spec(*old, object.get());
+}
+
 bool is_exempt_from_policies(const AdmittedWrite& write, bool is_static) {
     if (is_review(*write.asked)) return true;
     return is_exempt_from_webhooks(write, is_static) &&

@@ -33,6 +33,8 @@ struct AdmittedWrite {
 
     // The only way to assign to the whole object, which may share the spec of `old`.
     void replace_object(const api::Message& by) const;
+    // Must precede any change to the spec, for the same reason.
+    void unshare_spec() const;
     bool is_of_namespace() const { return asked->group.empty() && asked->plural == "namespaces"; }
     // `request.namespace` for webhooks and policies. A Namespace counts as being in itself.
     const std::string& request_namespace() const {

@@ -16,6 +16,7 @@
 #include "api/proto/storage_v1.pb.h"
 #include "api/references.h"
 #include "api/selector.h"
+#include "apiserver/http/verb.h"
 #include "apiserver/registry/policy.h"
 
 namespace apiserver {
@@ -29,8 +30,8 @@ constexpr std::string_view kNodes = "system:nodes";
 constexpr std::string_view kNodePrefix = "system:node:";
 constexpr const char* kMirror = "kubernetes.io/config.mirror";
 
-bool is_one_of(std::string_view verb, std::initializer_list<std::string_view> verbs) {
-    return std::find(verbs.begin(), verbs.end(), verb) != verbs.end();
+bool has_verb(const AccessRequest& request, std::initializer_list<Verb> verbs) {
+    return std::ranges::count(verbs, verb_named(request.verb)) > 0;
 }
 
 AccessDecision denied(std::string why) {
@@ -205,16 +206,17 @@ AccessDecision NodeAuthorizer::read_related(const std::string& node,
     const bool status =
         request.resource == "persistentvolumeclaims" && request.subresource == "status";
     if (status) {
-        if (!is_one_of(request.verb, {"update", "patch"}))
+        if (!has_verb(request, {Verb::kUpdate, Verb::kPatch}))
             return denied("can only get/update/patch this type");
     } else if (lists) {
-        if (!is_one_of(request.verb, {"get", "list", "watch"}))
+        if (!has_verb(request, {Verb::kGet, Verb::kList, Verb::kWatch}))
             return denied("can only read resources of this type");
         if (!request.subresource.empty()) return denied("cannot read subresource");
         if (request.namespace_name.empty())
             return denied("can only read namespaced object of this type");
     } else {
-        if (request.verb != "get") return denied("can only get individual resources of this type");
+        if (!has_verb(request, {Verb::kGet}))
+            return denied("can only get individual resources of this type");
         if (!request.subresource.empty()) return denied("cannot get subresource");
     }
     if (request.name.empty()) return denied("No Object name found");
@@ -225,8 +227,8 @@ AccessDecision NodeAuthorizer::read_related(const std::string& node,
 // Also the account itself may be read.
 AccessDecision NodeAuthorizer::account_token(const std::string& node,
                                              const AccessRequest& request) const {
-    const bool reads = request.verb == "get" && request.subresource.empty();
-    if (!reads && (request.verb != "create" || request.name.empty()))
+    const bool reads = has_verb(request, {Verb::kGet}) && request.subresource.empty();
+    if (!reads && (!has_verb(request, {Verb::kCreate}) || request.name.empty()))
         return denied("can only create tokens for individual service accounts");
     if (!reads && request.subresource != "token")
         return denied("can only create token subresource of serviceaccount");
@@ -244,13 +246,13 @@ AccessDecision NodeAuthorizer::own_named(const std::string& node,
                                          const AccessRequest& request) const {
     const bool lease = request.resource == "leases";
     const std::string_view what = lease ? "node lease" : "CSINode";
-    if (!is_one_of(request.verb, {"get", "create", "update", "patch", "delete"}))
+    if (!has_verb(request, {Verb::kGet, Verb::kCreate, Verb::kUpdate, Verb::kPatch, Verb::kDelete}))
         return denied(fmt::format("can only get, create, update, patch, or delete a {}", what));
     if (lease && request.namespace_name != "kube-node-lease")
         return denied("can only access leases in the \"kube-node-lease\" system namespace");
     if (!lease && !request.subresource.empty())
         return denied("cannot authorize CSINode subresources");
-    if (request.verb != "create" && request.name != node)
+    if (!has_verb(request, {Verb::kCreate}) && request.name != node)
         return denied(
             fmt::format("can only access {} with the same name as the requesting node", what));
     return allowed();
@@ -258,14 +260,14 @@ AccessDecision NodeAuthorizer::own_named(const std::string& node,
 
 AccessDecision NodeAuthorizer::slices(const std::string& node, const AccessRequest& request) const {
     if (!request.subresource.empty()) return denied("cannot authorize ResourceSlice subresources");
-    if (request.verb == "create") return allowed();
-    if (is_one_of(request.verb, {"watch", "list", "deletecollection"}))
+    if (has_verb(request, {Verb::kCreate})) return allowed();
+    if (has_verb(request, {Verb::kWatch, Verb::kList, Verb::kDeleteCollection}))
         return selected(request, "spec.nodeName") == node
                    ? allowed()
                    : denied(
                          "can only list/watch/deletecollection resourceslices with nodeName "
                          "field selector");
-    if (!is_one_of(request.verb, {"get", "update", "patch", "delete"}))
+    if (!has_verb(request, {Verb::kGet, Verb::kUpdate, Verb::kPatch, Verb::kDelete}))
         return denied("can only read and write ResourceSlices");
     if (is_for<dra::ResourceSlice>(node, request, caches_)) return allowed();
     return denied(fmt::format("no relationship found between node '{}' and this object", node));
@@ -275,25 +277,25 @@ AccessDecision NodeAuthorizer::pod_certificates(const std::string& node,
                                                 const AccessRequest& request) const {
     if (!request.subresource.empty())
         return denied("nodes may not access the status subresource of PodCertificateRequests");
-    if (request.verb == "create") return allowed();
-    if (!is_one_of(request.verb, {"list", "watch"})) return read_related(node, request);
+    if (has_verb(request, {Verb::kCreate})) return allowed();
+    if (!has_verb(request, {Verb::kList, Verb::kWatch})) return read_related(node, request);
     if (selected(request, "spec.nodeName") == node) return allowed();
     return denied("can only list/watch podcertificaterequests with nodeName field selector");
 }
 
 AccessDecision NodeAuthorizer::nodes(const std::string& node, const AccessRequest& request) const {
     const bool own = request.name == node;
-    if (request.subresource == "status" && is_one_of(request.verb, {"update", "patch"})) {
+    if (request.subresource == "status" && has_verb(request, {Verb::kUpdate, Verb::kPatch})) {
         // A write to the status of a missing Node gets NotFound.
         const auto& all = api::resource_of<core::Node>();
         if (own || !caches_.of(all).find(all.storage_key("", request.name))) return allowed();
         return denied(fmt::format("node '{}' cannot modify other nodes", node));
     }
     if (!request.subresource.empty()) return denied("");
-    if (request.verb == "create") return allowed();
-    if (is_one_of(request.verb, {"update", "patch"}))
+    if (has_verb(request, {Verb::kCreate})) return allowed();
+    if (has_verb(request, {Verb::kUpdate, Verb::kPatch}))
         return own ? allowed() : denied(fmt::format("node '{}' cannot modify other nodes", node));
-    if (!is_one_of(request.verb, {"get", "list", "watch"})) return denied("");
+    if (!has_verb(request, {Verb::kGet, Verb::kList, Verb::kWatch})) return denied("");
     if (own) return allowed();
     if (request.name.empty())
         return denied(
@@ -312,15 +314,17 @@ AccessDecision NodeAuthorizer::pods(const std::string& node, const AccessRequest
         return denied(fmt::format("no relationship found between node '{}' and this object", node));
     };
     if (request.subresource == "status")
-        return is_one_of(request.verb, {"update", "patch"}) ? allowed() : denied("");
-    if (request.subresource == "eviction") return request.verb == "create" ? allowed() : denied("");
+        return has_verb(request, {Verb::kUpdate, Verb::kPatch}) ? allowed() : denied("");
+    if (request.subresource == "eviction")
+        return has_verb(request, {Verb::kCreate}) ? allowed() : denied("");
     if (!request.subresource.empty()) return denied("");
-    if (request.verb == "create") return allowed();
+    if (has_verb(request, {Verb::kCreate})) return allowed();
     // One that is not there may be deleted: the node is told so.
-    if (request.verb == "delete" && !request.name.empty())
+    if (has_verb(request, {Verb::kDelete}) && !request.name.empty())
         return !found || found->node() == node ? allowed() : elsewhere();
-    if (request.verb == "get") return found && found->node() == node ? allowed() : elsewhere();
-    if (!is_one_of(request.verb, {"list", "watch"})) return denied("");
+    if (has_verb(request, {Verb::kGet}))
+        return found && found->node() == node ? allowed() : elsewhere();
+    if (!has_verb(request, {Verb::kList, Verb::kWatch})) return denied("");
     if (selected(request, "spec.nodeName") == node) return allowed();
     if (request.name.empty())
         return denied("can only list/watch pods with spec.nodeName field selector");
@@ -333,8 +337,8 @@ AccessDecision NodeAuthorizer::authorize(const std::string& node,
     const std::string& resource = request.resource;
     const std::string& group = request.api_group;
     if (request.is_resource && group.empty()) {
-        if (is_one_of(resource,
-                      {"secrets", "configmaps", "persistentvolumeclaims", "persistentvolumes"}))
+        if (resource == "secrets" || resource == "configmaps" ||
+            resource == "persistentvolumeclaims" || resource == "persistentvolumes")
             return read_related(node, request);
         if (resource == "serviceaccounts") return account_token(node, request);
         if (resource == "nodes") return nodes(node, request);

@@ -40,7 +40,8 @@ std::mutex& mutex_of(const Cached* object) {
 }
 
 // Nullopt unless `bytes` is an envelope in our form, which can be served without decoding it.
-std::optional<api::Sections> message_in(const api::ResourceInfo& resource, std::string_view bytes) {
+std::optional<api::Sections> message_in(const api::ResourceInfo& resource, std::string_view bytes,
+                                        const Cached* previous) {
     static constexpr int kSelfLink[] = {kMetadataField,
                                         api::meta::ObjectMeta::kSelfLinkFieldNumber};
     if (!api::is_envelope(bytes) || !resource.has_own_message()) return std::nullopt;
@@ -51,7 +52,8 @@ std::optional<api::Sections> message_in(const api::ResourceInfo& resource, std::
         envelope->type.api_version != resource.api_version() ||
         api::wire::find(envelope->raw, kSelfLink))
         return std::nullopt;
-    return api::Sections::of_message(*resource.prototype().GetDescriptor(), envelope->raw);
+    return api::Sections::of_message(*resource.prototype().GetDescriptor(), envelope->raw,
+                                     previous != nullptr ? &previous->sections() : nullptr);
 }
 
 // What selectors and the Node authorizer read of an object that is stored in another form.
@@ -135,6 +137,10 @@ std::string Cached::bytes() const {
     return text_ ? text_->join() : api::encode_envelope_raw(type_meta(resource_), message_.join());
 }
 
+bool Cached::is_own_json() const {
+    return text_ && text_->starts_with(R"({"kind":)");
+}
+
 std::optional<std::string_view> Cached::label(std::string_view key) const {
     return message_.find_in_metadata(api::meta::ObjectMeta::kLabelsFieldNumber, key);
 }
@@ -146,8 +152,9 @@ std::string Cached::uid() const {
 }
 
 std::shared_ptr<const Cached> Cached::make(const api::ResourceInfo& resource, std::string key,
-                                           std::int64_t revision, std::string_view bytes) {
-    if (auto message = message_in(resource, bytes))
+                                           std::int64_t revision, std::string_view bytes,
+                                           const Cached* previous) {
+    if (auto message = message_in(resource, bytes, previous))
         return std::make_shared<Cached>(Private(), resource, resource.generation, std::move(key),
                                         revision, std::move(*message), nullptr, bytes.size());
     if (const auto object = decode_stored(resource, bytes)) {
@@ -246,9 +253,7 @@ api::ObjectPtr Cached::object() const {
     if (source == nullptr) {
         made = decode();
     } else {
-        // Our JSON starts with the kind. Another writer's may need pruning, however recent it is.
-        const bool is_ours =
-            resource_.has_own_message() || bytes().starts_with(R"({"kind":)");
+        const bool is_ours = resource_.has_own_message() || is_own_json();
         made =
             kinds::rules_of(resource_).shown(resource_, source->object(), is_ours ? revision_ : 0);
     }

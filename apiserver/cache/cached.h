@@ -20,9 +20,10 @@ class Cached {
   public:
     // Null when the bytes are no object of the resource (anybody may write below /registry):
     // logged; the object still exists (ObjectCache::check_decodable). An object that
-    // kube-apiserver wrote is brought into our form.
+    // kube-apiserver wrote is brought into our form. `previous`, an earlier revision, saves work.
     static std::shared_ptr<const Cached> make(const api::ResourceInfo& resource, std::string key,
-                                              std::int64_t revision, std::string_view bytes);
+                                              std::int64_t revision, std::string_view bytes,
+                                              const Cached* previous = nullptr);
     ~Cached();
     Cached(const Cached&) = delete;
     Cached& operator=(const Cached&) = delete;
@@ -61,6 +62,8 @@ class Cached {
     const api::Sections& sections() const { return message_; }
     // Whether it is stored as the protobuf message of its resource.
     bool is_protobuf() const { return text_ == nullptr; }
+    // Whether it is stored as JSON in our form. Another writer's may need pruning, however recent.
+    bool is_own_json() const;
 
     // Needs no decoding if is_protobuf().
     std::string uid() const;

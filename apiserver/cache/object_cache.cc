@@ -160,7 +160,8 @@ CacheEventPtr ObjectCache::apply(const kvstore::Event& event) {
     made->revision = record->mod_revision;
     made->previous = find(event.key);
     if (!event.is_delete) {
-        made->object = Cached::make(resource_, event.key, made->revision, record->value);
+        made->object =
+            Cached::make(resource_, event.key, made->revision, record->value, made->previous.get());
         if (!made->object) {
             // The object still exists, so watchers must not see a deletion.
             content_.undecodable[event.key] = why_undecodable(record->value);

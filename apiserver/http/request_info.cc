@@ -52,10 +52,14 @@ bool RequestInfo::flag(std::string_view key) const {
     return value && *value != "0" && !net::equals_ignoring_case(*value, "false");
 }
 
-bool is_long_running(const RequestInfo& info) {
+bool is_connect(std::string_view subresource) {
     constexpr std::string_view kStreams[] = {"attach", "exec", "log", "portforward", "proxy"};
-    return info.is_resource && (info.verb == Verb::kWatch || info.verb == Verb::kProxy ||
-                                std::ranges::count(kStreams, info.subresource) > 0);
+    return std::ranges::count(kStreams, subresource) > 0;
+}
+
+bool is_long_running(const RequestInfo& info) {
+    return info.is_resource &&
+           (info.verb == Verb::kWatch || info.verb == Verb::kProxy || is_connect(info.subresource));
 }
 
 bool is_health_check(const RequestInfo& info) {

@@ -37,6 +37,8 @@ struct RequestInfo {
     bool flag(std::string_view key) const;
 };
 
+// Whether the subresource is a connection to a node, a pod or a Service.
+bool is_connect(std::string_view subresource);
 // Watches, exec, attach, logs, port forwarding and proxies. They have no timeout.
 bool is_long_running(const RequestInfo& info);
 // /healthz, /livez, /readyz and the paths below them.

@@ -12,25 +12,20 @@ namespace apiserver {
 namespace {
 
 struct MetricVerb {
-    std::string_view authorized;
+    Verb verb;
     const char* label;
     const char* method;
 };
 constexpr MetricVerb kMetricVerbs[] = {
-    {"get", "GET", "GET"},          {"update", "PUT", "PUT"},
-    {"patch", "PATCH", "PATCH"},    {"create", "POST", "POST"},
-    {"list", "LIST", "GET"},        {"watch", "WATCH", "GET"},
-    {"delete", "DELETE", "DELETE"}, {"deletecollection", "DELETE", "DELETE"}};
-constexpr MetricVerb kOtherVerb{"", "other", "other"};
+    {Verb::kGet, "GET", "GET"},          {Verb::kUpdate, "PUT", "PUT"},
+    {Verb::kPatch, "PATCH", "PATCH"},    {Verb::kCreate, "POST", "POST"},
+    {Verb::kList, "LIST", "GET"},        {Verb::kWatch, "WATCH", "GET"},
+    {Verb::kDelete, "DELETE", "DELETE"}, {Verb::kDeleteCollection, "DELETE", "DELETE"}};
+constexpr MetricVerb kOtherVerb{Verb::kOther, "other", "other"};
 
-const MetricVerb& metric_verb(std::string_view authorized) {
-    const auto* found = std::ranges::find(kMetricVerbs, authorized, &MetricVerb::authorized);
+const MetricVerb& metric_verb(Verb verb) {
+    const auto* found = std::ranges::find(kMetricVerbs, verb, &MetricVerb::verb);
     return found != std::end(kMetricVerbs) ? *found : kOtherVerb;
-}
-
-bool is_connect(std::string_view subresource) {
-    return subresource == "log" || subresource == "exec" || subresource == "portforward" ||
-           subresource == "attach" || subresource == "proxy";
 }
 
 // Only these live as long as the process, so that their address can identify them.
@@ -70,9 +65,9 @@ struct SeriesKey {
 SeriesKey series_key(const RequestMetrics::Call& call) {
     SeriesKey key;
     key.verb = metric_verb(call.verb).label;
-    key.scope = call.has_name || call.verb == "create" ? "resource"
-                : call.has_namespace                   ? "namespace"
-                                                       : "cluster";
+    key.scope = call.has_name || call.verb == Verb::kCreate ? "resource"
+                : call.has_namespace                        ? "namespace"
+                                                            : "cluster";
     const api::ResourceInfo* resource = call.resource;
     if (resource == nullptr) return key;
     if (!is_in_built_in_table(resource)) {
@@ -148,11 +143,11 @@ struct RequestMetrics::Cache {
 
     RequestSeries& of(const RequestContext& context) {
         const RequestInfo& info = context.info;
-        Call call{context.resource, info.verb_name, info.subresource, !info.name.empty(),
+        Call call{context.resource, info.verb, info.subresource, !info.name.empty(),
                   !info.namespace_.empty()};
         if (!info.is_resource) {
             SeriesKey key;
-            key.verb = metric_verb(info.verb_name).label;
+            key.verb = metric_verb(info.verb).label;
             call.subresource = key.subresource = counted_path(info);
             return of(std::move(key), call);
         }
@@ -211,7 +206,7 @@ std::string_view RequestMetrics::observe(const Call& call, int status,
                                          std::chrono::nanoseconds latency) {
     RequestSeries& series = cache_->of(series_key(call), call);
     series.requests(status).add();
-    if (call.verb != "watch") series.duration().observe(latency);
+    if (call.verb != Verb::kWatch) series.duration().observe(latency);
     return metric_verb(call.verb).method;
 }
 

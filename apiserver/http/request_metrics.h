@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "api/scheme.h"
+#include "apiserver/http/verb.h"
 #include "base/clock.h"
 
 namespace base {
@@ -55,7 +56,7 @@ class RequestMetrics {
     // A call of the in-process client.
     struct Call {
         const api::ResourceInfo* resource;
-        std::string_view verb;  // as in authorization
+        Verb verb;
         std::string_view subresource;
         bool has_name;
         bool has_namespace;

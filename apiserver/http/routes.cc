@@ -64,10 +64,10 @@ base::Status check_route(const api::ResourceInfo& resource, const RequestInfo& i
         path != version + (is_watch_path ? "/watch" : "") + resource_path(resource, info, name))
         return api::no_such_path();
     // The namespace that was authorized is either the object's own, or the Namespace itself.
-    const bool is_namespace = resource.group.empty() && resource.plural == "namespaces";
-    if (!resource.namespaced && !info.namespace_.empty() && !is_namespace)
+    const kinds::Facts& facts = kinds::rules_of(resource).facts();
+    if (!resource.namespaced && !info.namespace_.empty() && !facts.is_own_namespace)
         return api::no_such_path();
-    const bool is_custom = kinds::rules_of(resource).facts().unstructured;
+    const bool is_custom = facts.unstructured;
     if (resource.namespaced && info.namespace_.empty() &&
         (!name.empty() || !resource.has_verb("list") || (is_custom && !is_query && !is_watch_path)))
         return api::no_such_path();

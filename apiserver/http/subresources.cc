@@ -128,14 +128,13 @@ base::Task<void> handle_review(Worker& server, std::shared_ptr<RequestContext> c
 base::Task<void> handle_subresource(Worker& server, std::shared_ptr<RequestContext> context) {
     const auto& info = context->info;
     if (info.subresource == "scale") co_return co_await handle_scale(server, context);
-    const bool is_stream = info.subresource == "exec" || info.subresource == "attach" ||
-                           info.subresource == "portforward";
-    // Webhooks would take the connection for a dry run, but it would be made.
-    if ((is_stream || info.subresource == "proxy") && net::query_value(info.query, "dryRun"))
-        co_return api::bad_request("dryRun is not supported");
-    if (info.subresource == "proxy") co_return co_await handle_proxy(server, context);
-    if (is_stream || info.subresource == "log")
+    if (is_connect(info.subresource)) {
+        // Webhooks would take the connection for a dry run, but it would be made.
+        if (info.subresource != "log" && net::query_value(info.query, "dryRun"))
+            co_return api::bad_request("dryRun is not supported");
+        if (info.subresource == "proxy") co_return co_await handle_proxy(server, context);
         co_return co_await handle_pod_stream(server, context);
+    }
     if (info.verb == Verb::kCreate) {
         if (info.subresource == "token") co_return co_await handle_token_request(server, context);
         if (info.subresource == "binding") co_return co_await handle_binding(server, context);

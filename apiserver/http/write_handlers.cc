@@ -17,9 +17,9 @@
 #include "apiserver/http/routes.h"
 #include "apiserver/operations/patch.h"
 #include "apiserver/operations/remove_many.h"
-#include "apiserver/registry/empty_lists.h"
 #include "apiserver/registry/identity.h"
 #include "apiserver/worker.h"
+#include "kinds/empty_lists.h"
 #include "kinds/kind_rules.h"
 #include "schema/custom_resource.h"
 
@@ -192,7 +192,7 @@ base::Task<void> handle_create(Worker& server, std::shared_ptr<RequestContext> c
     CO_TRY(auto decoded, decode_body(*context, body, resource.message_name, type_of(resource)));
     WriteResponse response(*context);
     WriteContext write = response.write_context();
-    CO_TRY(write.empty_lists, owned_empty_lists(resource, body, *decoded.object));
+    CO_TRY(write.empty_lists, kinds::owned_empty_lists(resource, body, *decoded.object));
     CO_TRY(auto created,
            co_await server.registry().create(resource, info.namespace_, std::move(decoded.object),
                                              std::move(write)));
@@ -244,9 +244,9 @@ base::Task<void> handle_update(Worker& server, std::shared_ptr<RequestContext> c
         }
         TRY_VOID(check_version_is_said(resource, api::meta_of(*wanted)));
         boost::json::value source;
-        if (!api::is_envelope(body) && may_have_empty_list(body))
+        if (!api::is_envelope(body) && kinds::may_have_empty_list(body))
             source = api::parse_json(body).value_or(nullptr);
-        TRY_VOID(resolve_empty_lists(source, current, wanted.get()));
+        TRY_VOID(kinds::resolve_empty_lists(source, current, wanted.get()));
         return std::exchange(wanted, nullptr);
     };
     WriteResponse response(*context);
@@ -257,7 +257,7 @@ base::Task<void> handle_update(Worker& server, std::shared_ptr<RequestContext> c
         CO_TRY_VOID(co_await authorize_creation(server, *context));
         CO_TRY(wanted, decode_replacement(*context, body));
         WriteContext write = response.write_context();
-        CO_TRY(write.empty_lists, owned_empty_lists(resource, body, *wanted));
+        CO_TRY(write.empty_lists, kinds::owned_empty_lists(resource, body, *wanted));
         CO_TRY(auto created, co_await server.registry().create(
                                  resource, info.namespace_, std::move(wanted), std::move(write)));
         response.send(201, created);

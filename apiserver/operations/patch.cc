@@ -7,9 +7,9 @@
 #include "api/patch/patch.h"
 #include "api/patch/scope.h"
 #include "api/status.h"
-#include "apiserver/registry/empty_lists.h"
 #include "apiserver/registry/identity.h"
 #include "base/bytes.h"
+#include "kinds/empty_lists.h"
 #include "kinds/kind_rules.h"
 #include "schema/custom_resource.h"
 
@@ -42,7 +42,7 @@ bool patch_within(api::Message* object, const api::Message& current, const api::
                                                  problems, &budget);
     scope.swap(object, (right ? after : before).get());
     if (!right) return false;
-    if (resolve_empty_lists(*patched, current, object)) return true;
+    if (kinds::resolve_empty_lists(*patched, current, object)) return true;
     scope.swap(object, before.get());
     return false;
 }
@@ -126,7 +126,7 @@ base::Result<std::unique_ptr<api::Message>> apply_patch(
     if (!decoded) return no_object(patched, decoded.error().message);
     if (out->GetDescriptor()->full_name() == api::kCustomObject)
         TRY_VOID(check_type(got, type, patched, api::meta_of(*out), api::meta_of(current).name()));
-    TRY_VOID(resolve_empty_lists(patched, current, out.get()));
+    TRY_VOID(kinds::resolve_empty_lists(patched, current, out.get()));
     return out;
 }
 

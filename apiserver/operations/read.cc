@@ -12,6 +12,7 @@
 #include "apiserver/operations/scan.h"
 #include "apiserver/operations/selection.h"
 #include "base/bytes.h"
+#include "kinds/kind_rules.h"
 
 namespace apiserver {
 
@@ -270,7 +271,8 @@ base::Task<ListPage> list_stored(Registry& registry, ListQuery query) {
 
 base::Task<ListPage> list_objects(Registry& registry, ListQuery query) {
     const auto& resource = *query.resource;
-    if (resource.kind == "ComponentStatus") co_return co_await list_components(registry, query);
+    if (kinds::rules_of(resource).facts().is_computed)
+        co_return co_await list_components(registry, query);
     CO_TRY(auto page, co_await list_stored(registry, std::move(query)));
     CO_TRY(page.items, co_await registry.converter().show(std::move(page.items), resource));
     co_return page;
@@ -280,7 +282,7 @@ base::Task<CachedPtr> get_object(Registry& registry, const api::ResourceInfo* re
                                  std::string namespace_name, std::string name,
                                  std::string version) {
     auto& caches = registry.caches();
-    if (resource->kind == "ComponentStatus") {
+    if (kinds::rules_of(*resource).facts().is_computed) {
         CO_TRY(const auto all, co_await component_statuses(caches));
         for (const auto& component : all)
             if (component->key() == "/" + name) co_return component;

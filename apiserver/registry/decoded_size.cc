@@ -2,8 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "api/proto/core_v1_pod.pb.h"
+#include "api/shared_spec.h"
 #include "api/status.h"
+#include "kinds/kind_rules.h"
 
 namespace apiserver {
 namespace {
@@ -11,8 +12,7 @@ namespace {
 // Of a built-in kind. Typical objects grow about fivefold when they are decoded.
 constexpr std::size_t kMaxExpansion = 24;
 constexpr std::size_t kFreeBytes = 128 << 10;
-// One template makes any number of pods.
-constexpr std::size_t kMaxPodSpecBytes = 2 << 20;
+using kinds::kMaxSpecBytes;
 
 base::Status check_limits(const api::ResourceInfo& resource, const api::Message& object) {
     const std::string encoded = object.SerializeAsString();
@@ -21,15 +21,18 @@ base::Status check_limits(const api::ResourceInfo& resource, const api::Message&
     budget.draw_encoded(*object.GetDescriptor(), encoded);
     if (budget.exceeded()) return budget.error();
     const std::size_t decoded = budget.used().bytes;
-    if (resource.custom != nullptr || resource.kind == "CustomResourceDefinition") return {};
+    const kinds::Facts& facts = kinds::rules_of(resource).facts();
+    if (facts.expands_freely) return {};
     if (decoded > kFreeBytes + (kMaxExpansion * encoded.size()))
         return api::request_entity_too_large(fmt::format(
             "the object's {} bytes decode to {}, and the limit is {} times its size plus {}",
             encoded.size(), decoded, kMaxExpansion, kFreeBytes));
-    if (decoded > kMaxPodSpecBytes && resource.kind == "Pod" &&
-        api::Budget::size_of(api::as<api::core::Pod>(object).spec()).bytes > kMaxPodSpecBytes)
+    if (decoded <= kMaxSpecBytes || !facts.bounds_spec) return {};
+    const auto* spec = api::spec_field(*object.GetDescriptor());
+    if (api::Budget::size_of(object.GetReflection()->GetMessage(object, spec)).bytes >
+        kMaxSpecBytes)
         return api::request_entity_too_large(
-            fmt::format("spec: exceeded the limit of {} decoded bytes", kMaxPodSpecBytes));
+            fmt::format("spec: exceeded the limit of {} decoded bytes", kMaxSpecBytes));
     return {};
 }
 
@@ -46,9 +49,9 @@ bool exceeds_budget(const api::ResourceInfo& resource, const api::Message& objec
 
 bool is_small(const api::Sections& object, std::size_t stored_bytes) {
     // Half of the free bytes make up for the envelope. An element has at least 32 bytes.
-    static_assert(kMaxPodSpecBytes / api::Budget::kElementBytes < api::Budget::kRequest.elements);
+    static_assert(kMaxSpecBytes / api::Budget::kElementBytes < api::Budget::kRequest.elements);
     return object.decoded_bytes() <=
-           std::min(kMaxPodSpecBytes, (kFreeBytes / 2) + (kMaxExpansion * stored_bytes));
+           std::min(kMaxSpecBytes, (kFreeBytes / 2) + (kMaxExpansion * stored_bytes));
 }
 
 base::Status check_decoded_size(const api::ResourceInfo& resource, const api::Message& object,

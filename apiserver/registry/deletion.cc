@@ -2,16 +2,12 @@
 
 #include <algorithm>
 
-#include "api/pod.h"
-#include "api/proto/core_v1_config.pb.h"
-#include "api/proto/core_v1_pod.pb.h"
 #include "base/later.h"
 #include "kinds/kind_rules.h"
 
 namespace apiserver {
 namespace {
 
-using api::core::Namespace;
 using std::chrono::seconds;
 
 // Some thirty years: a time that can be written.
@@ -47,20 +43,6 @@ void set_dependents_policy(api::meta::ObjectMeta* m, std::string_view policy,
     }
 }
 
-// Seconds that a deletion leaves the object; only pods that a node runs have any.
-std::int64_t grace_of(const api::Message& object, const api::DeleteOptions& options) {
-    if (object.GetDescriptor() != api::core::Pod::descriptor()) return 0;
-    const auto& pod = api::as<api::core::Pod>(object);
-    std::int64_t grace = pod.spec().has_terminationgraceperiodseconds()
-                             ? pod.spec().terminationgraceperiodseconds()
-                             : 30;
-    if (options.grace_period_seconds) grace = *options.grace_period_seconds;
-    // Nobody would ever confirm the end of a pod that no node has, or that has ended.
-    const bool ended = api::is_terminal(pod);
-    if (pod.spec().nodename().empty() || ended) return 0;
-    return grace < 0 ? 1 : std::min(grace, kMaxGraceSeconds);
-}
-
 // Grace counts from the first request, and can only shorten.
 void mark(api::meta::ObjectMeta* m, std::int64_t grace,
           std::chrono::system_clock::time_point began) {
@@ -76,12 +58,10 @@ void mark(api::meta::ObjectMeta* m, std::int64_t grace,
 
 }  // namespace
 
-bool is_due(const api::Message& object) {
+bool is_due(const api::ResourceInfo& resource, const api::Message& object) {
     const auto& m = api::meta_of(object);
     return m.has_deletiontimestamp() && m.deletiongraceperiodseconds() <= 0 &&
-           m.finalizers().empty() &&
-           (object.GetDescriptor() != Namespace::descriptor() ||
-            api::as<Namespace>(object).spec().finalizers().empty());
+           m.finalizers().empty() && !kinds::rules_of(resource).delays_deletion(object);
 }
 
 Deletion plan_deletion(const api::ResourceInfo& resource, const api::Message& old,
@@ -92,14 +72,11 @@ Deletion plan_deletion(const api::ResourceInfo& resource, const api::Message& ol
     auto* m = api::mutable_meta(object.get());
     if (!rules.facts().ignores_propagation_policy)
         set_dependents_policy(m, options.propagation_policy, rules.facts());
-    if (!m->has_deletiontimestamp()) rules.prepare_delete(object.get());
-    mark(m, grace_of(old, options), now);
-    if (old.GetDescriptor() == Namespace::descriptor()) {
-        static_cast<Namespace*>(object.get())->mutable_status()->set_phase("Terminating");
-        m->clear_deletiongraceperiodseconds();
-    }
-    if (!is_due(*object)) return {false, object};
-    return {true, old.GetDescriptor() == api::core::Pod::descriptor() ? object : nullptr};
+    const auto grace = rules.grace_seconds(old, options.grace_period_seconds);
+    mark(m, std::min(grace.value_or(0), kMaxGraceSeconds), now);
+    if (!api::is_deleting(old)) rules.prepare_delete(object.get());
+    if (!is_due(resource, *object)) return {false, object};
+    return {true, grace ? object : nullptr};
 }
 
 }  // namespace apiserver

@@ -7,8 +7,8 @@ namespace apiserver {
 
 struct Deletion {
     bool at_once = false;  // else it is marked, and waits for its grace or its finalizers
-    // As it is marked. Null for what goes at once, but for pods: their answer says that their grace
-    // is over.
+    // As it is marked. Null for what goes at once, unless its kind has a grace period: the response
+    // then says that this is over.
     std::shared_ptr<api::Message> object;
 };
 Deletion plan_deletion(const api::ResourceInfo& resource, const api::Message& old,
@@ -16,6 +16,6 @@ Deletion plan_deletion(const api::ResourceInfo& resource, const api::Message& ol
                        std::chrono::system_clock::time_point now);
 
 // Whether it is marked, and nothing holds it back any more.
-bool is_due(const api::Message& object);
+bool is_due(const api::ResourceInfo& resource, const api::Message& object);
 
 }  // namespace apiserver

@@ -7,17 +7,34 @@
 #include "api/shared_spec.h"
 #include "api/util.h"
 #include "kinds/kind_rules.h"
+#include "schema/settled_spec.h"
 
 namespace apiserver {
 namespace {
 
 // A spec that another server or an earlier release stored may lack a default, which the first
 // write here adds.
-bool may_lend_spec(const Cached& stored, std::string_view subresource) {
-    if (subresource != "status" || !stored.is_protobuf()) return false;
+bool may_lend_spec(const Cached& stored) {
+    if (!stored.is_protobuf()) return false;
     const api::Section* const spec = stored.sections().spec();
     return spec != nullptr && spec->has_defaults() &&
-           kinds::rules_of(stored.resource()).facts().independent_status;
+           kinds::rules_of(stored.resource()).facts().lends_spec;
+}
+
+// What `transform`, which ignores the spec, makes of `old` when it does not get to see the spec.
+// Null if that is not possible, or fails: an error may quote the whole object.
+std::shared_ptr<api::Message> transform_rest(const Cached& stored, const api::ObjectPtr& old,
+                                             const Registry::Transform& transform) {
+    if (may_lend_spec(stored)) {
+        auto rest = transform(*api::without_spec(old));
+        return rest ? api::with_spec_of(old, std::move(*rest)) : nullptr;
+    }
+    if (stored.resource().custom == nullptr || !stored.is_own_json()) return nullptr;
+    const api::SettledSpec spec(stored.resource(), *old);
+    const auto stub = spec.stub_of(*old);
+    if (stub == nullptr) return nullptr;
+    auto rest = transform(*stub);
+    return rest && spec.restore(rest->get()) ? std::move(*rest) : nullptr;
 }
 
 bool has_equal_spec(const api::Message& a, const api::Message& b) {
@@ -32,16 +49,12 @@ base::Result<Draft> Draft::of_update(const CachedPtr& stored, std::string_view s
     Draft out(nullptr);
     out.stored_ = stored;
     out.old_ = stored->object();
-    const bool may_borrow = may_lend_spec(*stored, subresource);
-    if (may_borrow && context.ignores_spec) {
-        // An error may quote the whole object, so it comes from the second call.
-        if (auto rest = transform(*api::without_spec(out.old_))) {
-            out.object_ = api::with_spec_of(out.old_, std::move(*rest));
-            return out;
-        }
-    }
+    const bool is_status = subresource == "status";
+    if (context.ignores_spec && (is_status || subresource.empty()))
+        out.object_ = transform_rest(*stored, out.old_, transform);
+    if (out.object_) return out;
     TRY(auto whole, transform(*out.old_));
-    if (may_borrow && has_equal_spec(*whole, *out.old_))
+    if (is_status && may_lend_spec(*stored) && has_equal_spec(*whole, *out.old_))
         out.object_ = api::with_spec_of(out.old_, std::move(whole));
     else
         out.object_ = std::move(whole);
@@ -69,7 +82,8 @@ void Draft::encode(const api::ResourceInfo& resource) {
         {.api_version = std::string(api::storage_version_of(resource).api_version),
          .kind = std::string(resource.kind)},
         message);
-    sections_ = api::Sections::of_message(*object_->GetDescriptor(), message);
+    sections_ = api::Sections::of_message(*object_->GetDescriptor(), message,
+                                          stored_ ? &stored_->sections() : nullptr);
     if (sections_ && sections_->spec() != nullptr) sections_->spec()->note_defaults();
 }
 

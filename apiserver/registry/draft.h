@@ -1,10 +1,11 @@
 #pragma once
 // Draft: the object that a write wants to store, from its first form to its stored bytes.
 //
-// A status update leaves the spec alone. Its draft therefore points to the decoded spec of the
-// stored object, and takes that spec's bytes as they are. Admission and validation still see a
-// whole object. The result is the same as that of copying, defaulting, comparing and encoding the
-// spec (test/apiserver/draft_test.cc). API loop.
+// A status update, or a patch of the metadata, leaves the spec alone. Its draft therefore points to
+// the decoded spec of the stored object, and takes that spec's bytes as they are. A custom
+// resource's draft takes the spec's text. Admission and validation still see a whole object. The
+// result is the same as that of copying, defaulting, comparing and encoding the spec
+// (test/apiserver/draft_test.cc). API loop.
 
 #include <memory>
 #include <optional>

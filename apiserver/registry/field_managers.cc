@@ -9,7 +9,7 @@
 #include "api/codec/reader.h"
 #include "api/status.h"
 #include "api/util.h"
-#include "apiserver/registry/empty_lists.h"
+#include "kinds/empty_lists.h"
 #include "kinds/kind_rules.h"
 #include "kinds/status_metadata.h"
 #include "schema/apply/apply.h"
@@ -331,7 +331,8 @@ base::Result<std::unique_ptr<api::Message>> apply_configuration(
         api::from_json(api::json_text(applied.object), out.get(), nullptr, nullptr, &budget);
     if (!decoded)
         return budget.exceeded() ? budget.error() : api::bad_request(decoded.error().message);
-    TRY_VOID(resolve_empty_lists(applied.object, live ? *live : asked.prototype(), out.get()));
+    TRY_VOID(
+        kinds::resolve_empty_lists(applied.object, live ? *live : asked.prototype(), out.get()));
     // A Node is created with its status, but that gives no ownership.
     if (live == nullptr) {
         for (auto& entry : applied.managers.entries())

@@ -61,7 +61,7 @@ struct WriteContext {
     bool is_own = false;
     // As upstream, repeated owner references in a patch are dropped only after admission.
     bool is_patch = false;
-    // Of a create: the result of owned_empty_lists() (empty_lists.h).
+    // Of a create: the result of kinds::owned_empty_lists().
     std::string empty_lists;
 
     // Of what the API server writes by itself.

@@ -329,7 +329,7 @@ base::Task<void> Registry::Write::draft_update(const Transform* transform) {
     if (!context_.is_patch) name_owners_once(m, context_);
     ManagedFields sent = std::move(*m->mutable_managedfields());
     // First the defaults: what a client leaves out is no change.
-    kinds::set_defaults(resource_, object, &old);
+    kinds::rules_of(resource_).set_update_defaults(resource_, object, old);
     own_changed(asked_, context_, subresource, old, std::move(sent), object);
     if (subresource == "scale") drop_scale_times(object);
     request_.name = api::meta_of(old).name();
@@ -379,7 +379,7 @@ Registry::Write::Attempt Registry::Write::try_update(const Transform* transform)
 
     Reserved freed = reserved_by(*draft_.old());
     // An object that is being deleted goes with its last finalizer.
-    if (is_due(*draft_.object())) {
+    if (is_due(resource_, *draft_.object())) {
         CO_TRY(const bool erased,
                co_await registry_.erase(resource_, key_, revision, std::move(freed), context_.term,
                                         &current_));

@@ -50,6 +50,15 @@ void prepare_namespace_update(core::Namespace* ns, const core::Namespace& old,
     name_in_labels(ns);
 }
 
+void prepare_namespace_delete(core::Namespace* ns) {
+    ns->mutable_status()->set_phase("Terminating");
+    ns->mutable_metadata()->clear_deletiongraceperiodseconds();
+}
+
+bool has_spec_finalizers(const api::Message& ns) {
+    return !api::as<core::Namespace>(ns).spec().finalizers().empty();
+}
+
 void check_finalizer(const std::string& name, const Place& at) {
     at.obeys(name, api::bad_qualified_name);
     if (name.find('/') == name.npos && name != "kubernetes" && name != "orphan" &&
@@ -201,49 +210,52 @@ void complete_namespace(api::core::Namespace* object) {
 }  // namespace
 
 Rows core_kinds() {
-    return {{"bindings", binding_rules()},
-            {"componentstatuses", {.cells = typed<component_cells>}},
-            {"configmaps", config_map_rules()},
-            {"endpoints", endpoints_rules()},
-            {"events", event_rules()},
-            {"limitranges", limit_range_rules()},
-            {"namespaces",
-             {.facts = {.bad_name = api::bad_dns1123_label},
-              .prepare = typed<prepare_namespace>,
-              .prepare_update = typed<prepare_namespace_update>,
-              .check_new = typed<check_new_namespace>,
-              .check_status = typed<check_namespace_status>,
-              .check_part = typed<check_finalize>,
-              .defaults = {.constants = {{"core.v1.NamespaceStatus", "phase", "Active"}},
-                           .completions = {{"core.v1.Namespace", typed<complete_namespace>}}},
-              .cells = typed<namespace_cells>}},
-            {"nodes", node_rules()},
-            {"persistentvolumeclaims", claim_rules()},
-            {"persistentvolumes", volume_rules()},
-            {"pods", pod_rules()},
-            {"podtemplates",
-             {.facts = {.generation = true, .returns_deleted = true},
-              .check = typed<check_pod_template>,
-              .warnings = typed<pod_template_warnings>,
-              .cells = typed<pod_template_cells>}},
-            {"replicationcontrollers",
-             {.facts = {.generation = true, .orphans_dependents = true},
-              .check = typed<check_controller>,
-              .check_status = typed<check_controller_status>,
-              .warnings = typed<warn_of_name_and_template<core::ReplicationController>>,
-              .defaults = {.constants = {{"core.v1.ReplicationControllerSpec", "replicas", "1"}},
-                           .completions = {{"core.v1.ReplicationController",
-                                            typed<complete_controller>}}},
-              .cells = typed<controller_cells>}},
-            {"resourcequotas", quota_rules()},
-            {"secrets", secret_rules()},
-            {"serviceaccounts",
-             {.facts = {.returns_deleted = true},
-              .prepare = typed<prepare_account>,
-              .prepare_update = typed<prepare_account_update>,
-              .warnings = typed<account_warnings>,
-              .cells = typed<named_cells<core::ServiceAccount>>}},
-            {"services", service_rules()}};
+    return {
+        {"bindings", binding_rules()},
+        {"componentstatuses", {.facts = {.is_computed = true}, .cells = typed<component_cells>}},
+        {"configmaps", config_map_rules()},
+        {"endpoints", endpoints_rules()},
+        {"events", event_rules()},
+        {"limitranges", limit_range_rules()},
+        {"namespaces",
+         {.facts = {.is_own_namespace = true, .bad_name = api::bad_dns1123_label},
+          .prepare = typed<prepare_namespace>,
+          .prepare_update = typed<prepare_namespace_update>,
+          .prepare_delete = typed<prepare_namespace_delete>,
+          .delays_deletion = has_spec_finalizers,
+          .check_new = typed<check_new_namespace>,
+          .check_status = typed<check_namespace_status>,
+          .check_part = typed<check_finalize>,
+          .defaults = {.constants = {{"core.v1.NamespaceStatus", "phase", "Active"}},
+                       .completions = {{"core.v1.Namespace", typed<complete_namespace>}}},
+          .cells = typed<namespace_cells>}},
+        {"nodes", node_rules()},
+        {"persistentvolumeclaims", claim_rules()},
+        {"persistentvolumes", volume_rules()},
+        {"pods", pod_rules()},
+        {"podtemplates",
+         {.facts = {.generation = true, .returns_deleted = true},
+          .check = typed<check_pod_template>,
+          .warnings = typed<pod_template_warnings>,
+          .cells = typed<pod_template_cells>}},
+        {"replicationcontrollers",
+         {.facts = {.generation = true, .orphans_dependents = true},
+          .check = typed<check_controller>,
+          .check_status = typed<check_controller_status>,
+          .warnings = typed<warn_of_name_and_template<core::ReplicationController>>,
+          .defaults = {.constants = {{"core.v1.ReplicationControllerSpec", "replicas", "1"}},
+                       .completions = {{"core.v1.ReplicationController",
+                                        typed<complete_controller>}}},
+          .cells = typed<controller_cells>}},
+        {"resourcequotas", quota_rules()},
+        {"secrets", secret_rules()},
+        {"serviceaccounts",
+         {.facts = {.returns_deleted = true},
+          .prepare = typed<prepare_account>,
+          .prepare_update = typed<prepare_account_update>,
+          .warnings = typed<account_warnings>,
+          .cells = typed<named_cells<core::ServiceAccount>>}},
+        {"services", service_rules()}};
 }
 
 }  // namespace kinds

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "api/pod.h"
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/release.h"
 #include "api/util.h"
@@ -148,6 +149,16 @@ void prepare_pod_update(core::Pod* pod, const core::Pod& before, std::string_vie
     *pod->mutable_metadata() = before.metadata();
 }
 
+std::int64_t pod_grace_seconds(const api::Message& object, std::optional<std::int64_t> requested) {
+    const auto& pod = api::as<core::Pod>(object);
+    // Nobody would ever confirm the end of a pod that no node has, or that has ended.
+    if (pod.spec().nodename().empty() || api::is_terminal(pod)) return 0;
+    const auto& spec = pod.spec();
+    const std::int64_t grace = requested.value_or(
+        spec.has_terminationgraceperiodseconds() ? spec.terminationgraceperiodseconds() : 30);
+    return grace < 0 ? 1 : grace;
+}
+
 void check_new_pod(const core::Pod& pod, const Place& at) {
     const Place spec = at / "spec";
     if (!pod.spec().ephemeralcontainers().empty())
@@ -184,11 +195,13 @@ BuiltIn pod_rules() {
     static constexpr int kNodeName[] = {core::Pod::kSpecFieldNumber,
                                         core::PodSpec::kNodeNameFieldNumber};
     return {.facts = {.generation = true,
-                      .independent_status = true,
+                      .lends_spec = true,
                       .returns_deleted = true,
+                      .bounds_spec = true,
                       .node_name_path = kNodeName},
             .prepare = typed<prepare_pod>,
             .prepare_update = typed<prepare_pod_update>,
+            .grace_seconds = pod_grace_seconds,
             .check = typed<check_pod>,
             .check_new = typed<check_new_pod>,
             .check_update = typed<check_pod_update>,

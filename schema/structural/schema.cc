@@ -62,6 +62,11 @@ void Schema::validate(const json::object& object, const json::object* old,
     run_rules_on_valid(object, old, *root_, errors);
 }
 
+bool Schema::has_rules_on_spec() const {
+    const Node* spec = root_->field("spec");
+    return !root_->rules.empty() || (spec != nullptr && spec->any_rules);
+}
+
 void Schema::validate_status(const json::object& object, const json::object& old,
                              FieldErrors* errors) const {
     const json::value* status = object.if_contains("status");

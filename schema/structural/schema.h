@@ -59,6 +59,8 @@ class Schema {
     // The same for a write to the status subresource: of the schema, only that of `status` counts.
     void validate_status(const boost::json::object& object, const boost::json::object& old,
                          FieldErrors* errors) const;
+    // Whether an x-kubernetes-validations rule can read the spec.
+    bool has_rules_on_spec() const;
 
     // The schema as JSON for OpenAPI v3 documents, with apiVersion, kind and metadata described.
     // `metadata_ref` is where the document has ObjectMeta ("#/components/schemas/…").

@@ -7,45 +7,20 @@
 #include "api/proto/core_v1_pod.pb.h"
 #include "api/shared_spec.h"
 #include "api/util.h"
-#include "apiserver/admission/write.h"
+#include "apiserver/admission/admission.h"
 #include "apiserver/operations/patch.h"
 #include "apiserver/registry/field_managers.h"
 #include "base/crc32c.h"
 #include "base/virtual_time.h"
 #include "kinds/kind.h"
-#include "test/api/all_messages.h"
+#include "test/api/random_objects.h"
 #include "test/apiserver/registry_fixture.h"
 
 namespace apiserver {
 namespace {
 
-// Keeps about `percent` of the fields at each level, and changes some strings.
-void thin_out(api::Message* message, base::Random& random, std::uint64_t percent) {
-    const auto& type = api::codec::type_info(*message);
-    if (type.form != api::codec::Form::kObject) return;
-    for (const auto& f : type) {
-        if (!random.chance(percent, 100))
-            f.reflection->ClearField(message, f.field);
-        else if (f.message != nullptr)
-            f.for_each_message(message, [&](auto* part) { thin_out(part, random, percent); });
-        else if (f.type == api_test::FieldDescriptor::TYPE_STRING && !f.repeated && !f.map)
-            f.reflection->SetString(message, f.field, "s" + std::to_string(random.below(200)));
-    }
-}
-
-std::unique_ptr<api::Message> random_object(const api::Message& full, base::Random& random,
-                                            std::uint64_t percent) {
-    auto out = api::clone(full);
-    thin_out(out.get(), random, percent);
-    api::mutable_meta(out.get());
-    return out;
-}
-
-std::unique_ptr<api::Message> full_object(const api::ResourceInfo& resource) {
-    auto out = api::clone(resource.prototype());
-    api_test::fill(out.get());
-    return out;
-}
+using api_test::full_object;
+using api_test::random_object;
 
 TEST(Sections, AgreeWithTheWholeMessageOfEveryKind) {
     base::Random random(1);
@@ -75,6 +50,27 @@ TEST(Sections, AgreeWithTheWholeMessageOfEveryKind) {
             EXPECT_EQ(sections.join(), bytes);
     }
     EXPECT_EQ(api::Section::count(), sections_before);
+}
+
+TEST(Sections, OfAPreviousRevisionAreUsedOnlyWhereTheyFit) {
+    base::Random random(3);
+    const auto& type = *api::core::Pod::descriptor();
+    const auto full = full_object(api::resource_of<api::core::Pod>());
+    for (int round = 0; round < 20; ++round) {
+        const std::string bytes = api::stable_bytes(*random_object(*full, random, 60));
+        const auto previous = api::Sections::of_message(type, bytes).value();
+        for (int i = 0; i < 200; ++i) {
+            std::string changed = bytes;
+            changed[random.below(changed.size())] ^= static_cast<char>(1 << random.below(8));
+            const auto alone = api::Sections::of_message(type, changed);
+            const auto after = api::Sections::of_message(type, changed, &previous);
+            ASSERT_EQ(after.has_value(), alone.has_value());
+            if (!after) continue;
+            EXPECT_EQ(after->join(7), alone->join(7));
+            EXPECT_EQ(after->find(std::array{1, 1}), alone->find(std::array{1, 1}));
+            EXPECT_EQ(after->decoded_bytes(), alone->decoded_bytes());
+        }
+    }
 }
 
 TEST(Sections, ReplicasShareAllOfThem) {
@@ -130,7 +126,7 @@ TEST(SharedSpec, IsNotChangedByAMutatingWebhook) {
     EXPECT_TRUE(api::same(*old, pod));
 }
 
-class StatusUpdates : public RegistryTest {
+class Updates : public RegistryTest {
   protected:
     void load(const api::ResourceInfo& resource) {
         const auto& kv = store_.keys().at(resource.storage_key("n", "x"));
@@ -163,6 +159,8 @@ class StatusUpdates : public RegistryTest {
             R"({"status":{"podIP":"10.0.0.1","replicas":3}})",
             R"({"status":{"conditions":7}})",
             R"({"metadata":{"labels":{"a":"b"},"annotations":{"c":"d"}},"unknown":1})",
+            R"({"metadata":{"labels":{"a":"-"}}})",
+            R"({"metadata":{"labels":null,"finalizers":["example.com/a"]}})",
             R"({"metadata":{"uid":"other"}})",
             R"({"spec":{"hostname":"h","replicas":9}})",
             R"({"sp\u0065c":7})",
@@ -173,15 +171,16 @@ class StatusUpdates : public RegistryTest {
     }
 
     // Returns whether the write shared the spec.
-    bool expect_same_as_whole(const api::ResourceInfo& resource, const std::string& body) {
+    bool expect_same_as_whole(const api::ResourceInfo& resource, const std::string& subresource,
+ const std::string& body) {
         SCOPED_TRACE(body);
         const auto type =
             random_.chance(1, 2) ? api::PatchType::kMerge : api::PatchType::kStrategic;
         const auto patch = patch_with(resource, type, body, nullptr);
-        // A spec that differs is not shared, and the update then copies the stored one.
+        // A spec that differs is not shared, and a status update then copies the stored one.
         const auto whole = [&](const api::Message& current) {
             auto out = patch(current);
-            if (out)
+            if (out && !subresource.empty())
                 current.GetReflection()->ClearField(out->get(),
                                                     api::spec_field(*current.GetDescriptor()));
             return out;
@@ -189,10 +188,10 @@ class StatusUpdates : public RegistryTest {
         const CachedPtr before = registry_.get_cached(resource, "n", "x").value();
         const api::ObjectPtr old = before->object();
         WriteContext context{.dry_run = true, .manager = random_.chance(1, 2) ? "a" : "b"};
-        const auto expected = run(registry_.update(resource, "n", "x", "status", whole, context));
+        const auto expected = run(registry_.update(resource, "n", "x", subresource, whole, context));
         context.dry_run = false;
         context.ignores_spec = random_.chance(3, 4) && ignores_spec(type, body);
-        const auto got = run(registry_.update(resource, "n", "x", "status", patch, context));
+        const auto got = run(registry_.update(resource, "n", "x", subresource, patch, context));
         EXPECT_EQ(api::stable_bytes(*old), before->message()) << "the shared spec was changed";
         if (!got || !expected) {
             EXPECT_EQ(told(got), told(expected));
@@ -213,17 +212,39 @@ class StatusUpdates : public RegistryTest {
     base::Random random_{2};
 };
 
-TEST_F(StatusUpdates, GiveTheBytesAndErrorsOfWholeObjects) {
+TEST_F(Updates, GiveTheBytesAndErrorsOfWholeObjects) {
     for (const auto& resource : api::all_resources()) {
-        if (!kinds::rules_of(resource).facts().independent_status) continue;
+        if (!kinds::rules_of(resource).facts().lends_spec) continue;
         SCOPED_TRACE(resource.kind);
         const auto full = full_object(resource);
-        int shared = 0;
-        for (int round = 0; round < 120 && !HasFailure(); ++round) {
-            if (round % 10 == 0) store_random(resource, *full);
-            shared += expect_same_as_whole(resource, random_patch(*full)) ? 1 : 0;
+        for (const std::string subresource : {"status", ""}) {
+            int shared = 0;
+            for (int round = 0; round < 120 && !HasFailure(); ++round) {
+                if (round % 10 == 0) store_random(resource, *full);
+                shared += expect_same_as_whole(resource, subresource, random_patch(*full)) ? 1 : 0;
+            }
+            EXPECT_GT(shared, 20) << subresource;
         }
-        EXPECT_GT(shared, 20);
+    }
+}
+
+// As after DefaultTolerationSeconds has been enabled.
+TEST_F(Updates, AnAdmissionPluginChangesACopyOfTheSpec) {
+    const auto& pods = api::resource_of<api::core::Pod>();
+    ASSERT_TRUE(registry_.admission().choose({}, {"DefaultTolerationSeconds"}));
+    create("Pod", R"({"metadata":{"name":"x"},"spec":{"containers":[{"name":"c","image":"i",
+        "resources":{"requests":{"cpu":"1"}}}]}})");
+    for (const std::string plugin : {"DefaultTolerationSeconds", "PodTolerationRestriction"}) {
+        load(pods);
+        ASSERT_TRUE(registry_.admission().choose({plugin}, {}));
+        const CachedPtr before = registry_.get_cached(pods, "n", "x").value();
+        const api::ObjectPtr old = before->object();
+        const auto patch = patch_with(pods, api::PatchType::kMerge, "{}", nullptr);
+        const auto got = run(registry_.update(pods, "n", "x", "", patch, {.ignores_spec = true}));
+        ASSERT_TRUE(got) << told(got);
+        EXPECT_GT(api::as<api::core::Pod>(**got).spec().tolerations_size(),
+                  api::as<api::core::Pod>(*old).spec().tolerations_size());
+        EXPECT_EQ(api::stable_bytes(*old), before->message()) << "the shared spec was changed";
     }
 }
 

@@ -1,4 +1,4 @@
-#include "apiserver/registry/empty_lists.h"
+#include "kinds/empty_lists.h"
 
 #include <re2/re2.h>
 
@@ -12,7 +12,7 @@
 #include "api/status.h"
 #include "schema/apply/field_set.h"
 
-namespace apiserver {
+namespace kinds {
 namespace {
 
 struct OwnedList {
@@ -112,4 +112,4 @@ base::Status resolve_empty_lists(const boost::json::value& source, const api::Me
     return {};
 }
 
-}  // namespace apiserver
+}  // namespace kinds

@@ -16,7 +16,7 @@
 #include "api/scheme.h"
 #include "base/result.h"
 
-namespace apiserver {
+namespace kinds {
 
 // False if a request body certainly sets none of these lists to [], and need not be parsed for it.
 bool may_have_empty_list(std::string_view body);
@@ -31,4 +31,4 @@ base::Status resolve_empty_lists(const boost::json::value& source, const api::Me
 base::Result<std::string> owned_empty_lists(const api::ResourceInfo& resource,
                                             std::string_view body, const api::Message& object);
 
-}  // namespace apiserver
+}  // namespace kinds
