@@ -73,10 +73,14 @@ std::string too_many_bytes(std::size_t n) {
 // Collects faults, as upstream joins them.
 class Faults {
   public:
-    void add(bool wrong, const std::string& text) {
+    void add(bool wrong, std::string_view text) {
         if (!wrong) return;
         if (!all_.empty()) all_ += "; ";
         all_ += text;
+    }
+    // The text is made only for a fault, because nearly all names are valid.
+    void limit(std::string_view name, std::size_t most, std::string (*text)(std::size_t)) {
+        if (name.size() > most) add(true, text(most));
     }
     std::string take() { return std::move(all_); }
 
@@ -101,7 +105,7 @@ std::string subdomain_rule() {
 
 std::string bad_dns1123_label(std::string_view s) {
     Faults faults;
-    faults.add(s.size() > kMaxLabel, too_many_characters(kMaxLabel));
+    faults.limit(s, kMaxLabel, too_many_characters);
     if (!is_label(s))
         faults.add(true, is_subdomain(s) ? "must not contain dots"
                                          : regex_error("a lowercase RFC 1123 label must consist of "
@@ -114,14 +118,14 @@ std::string bad_dns1123_label(std::string_view s) {
 
 std::string bad_dns1123_subdomain(std::string_view s) {
     Faults faults;
-    faults.add(s.size() > kMaxSubdomain, too_many_characters(kMaxSubdomain));
+    faults.limit(s, kMaxSubdomain, too_many_characters);
     if (!is_subdomain(s)) faults.add(true, subdomain_rule());
     return faults.take();
 }
 
 std::string bad_dns1035_label(std::string_view s) {
     Faults faults;
-    faults.add(s.size() > kMaxLabel, too_many_characters(kMaxLabel));
+    faults.limit(s, kMaxLabel, too_many_characters);
     if (!is_label(s) || !is_lower(s.front()))
         faults.add(true, regex_error("a DNS-1035 label must consist of lower case alphanumeric "
                                      "characters or '-', start with an alphabetic character, and "
@@ -146,7 +150,7 @@ std::string bad_qualified_name(std::string_view s) {
             faults.add(true, "prefix part " + wrong);
     }
     faults.add(name.empty(), "name part must be non-empty");
-    faults.add(name.size() > kMaxLabel, "name part " + too_many_bytes(kMaxLabel));
+    if (name.size() > kMaxLabel) faults.add(true, "name part " + too_many_bytes(kMaxLabel));
     if (!is_name_part(name))
         faults.add(true, "name part " + regex_error(kNameRule, kNamePattern,
                                                     {"MyName", "my.name", "123-abc"}));
@@ -155,7 +159,7 @@ std::string bad_qualified_name(std::string_view s) {
 
 std::string bad_label_value(std::string_view s) {
     Faults faults;
-    faults.add(s.size() > kMaxLabel, too_many_bytes(kMaxLabel));
+    faults.limit(s, kMaxLabel, too_many_bytes);
     if (!s.empty() && !is_name_part(s))
         faults.add(true, regex_error(
                              "a valid label must be an empty string or consist of alphanumeric "
@@ -204,7 +208,7 @@ std::string bad_env_name(std::string_view s) {
 
 std::string bad_config_map_key(std::string_view s) {
     Faults faults;
-    faults.add(s.size() > kMaxSubdomain, too_many_characters(kMaxSubdomain));
+    faults.limit(s, kMaxSubdomain, too_many_characters);
     if (!is_key(s))
         faults.add(true, regex_error("a valid config key must consist of alphanumeric characters, "
                                      "'-', '_' or '.'",
@@ -221,7 +225,7 @@ std::string bad_port_name(std::string_view s) {
         charset = charset && (is_lower_alnum(c) || c == '-');
         letter = letter || is_lower(c);
     }
-    faults.add(s.size() > kMaxPortName, too_many_characters(kMaxPortName));
+    faults.limit(s, kMaxPortName, too_many_characters);
     faults.add(!charset, "must contain only alpha-numeric characters (a-z, 0-9), and hyphens (-)");
     faults.add(!letter, "must contain at least one letter (a-z)");
     faults.add(s.find("--") != std::string_view::npos, "must not contain consecutive hyphens");

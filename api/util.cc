@@ -2,11 +2,11 @@
 
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
-#include <google/protobuf/util/message_differencer.h>
 
 #include <algorithm>
 #include <charconv>
 
+#include "api/codec/equal.h"
 #include "base/clock.h"
 #include "base/random.h"
 
@@ -50,7 +50,7 @@ bool same(const Message& a, const Message& b) {
 }
 
 bool equivalent(const Message& a, const Message& b) {
-    return same(a, b) || google::protobuf::util::MessageDifferencer::Equivalent(a, b);
+    return codec::is_equivalent(a, b);
 }
 
 std::string stable_bytes(const Message& message) {

@@ -9,15 +9,30 @@ namespace api::codec {
 
 namespace {
 
+// Whether a field that is unset differs from one that is set to its default.
+enum class Presence : bool { kIgnored, kCounts };
+
+template <Presence presence>
+bool equal_fields(const Message& a, const Message& b, const FieldInfo& f);
+
+template <Presence presence>
 bool equal_messages(const Message& a, const Message& b, const TypeInfo& info) {
-    return &a == &b ||
-           std::ranges::all_of(info, [&](const FieldInfo& f) { return is_equal(a, b, f); });
+    return &a == &b || std::ranges::all_of(info, [&](const FieldInfo& f) {
+        return equal_fields<presence>(a, b, f);
+    });
 }
 
+template <Presence presence>
+bool equal_objects(const Message& a, const Message& b) {
+    CHECK(typeid(a) == typeid(b));
+    return equal_messages<presence>(a, b, type_info(a));
+}
+
+template <Presence presence>
 bool equal_single(const Message& a, const Message& b, const FieldInfo& f) {
     switch (f.cpp_type) {
         case FieldDescriptor::CPPTYPE_MESSAGE:
-            return equal_messages(f.nested(a), f.nested(b), f.child());
+            return equal_messages<presence>(f.nested(a), f.nested(b), f.child());
         case FieldDescriptor::CPPTYPE_STRING:
             return f.text(a) == f.text(b);
         case FieldDescriptor::CPPTYPE_BOOL:
@@ -36,11 +51,12 @@ bool equal_single(const Message& a, const Message& b, const FieldInfo& f) {
     }
 }
 
+template <Presence presence>
 bool equal_element(const Message& a, const Message& b, const FieldInfo& f, int i) {
     const auto& r = *f.reflection;
     switch (f.cpp_type) {
         case FieldDescriptor::CPPTYPE_MESSAGE:
-            return equal_messages(f.messages(a)[i], f.messages(b)[i], f.child());
+            return equal_messages<presence>(f.messages(a)[i], f.messages(b)[i], f.child());
         case FieldDescriptor::CPPTYPE_STRING:
             return f.texts(a)[i] == f.texts(b)[i];
         case FieldDescriptor::CPPTYPE_BOOL:
@@ -56,25 +72,35 @@ bool equal_element(const Message& a, const Message& b, const FieldInfo& f, int i
     }
 }
 
+template <Presence presence>
 bool equal_lists(const Message& a, const Message& b, const FieldInfo& f) {
     const int size = f.size(a);
     if (size != f.size(b)) return false;
     for (int i = 0; i < size; ++i)
-        if (!equal_element(a, b, f, i)) return false;
+        if (!equal_element<presence>(a, b, f, i)) return false;
     return true;
+}
+
+template <Presence presence>
+bool equal_fields(const Message& a, const Message& b, const FieldInfo& f) {
+    if (f.map) return f.has_equal_entries(a, b, equal_objects<presence>);
+    if (f.repeated) return equal_lists<presence>(a, b, f);
+    if (presence == Presence::kCounts && f.is_set(a) != f.is_set(b)) return false;
+    return (!f.is_set(a) && !f.is_set(b)) || equal_single<presence>(a, b, f);
 }
 
 }  // namespace
 
 bool is_equal(const Message& a, const Message& b) {
-    CHECK(typeid(a) == typeid(b));
-    return equal_messages(a, b, type_info(a));
+    return equal_objects<Presence::kCounts>(a, b);
 }
 
 bool is_equal(const Message& a, const Message& b, const FieldInfo& f) {
-    if (f.map) return f.has_equal_entries(a, b, is_equal);
-    if (f.repeated) return equal_lists(a, b, f);
-    return f.is_set(a) == f.is_set(b) && (!f.is_set(a) || equal_single(a, b, f));
+    return equal_fields<Presence::kCounts>(a, b, f);
+}
+
+bool is_equivalent(const Message& a, const Message& b) {
+    return equal_objects<Presence::kIgnored>(a, b);
 }
 
 }  // namespace api::codec

@@ -12,5 +12,7 @@ namespace api::codec {
 bool is_equal(const Message& a, const Message& b);
 // The same of one field of both.
 bool is_equal(const Message& a, const Message& b, const FieldInfo& field);
+// As is_equal(), but a field that is unset equals one that is set to its default.
+bool is_equivalent(const Message& a, const Message& b);
 
 }  // namespace api::codec

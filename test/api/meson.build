@@ -1,5 +1,5 @@
 sources = files(
-  'all_messages.cc', 'cron_schedule_test.cc', 'field_access_test.cc', 'json_test.cc', 'patch_test.cc', 'pod_test.cc', 'proto_table_test.cc', 'quantity_test.cc', 'selector_test.cc', 'status_test.cc',
+  'all_messages.cc', 'cron_schedule_test.cc', 'equal_test.cc', 'field_access_test.cc', 'json_test.cc', 'patch_test.cc', 'pod_test.cc', 'proto_table_test.cc', 'quantity_test.cc', 'selector_test.cc', 'status_test.cc',
   'time_test.cc', 'yaml_test.cc')
 api_test = executable('api_test', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: '../../api/pch/objects_pch.h',
