@@ -12,29 +12,16 @@ void WriteBarrier::wrote(WorkQueue& queue, const std::string& key, const Message
 }
 
 void WriteBarrier::deleted(WorkQueue& queue, const std::string& key, const Message& object) {
-    await_change(queue, key, object, 0);
-}
-
-void WriteBarrier::replaced(WorkQueue& queue, const std::string& key, const Message& object) {
-    await_change(queue, key, object, version_of(object));
-}
-
-void WriteBarrier::await_change(WorkQueue& queue, const std::string& key, const Message& object,
-                                std::int64_t replaced) {
-    Hold hold{.queue = &queue,
-              .key = key,
-              .object = meta_of(object).uid(),
-              .replaced = replaced,
-              .lists = lists_};
-    if (shows_change(key_of(object), hold)) return;
+    const std::string& uid = meta_of(object).uid();
+    if (shows_deletion(key_of(object), uid)) return;
     queue.hold(key);
-    changes_.emplace(key_of(object), std::move(hold));
+    deletions_.emplace(key_of(object),
+                       Hold{.queue = &queue, .key = key, .object = uid, .lists = lists_});
 }
 
-bool WriteBarrier::shows_change(const std::string& object_key, const Hold& hold) const {
+bool WriteBarrier::shows_deletion(const std::string& object_key, const std::string& uid) const {
     const ObjectPtr cached = cache_.get(object_key);
-    if (cached == nullptr || meta_of(*cached).uid() != hold.object) return true;
-    return hold.replaced > 0 ? version_of(*cached) > hold.replaced : is_deleting(*cached);
+    return cached == nullptr || meta_of(*cached).uid() != uid || is_deleting(*cached);
 }
 
 void WriteBarrier::release_write(const Hold& hold) const {
@@ -46,11 +33,11 @@ void WriteBarrier::on_event(const Message& object) {
     revision_ = version_of(object);
     while (!writes_.empty() && writes_.begin()->first <= revision_)
         release_write(writes_.extract(writes_.begin()).mapped());
-    if (changes_.empty()) return;
-    for (auto [it, end] = changes_.equal_range(key_of(object)); it != end;) {
-        const bool is_shown = shows_change(it->first, it->second);
+    if (deletions_.empty()) return;
+    for (auto [it, end] = deletions_.equal_range(key_of(object)); it != end;) {
+        const bool is_shown = shows_deletion(it->first, it->second.object);
         if (is_shown) it->second.queue->release(it->second.key);
-        it = is_shown ? changes_.erase(it) : std::next(it);
+        it = is_shown ? deletions_.erase(it) : std::next(it);
     }
 }
 
@@ -64,9 +51,9 @@ void WriteBarrier::end_list(std::int64_t revision) {
         hold.queue->release(hold.key);
         return true;
     });
-    std::erase_if(changes_, [this](const auto& entry) {
+    std::erase_if(deletions_, [this](const auto& entry) {
         const auto& [object_key, hold] = entry;
-        if (!shows_change(object_key, hold) && hold.lists == lists_) return false;
+        if (!shows_deletion(object_key, hold.object) && hold.lists == lists_) return false;
         hold.queue->add(hold.key);
         hold.queue->release(hold.key);
         return true;

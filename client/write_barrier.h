@@ -24,9 +24,6 @@ class WriteBarrier {
     void wrote(WorkQueue& queue, const std::string& key, const Message& written);
     // The same after a deletion, until the cached object is gone or terminating.
     void deleted(WorkQueue& queue, const std::string& key, const Message& object);
-    // The same after a write that was conditional on the resourceVersion of `object`, until the
-    // cache has a later one or none. For a write that may delete it, and so has no revision.
-    void replaced(WorkQueue& queue, const std::string& key, const Message& object);
 
     // The informer's side. It calls these after it has changed the cache.
     void on_event(const Message& object);
@@ -37,20 +34,17 @@ class WriteBarrier {
     struct Hold {
         WorkQueue* queue = nullptr;
         std::string key;
-        std::string object;         // the key of a written object; otherwise its UID
-        std::int64_t replaced = 0;  // the revision that replaced() waits to see gone
-        std::uint64_t lists = 0;    // that had begun before the write's response
+        std::string object;       // the key of a written object, or the UID of a deleted one
+        std::uint64_t lists = 0;  // that had begun before the write's response
     };
-    void await_change(WorkQueue& queue, const std::string& key, const Message& object,
-                      std::int64_t replaced);
-    bool shows_change(const std::string& object_key, const Hold& hold) const;
+    bool shows_deletion(const std::string& object_key, const std::string& uid) const;
     void release_write(const Hold& hold) const;
 
     const ObjectCache& cache_;
     std::int64_t revision_ = 0;  // of the cache
     std::uint64_t lists_ = 0;
-    std::multimap<std::int64_t, Hold> writes_;  // by revision, all after revision_
-    std::multimap<std::string, Hold> changes_;  // by the object's key
+    std::multimap<std::int64_t, Hold> writes_;    // by revision, all after revision_
+    std::multimap<std::string, Hold> deletions_;  // by the object's key
 };
 
 }  // namespace api

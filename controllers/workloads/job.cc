@@ -30,6 +30,15 @@ OwnedPodsOptions rules() {
     return out;
 }
 
+// Those of `let_go` that still look held among `pods`.
+Uids looking_held(const Uids& let_go, const Pods& pods) {
+    Uids out;
+    for (const auto& pod : pods)
+        if (let_go.contains(pod->metadata().uid()) && api::has_finalizer(*pod, kJobTracking))
+            out.insert(pod->metadata().uid());
+    return out;
+}
+
 class Jobs final : public api::Controller {
   public:
     Jobs(base::Loop& loop, std::shared_ptr<api::Client> client, api::Informers& informers,
@@ -39,8 +48,7 @@ class Jobs final : public api::Controller {
           jobs_(informers.of<Job>()),
           namespaces_(informers.optional(api::resource_of<api::core::Namespace>())),
           events_(events),
-          owned_(api::resource_of<Job>(), std::move(client), informers, events, queue(), rules()),
-          pods_(informers.of<Pod>()) {
+          owned_(api::resource_of<Job>(), std::move(client), informers, events, queue(), rules()) {
         jobs_.on_change([this](const auto& before, const auto& now) {
             base::Result<api::LabelSelector> selector = base::cancelled("none");
             // One that has ended adopts nothing.
@@ -61,11 +69,6 @@ class Jobs final : public api::Controller {
         return !is_finished(job) && !is_managed_elsewhere(job);
     }
 
-    struct Sync {
-        std::string key;
-        Uids released;  // the pods whose finalizer this sync has removed
-    };
-
     base::Task<void> reconcile(std::string key) override;
     // Carries out the step. What of it did not work takes back the end that it would have made.
     struct Acted {
@@ -73,12 +76,12 @@ class Jobs final : public api::Controller {
         int made = 0;
         base::Status status;
     };
-    base::Awaitable<Acted> act(Sync* sync, JobView view, JobTally tally, JobStep step);
-    base::Task<void> report(Sync* sync, JobView view, JobTally tally, JobFailures failures,
+    base::Awaitable<Acted> act(std::string key, JobView view, JobTally tally, JobStep step);
+    base::Task<void> report(std::string key, JobView view, JobTally tally, JobFailures failures,
                             Acted acted, std::optional<JobEnd> end, bool managed);
     base::Task<JobPtr> write(JobPtr job, api::batch::JobStatus status);
-    base::Task<void> let_go(Sync* sync, Pods pods);
-    base::Task<void> let_one_go(Sync* sync, PodPtr pod);
+    base::Task<void> let_go(std::string key, Pods pods);
+    base::Task<void> let_one_go(Uids* known, PodPtr pod);
     void tell_end(const Job& job, const JobEnd& end);
 
     std::shared_ptr<api::Client> client_;
@@ -86,19 +89,23 @@ class Jobs final : public api::Controller {
     api::Informer& namespaces_;
     api::EventRecorder& events_;
     OwnedPods owned_;
-    api::Informer& pods_;
     JobMetrics metrics_;
     std::unordered_map<std::string, JobFailures> failures_;  // by the job's uid
+    // By the job's key: pods whose finalizer was taken away. Only reconcile() forgets one, when its
+    // own list of pods shows that. Forgotten on the informer's word, it could be counted twice.
+    std::unordered_map<std::string, Uids> let_go_;
 };
 
 base::Task<void> Jobs::reconcile(std::string key) {
     const auto job = jobs_.get_as<Job>(key);
     if (job == nullptr) {
         owned_.forget(key);
+        let_go_.erase(key);
         co_return base::Status();
     }
     if (!looks_after(*job)) {
         failures_.erase(job->metadata().uid());
+        let_go_.erase(key);
         co_return base::Status();
     }
     const std::string& mode = job->spec().completionmode();
@@ -110,8 +117,10 @@ base::Task<void> Jobs::reconcile(std::string key) {
     const auto began = base::steady_now();
     CO_TRY(auto selector, api::LabelSelector::from(job->spec().selector()));
     CO_TRY(Pods pods, co_await owned_.claim(job, std::move(selector)));
-    Sync sync{.key = key};
-    JobView view{job, std::move(pods), &sync.released, api::wall_now()};
+    Uids& released = let_go_[key];
+    released = looking_held(released, pods);
+    if (PLANTED("job-forgets-counted")) released.clear();
+    JobView view{job, std::move(pods), &released, api::wall_now()};
     JobTally tally = tally_of(view);
     const auto known = failures_.find(job->metadata().uid());
     const JobFailures failures =
@@ -124,7 +133,7 @@ base::Task<void> Jobs::reconcile(std::string key) {
         const auto wait = std::chrono::ceil<base::Millis>(*step.again - view.now);
         queue().add_after(key, std::max(wait, base::Millis(1000)));
     }
-    Acted acted = co_await act(&sync, view, tally, step);
+    Acted acted = co_await act(key, view, tally, step);
     const base::Status done = acted.status;
     if (!done || acted.removed.size() != step.remove.size()) step.end.reset();
     const bool managed = !step.end && !api::is_deleting(*job);
@@ -133,19 +142,20 @@ base::Task<void> Jobs::reconcile(std::string key) {
                           : !step.remove.empty() ? Action::kPodsDeleted
                           : step.create > 0      ? Action::kPodsCreated
                                                  : Action::kTracking;
-    const auto reported = co_await report(&sync, std::move(view), std::move(tally), failures,
+    const auto reported = co_await report(key, std::move(view), std::move(tally), failures,
                                           std::move(acted), std::move(step.end), managed);
     metrics_.synced(*job, action, reported && done, base::steady_now() - began);
     co_return reported ? done : reported;
 }
 
-base::Awaitable<Jobs::Acted> Jobs::act(Sync* sync, JobView view, JobTally tally, JobStep step) {
+base::Awaitable<Jobs::Acted> Jobs::act(std::string key, JobView view, JobTally tally,
+                                       JobStep step) {
     Acted out;
     if (!step.remove.empty()) {
         // What is suspended or too many has not failed.
-        if (!step.end) out.status = co_await let_go(sync, step.remove);
+        if (!step.end) out.status = co_await let_go(key, step.remove);
         if (!out.status) co_return out;
-        const auto done = co_await owned_.remove(sync->key, view.job, step.remove);
+        const auto done = co_await owned_.remove(key, view.job, step.remove);
         out.status = done.status;
         if (done.status) out.removed = step.remove;
     }
@@ -156,14 +166,14 @@ base::Awaitable<Jobs::Acted> Jobs::act(Sync* sync, JobView view, JobTally tally,
         const auto last = tally.kept.find(index);
         return job_pod(*view.job, index, last == tally.kept.end() ? nullptr : last->second.get());
     };
-    const auto done = co_await owned_.create(sync->key, view.job, step.create, std::move(make));
+    const auto done = co_await owned_.create(key, view.job, step.create, std::move(make));
     out.made = done.count;
     out.status = done.status;
-    if (done.status && step.create == OwnedPods::kBurst) queue().add(sync->key);
+    if (done.status && step.create == OwnedPods::kBurst) queue().add(key);
     co_return out;
 }
 
-base::Task<void> Jobs::report(Sync* sync, JobView view, JobTally tally, JobFailures failures,
+base::Task<void> Jobs::report(std::string key, JobView view, JobTally tally, JobFailures failures,
                               Acted acted, std::optional<JobEnd> end, bool managed) {
     const std::string uid = view.job->metadata().uid();
     auto status = view.job->status();
@@ -179,13 +189,13 @@ base::Task<void> Jobs::report(Sync* sync, JobView view, JobTally tally, JobFailu
         failures_.erase(uid);
     if (!turned.empty())
         events_.normal(*view.job, turned, turned == "Resumed" ? "Job resumed" : "Job suspended");
-    const auto gone = co_await let_go(sync, count.let_go);
+    const auto gone = co_await let_go(key, count.let_go);
     status = view.job->status();
     settle_counted(view, &status);
     const bool ended = end && declare_end(*end, count, api::wall_now(), &status);
     CO_TRY(view.job, co_await write(view.job, std::move(status)));
     if (ended) tell_end(*view.job, *end);
-    if (count.more && gone) queue().add(sync->key);
+    if (count.more && gone) queue().add(key);
     co_return gone;
 }
 
@@ -200,12 +210,12 @@ base::Task<JobPtr> Jobs::write(JobPtr job, api::batch::JobStatus status) {
     co_return written;
 }
 
-base::Task<void> Jobs::let_go(Sync* sync, Pods pods) {
+base::Task<void> Jobs::let_go(std::string key, Pods pods) {
     base::Status out;
     for (std::size_t at = 0; at < pods.size();) {
         std::vector<base::Task<void>> batch;
         for (const auto end = std::min(at + api::kWritesAtOnce, pods.size()); at < end; ++at)
-            batch.push_back(let_one_go(sync, pods[at]));
+            batch.push_back(let_one_go(&let_go_[key], pods[at]));
         const auto results = co_await api::run_all(std::move(batch));
         for (const auto& result : results)
             if (!result && out) out = result;
@@ -213,18 +223,15 @@ base::Task<void> Jobs::let_go(Sync* sync, Pods pods) {
     co_return out;
 }
 
-base::Task<void> Jobs::let_one_go(Sync* sync, PodPtr pod) {
+base::Task<void> Jobs::let_one_go(Uids* known, PodPtr pod) {
     const std::string uid = pod->metadata().uid();
-    if (!api::has_finalizer(*pod, kJobTracking) || !sync->released.insert(uid).second)
+    if (!api::has_finalizer(*pod, kJobTracking) || !known->insert(uid).second)
         co_return base::Status();
     const auto next = without_finalizer(*pod, kJobTracking);
     const auto written =
         co_await patch_owners_and_finalizers(client_, api::resource_of<Pod>(), *next);
-    // A sync that saw the finalizer again would count the pod twice.
-    if (written && !PLANTED("job-forgets-counted"))
-        pods_.barrier().replaced(queue(), sync->key, *pod);
     if (written) co_return base::Status();
-    sync->released.erase(uid);
+    known->erase(uid);
     if (api::is_not_found(written.error())) co_return base::Status();
     co_return written.error();
 }

@@ -52,24 +52,6 @@ TEST_F(WriteBarrierTest, WaitsForADeletionThroughEarlierChanges) {
     EXPECT_EQ(queue_.size(), 1U);
 }
 
-TEST_F(WriteBarrierTest, WaitsUntilAReplacedRevisionIsGone) {
-    const auto terminating = pod("a", 3);
-    terminating->mutable_metadata()->mutable_deletiontimestamp()->set_seconds(1);
-    deliver(terminating);
-    deliver(pod("b", 4));
-    barrier_.replaced(queue_, "owner", *terminating);
-    barrier_.replaced(queue_, "owner", *pod("b", 4));
-    queue_.add("owner");
-    deliver(pod("b", 5));
-    EXPECT_EQ(queue_.size(), 0U);
-    cache_.erase("a");
-    barrier_.on_event(*pod("a", 6));
-    EXPECT_EQ(queue_.size(), 1U);
-    // The event may come before the response.
-    barrier_.replaced(queue_, "owner", *pod("b", 4));
-    EXPECT_EQ(queue_.size(), 1U);
-}
-
 TEST_F(WriteBarrierTest, OnlyAListThatBeganLaterShowsThatAWriteIsLost) {
     barrier_.begin_list();
     barrier_.wrote(queue_, "owner", *pod("a", 9));
