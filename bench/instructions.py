@@ -77,10 +77,27 @@ def pod_requests(size: str, containers: int, variables: int) -> dict[str, Reques
     return {f"{size} pod: {step}": request for step, request in steps.items()}
 
 
+def custom_requests(size: str, settings: int) -> dict[str, Request]:
+    def with_size(number: int) -> dict[str, Any]:
+        out: dict[str, Any] = json.loads(widget(number))
+        out["metadata"]["name"] = f"{size}-#"
+        out["spec"]["settings"] = {f"key{n}": "v" * 20 for n in range(settings)}
+        return out
+
+    path = f"{WIDGETS}/{size}-#"
+    apply = path + "?fieldManager=bench&force=true"
+    steps = {
+        "create": Request("POST", WIDGETS, with_size(1)),
+        "status patch": Request("PATCH", path + "/status", {"status": {"size": 1}}, MERGE),
+        "label patch": Request("PATCH", path, {"metadata": {"labels": {"app": "old"}}}, MERGE),
+        "apply": Request("PATCH", apply, with_size(2), "application/apply-patch+yaml"),
+    }
+    return {f"{size} custom resource: {step}": request for step, request in steps.items()}
+
+
 def all_requests() -> dict[str, Request]:
     """In the order in which they must run."""
     event = {"metadata": {"name": "e-#"}, "involvedObject": {"kind": "Pod", "namespace": "default", "name": "p-#"}}
-    apply = WIDGETS + "/w#?fieldManager=bench&force=true"
     return {
         **pod_requests("small", 1, 3),
         **pod_requests("large", 5, 50),
@@ -89,9 +106,8 @@ def all_requests() -> dict[str, Request]:
         "Lease: create": Request("POST", LEASES, {"metadata": {"name": "l-#"}}),
         "Lease: patch": Request("PATCH", LEASES + "/l-#", {"spec": {"holderIdentity": "node-#"}}, MERGE),
         "Leases: list": Request("GET", LEASES),
-        "custom resource: create": Request("POST", WIDGETS, json.loads(widget(1))),
-        "custom resource: status patch": Request("PATCH", WIDGETS + "/w#/status", {"status": {"size": 1}}, MERGE),
-        "custom resource: apply": Request("PATCH", apply, json.loads(widget(2)), "application/apply-patch+yaml"),
+        **custom_requests("small", 5),
+        **custom_requests("large", 250),
     }
 
 

@@ -263,7 +263,10 @@ class CustomRules final : public KindRules {
     // True only if a status update is valid whatever its unchanged spec says.
     static bool is_valid_status(const Resource& resource, const api::Message& object,
                                 const api::Message& old) {
-        if (resource.custom->schema().has_rules_on_spec()) return false;
+        const auto& scale = resource.custom->version().subresources().scale();
+        if (resource.custom->schema().has_rules_on_spec() ||
+            scale.labelselectorpath().starts_with(".spec"))
+            return false;
         const api::SettledSpec spec(resource, old);
         const auto stub = spec.stub_of(object);
         FieldErrors errors;

@@ -5,6 +5,7 @@
 
 #include "api/codec/envelope.h"
 #include "api/codec/json.h"
+#include "api/shared_spec.h"
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
@@ -329,7 +330,10 @@ base::Task<void> Registry::Write::draft_update(const Transform* transform) {
     if (!context_.is_patch) name_owners_once(m, context_);
     ManagedFields sent = std::move(*m->mutable_managedfields());
     // First the defaults: what a client leaves out is no change.
-    kinds::rules_of(resource_).set_update_defaults(resource_, object, old);
+    if (subresource == "status" || api::shares_spec(*object, old))
+        kinds::rules_of(resource_).set_update_defaults(resource_, object, old);
+    else
+        kinds::set_defaults(resource_, object);
     own_changed(asked_, context_, subresource, old, std::move(sent), object);
     if (subresource == "scale") drop_scale_times(object);
     request_.name = api::meta_of(old).name();

@@ -169,6 +169,17 @@ void split_pod(benchmark::State& state) {
               replica.value().spec());
 }
 
+// The same with a revision that has only a new status.
+void split_revision(benchmark::State& state) {
+    core::Pod pod = SamplePod().message;
+    const auto previous = Sections::of_message(*core::Pod::descriptor(), stable_bytes(pod)).value();
+    pod.mutable_status()->set_phase("Succeeded");
+    const std::string bytes = stable_bytes(pod);
+    for (auto _ : state)
+        CHECK(Sections::of_message(*core::Pod::descriptor(), bytes, &previous).value().spec() ==
+              previous.spec());
+}
+
 void join_pod(benchmark::State& state) {
     const std::string bytes = stable_bytes(SamplePod().message);
     const auto sections = Sections::of_message(*core::Pod::descriptor(), bytes).value();
@@ -187,6 +198,7 @@ void decode_revision(benchmark::State& state) {
 }  // namespace
 
 BENCHMARK(split_pod);
+BENCHMARK(split_revision);
 BENCHMARK(join_pod);
 BENCHMARK(decode_revision);
 

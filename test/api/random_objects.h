@@ -23,7 +23,7 @@ inline void thin_out(api::Message* message, base::Random& random, std::uint64_t 
 }
 
 inline std::unique_ptr<api::Message> random_object(const api::Message& full, base::Random& random,
-                                            std::uint64_t percent) {
+                                                   std::uint64_t percent) {
     auto out = api::clone(full);
     thin_out(out.get(), random, percent);
     api::mutable_meta(out.get());

@@ -172,7 +172,7 @@ class Updates : public RegistryTest {
 
     // Returns whether the write shared the spec.
     bool expect_same_as_whole(const api::ResourceInfo& resource, const std::string& subresource,
- const std::string& body) {
+                              const std::string& body) {
         SCOPED_TRACE(body);
         const auto type =
             random_.chance(1, 2) ? api::PatchType::kMerge : api::PatchType::kStrategic;
@@ -188,7 +188,8 @@ class Updates : public RegistryTest {
         const CachedPtr before = registry_.get_cached(resource, "n", "x").value();
         const api::ObjectPtr old = before->object();
         WriteContext context{.dry_run = true, .manager = random_.chance(1, 2) ? "a" : "b"};
-        const auto expected = run(registry_.update(resource, "n", "x", subresource, whole, context));
+        const auto expected =
+            run(registry_.update(resource, "n", "x", subresource, whole, context));
         context.dry_run = false;
         context.ignores_spec = random_.chance(3, 4) && ignores_spec(type, body);
         const auto got = run(registry_.update(resource, "n", "x", subresource, patch, context));
