@@ -1,9 +1,11 @@
 # The .pb.cc and .pb.h stand in the build tree under the same path, so that includes read kvstore/proto/….
 kv_proto_files = files('auth.proto', 'command.proto', 'election.proto', 'health.proto', 'kv.proto', 'lock.proto', 'members.proto', 'rpc.proto')
+# Unoptimized builds parse and serialize through libprotobuf's reflection, which leaves far less generated code to compile.
+# That fills a map when it is first read, with atomics that ThreadSanitizer cannot see in the library.
+by_reflection = get_option('optimization') == '0' and not meson.is_subproject() and not get_option('b_sanitize').contains('thread')
 # Paths from the project's top, which is not the build's where another project builds this one.
 protoc_command = [protoc, '--proto_path=' + meson.project_source_root(),
-  # Unoptimized builds parse and serialize through libprotobuf's reflection, which leaves far less generated code to compile.
-  '--cpp_out=' + (get_option('optimization') == '0' and not meson.is_subproject() ? 'code_size:' : '') + meson.project_build_root()]
+  '--cpp_out=' + (by_reflection ? 'code_size:' : '') + meson.project_build_root()]
 kv_proto_sources = []
 foreach name : ['auth', 'command', 'election', 'health', 'kv', 'lock', 'members', 'rpc']
   # What kvstore/client.h needs.
