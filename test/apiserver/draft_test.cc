@@ -237,11 +237,17 @@ TEST_F(Updates, AnAdmissionPluginChangesACopyOfTheSpec) {
         "resources":{"requests":{"cpu":"1"}}}]}})");
     for (const std::string plugin : {"DefaultTolerationSeconds", "PodTolerationRestriction"}) {
         load(pods);
-        ASSERT_TRUE(registry_.admission().choose({plugin}, {}));
         const CachedPtr before = registry_.get_cached(pods, "n", "x").value();
         const api::ObjectPtr old = before->object();
-        const auto patch = patch_with(pods, api::PatchType::kMerge, "{}", nullptr);
-        const auto got = run(registry_.update(pods, "n", "x", "", patch, {.ignores_spec = true}));
+        const auto update = [&] {
+            const auto patch = patch_with(pods, api::PatchType::kMerge, "{}", nullptr);
+            return run(registry_.update(pods, "n", "x", "", patch, {.ignores_spec = true}));
+        };
+        // The first update finds out that the spec has its defaults.
+        ASSERT_TRUE(update());
+        ASSERT_TRUE(api::shares_spec(*update().value(), *old));
+        ASSERT_TRUE(registry_.admission().choose({plugin}, {}));
+        const auto got = update();
         ASSERT_TRUE(got) << told(got);
         EXPECT_GT(api::as<api::core::Pod>(**got).spec().tolerations_size(),
                   api::as<api::core::Pod>(*old).spec().tolerations_size());
