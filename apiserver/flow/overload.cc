@@ -19,6 +19,7 @@ constexpr std::size_t kHighWriteBytes = 8 << 20;
 using OverloadRule = std::tuple<Action, const char*, Severity Pressure::*, Severity>;
 constexpr auto kOverloadRules = std::to_array<OverloadRule>({
     {Action::kLimitFanOut, "limit_fan_out", &Pressure::cpu, Severity::kHigh},
+    {Action::kTightenFanOut, "tighten_fan_out", &Pressure::cpu, Severity::kCritical},
     {Action::kPaceLargeWrites, "pace_large_writes", &Pressure::writes, Severity::kHigh},
     {Action::kFavorHandshakes, "favor_handshakes", &Pressure::reconnects, Severity::kHigh},
     {Action::kAcceptSlowly, "accept_slowly", &Pressure::loading, Severity::kHigh},
@@ -36,7 +37,8 @@ static_assert(std::ranges::all_of(kOverloadRules, [](const OverloadRule& rule) {
 }  // namespace
 
 Severity cpu_severity(double cores, bool is_saturated) {
-    return is_saturated || cores > kHighCores ? Severity::kHigh : Severity::kNone;
+    if (is_saturated) return Severity::kCritical;
+    return cores > kHighCores ? Severity::kHigh : Severity::kNone;
 }
 
 std::size_t memory_target(std::size_t limit) {

@@ -29,6 +29,7 @@ Severity write_severity(std::size_t bytes_per_second);
 // docs/internals/flow-control.md describes each.
 enum class Action : std::uint8_t {
     kLimitFanOut,
+    kTightenFanOut,
     kPaceLargeWrites,
     kFavorHandshakes,
     kAcceptSlowly,

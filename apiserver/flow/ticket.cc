@@ -193,8 +193,12 @@ base::Task<void> Ticket::pace_fan_out(std::size_t watches) {
     constexpr std::chrono::duration<double> kEventCost = 5us;
     const bool is_limited =
         !is_own_ && !schema_->level().is_exempt && take(Action::kLimitFanOut, control_.pressure());
+    // On a saturated loop the watches have only their level's share, and would fall behind.
+    constexpr std::size_t kTighter = 10;
+    const bool is_tight = is_limited && take(Action::kTightenFanOut, control_.pressure());
+    const std::size_t events = is_tight ? kTighter * watches : watches;
     const auto delay =
-        is_limited ? control_.fan_out()->reserve(flow_, watches, base::steady_now(), wait_limit_)
+        is_limited ? control_.fan_out()->reserve(flow_, events, base::steady_now(), wait_limit_)
                    : base::Millis(0);
     if (!delay) co_return reject("time-out");
     // Only to show who causes the load. The watches pay for the turns.
