@@ -192,4 +192,28 @@ ResourceTotals pod_limits(const core::Pod& pod, ResizeStatus status) {
     return out;
 }
 
+std::string resize_status_of(const core::Pod& pod) {
+    std::string out = is_resize_infeasible(pod) ? "infeasible" : "";
+    const auto append = [&out](std::string_view name, const auto& status) {
+        if (!status.has_resources() && status.allocatedresources().empty()) return;
+        out.append(status.has_resources() ? "\n+" : "\n-").append(name);
+        for (const ResourceList* list :
+             {&status.allocatedresources(), &status.resources().requests(),
+              &status.resources().limits()}) {
+            out += ';';
+            std::map<std::string_view, std::string_view> sorted;
+            for (const auto& [resource, amount] : *list)
+                sorted.emplace(resource, amount.string());
+            for (const auto& [resource, amount] : sorted)
+                out.append(" ").append(resource).append("=").append(amount);
+        }
+    };
+    append("", pod.status());
+    for (const auto* all :
+         {&pod.status().containerstatuses(), &pod.status().initcontainerstatuses()})
+        for (const auto& status : *all)
+            append(status.name(), status);
+    return out;
+}
+
 }  // namespace api

@@ -47,5 +47,7 @@ ResourceTotals pod_requests(const core::Pod& pod, ResizeStatus status,
                             const ResourceTotals& defaults = {});
 // As pod_requests(). The overhead is added only to resources that have a limit.
 ResourceTotals pod_limits(const core::Pod& pod, ResizeStatus status);
+// What those two read of the status. Pods with equal results and equal specs have equal totals.
+std::string resize_status_of(const core::Pod& pod);
 
 }  // namespace api

@@ -4,6 +4,7 @@
 #include <google/protobuf/io/coded_stream.h>
 
 #include <algorithm>
+#include <mutex>
 
 #include "api/codec/types.h"
 #include "api/codec/wire.h"
@@ -19,6 +20,11 @@ constexpr std::size_t kRecentSpecBytes = 4 << 20;
 // A smaller spec is decoded faster than it is looked up, and a larger one would evict all others.
 constexpr std::size_t kSmallestSharedSpec = 128;
 constexpr std::size_t kLargestSharedSpec = 64 << 10;
+
+struct SpecJson {
+    std::once_flag once;
+    std::string text;
+};
 
 // The deleter of a message in an arena. Such a message never destroys its fields, so they may point
 // into another one.
@@ -38,6 +44,17 @@ struct ArenaOwner {
     std::unique_ptr<Arena> arena;
     ObjectPtr lender;
     std::size_t encoded_bytes;  // stands for the contents of strings, which are not in the arena
+    SpecJson* json = nullptr;   // in the arena of a shared spec
+};
+
+// The deleter of a message on the heap that may point to the spec of `lender`.
+struct Borrower {
+    void operator()(Message* message) const {
+        return_spec(*lender, message);
+        delete message;
+    }
+
+    ObjectPtr lender;
 };
 
 bool merge_bytes(std::string_view bytes, Message* out) {
@@ -65,9 +82,11 @@ ObjectPtr decode_spec(const Message& prototype, std::string_view bytes) {
         if (const Message& spec = *(*known)->second; typeid(spec) == typeid(prototype))
             return (*known)->second;
     ObjectPtr out = decode_alone(prototype, bytes);
-    if (out)
-        recent.put(std::move(key), std::make_shared<Decoded>(bytes, out),
-                   bytes.size() + decoded_bytes(out));
+    if (!out) return nullptr;
+    auto* const owner = std::get_deleter<ArenaOwner>(out);
+    owner->json = Arena::Create<SpecJson>(owner->arena.get());
+    recent.put(std::move(key), std::make_shared<Decoded>(bytes, out),
+               bytes.size() + decoded_bytes(out));
     return out;
 }
 
@@ -117,6 +136,18 @@ std::size_t decoded_bytes(const ObjectPtr& object) {
            (owner->lender ? decoded_bytes(owner->lender) : 0);
 }
 
+std::string to_shared_json(const ObjectPtr& object, const TypeMeta& type) {
+    const auto* const borrower = std::get_deleter<Borrower>(object);
+    const ObjectPtr& decoded = borrower != nullptr ? borrower->lender : object;
+    const auto* const owner = std::get_deleter<ArenaOwner>(decoded);
+    const auto* const of_spec =
+        owner != nullptr ? std::get_deleter<ArenaOwner>(owner->lender) : nullptr;
+    if (of_spec == nullptr || of_spec->json == nullptr) return to_json(*object, type);
+    SpecJson& json = *of_spec->json;
+    std::call_once(json.once, [&] { json.text = to_json(*owner->lender); });
+    return to_json_with(*object, type, {.part = owner->lender.get(), .text = json.text});
+}
+
 bool shares_spec(const Message& a, const Message& b) {
     if (typeid(a) != typeid(b)) return false;
     const auto* field = spec_access(codec::type_info(a));
@@ -139,10 +170,7 @@ std::shared_ptr<Message> with_spec_of(const ObjectPtr& lender, std::unique_ptr<M
     const auto* field = spec_access(codec::type_info(*object));
     CHECK(field != nullptr && field->is_set(*lender));
     point_to(field->nested(*lender), *field, object.get());
-    return {object.release(), [lender](Message* borrower) {
-                return_spec(*lender, borrower);
-                delete borrower;
-            }};
+    return {object.release(), Borrower{lender}};
 }
 
 void return_spec(const Message& lender, Message* object) {

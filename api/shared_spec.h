@@ -6,6 +6,7 @@
 #include <memory>
 #include <string_view>
 
+#include "api/codec/json.h"
 #include "api/object.h"
 
 namespace api {
@@ -19,6 +20,8 @@ const google::protobuf::FieldDescriptor* spec_field(const google::protobuf::Desc
 ObjectPtr decode_shared(const Message& prototype, std::string_view message);
 // About how much memory `object` keeps alive. Constant time for a result of decode_shared().
 std::size_t decoded_bytes(const ObjectPtr& object);
+// As to_json(). A shared spec is encoded once, for all objects and revisions that point to it.
+std::string to_shared_json(const ObjectPtr& object, const TypeMeta& type);
 
 // Whether two objects of one type point to the same spec.
 bool shares_spec(const Message& a, const Message& b);

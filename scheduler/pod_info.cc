@@ -53,6 +53,17 @@ bool is_preemption_target(const api::core::Pod& pod) {
     });
 }
 
+// Each change of the spec, except for the binding, starts a new generation. Before Kubernetes 1.33,
+// pods had none.
+bool has_shape_of(const PodInfo& now, const PodInfo& before) {
+    const auto& m = now.pod->metadata();
+    return m.generation() > 0 && m.generation() == before.pod->metadata().generation() &&
+           m.uid() == before.uid() && now.node == before.node &&
+           now.resize_status == before.resize_status &&
+           api::is_deleting(*now.pod) == before.shape->deleting &&
+           same_labels(m.labels(), before.labels());
+}
+
 }  // namespace
 
 bool AffinityTerm::matches(const PodShape& pod, const api::Labels& namespace_labels) const {
@@ -114,17 +125,24 @@ std::size_t PodShape::Hash::operator()(const PodShape& shape) const {
     return out;
 }
 
-PodInfo::PodInfo(PodPtr p, PodShapes* shapes)
-    : shape(shapes == nullptr ? std::make_shared<const PodShape>(*p)
-                              : shapes->intern(PodShape(*p))),
-      started(p->status().has_starttime() ? p->status().starttime().seconds()
+PodInfo::PodInfo(PodPtr p, PodShapes* shared, const PodInfo* previous)
+    : started(p->status().has_starttime() ? p->status().starttime().seconds()
                                           : std::numeric_limits<std::int64_t>::max()),
       priority(p->spec().priority()),
       terminal(api::is_terminal(*p)),
       preempted(is_preemption_target(*p)),
       pod(std::move(p)),
       key(api::key_of(*pod)),
-      node(pod->spec().nodename()) {}
+      node(pod->spec().nodename()) {
+    if (shared == nullptr) {
+        shape = std::make_shared<const PodShape>(*pod);
+        return;
+    }
+    resize_status = shared->resize_statuses.intern(api::resize_status_of(*pod));
+    shape = previous != nullptr && has_shape_of(*this, *previous)
+                ? previous->shape
+                : shared->shapes.intern(PodShape(*pod));
+}
 
 bool same_labels(const api::Labels& a, const api::Labels& b) {
     return a.size() == b.size() && std::all_of(a.begin(), a.end(), [&](const auto& label) {

@@ -54,13 +54,19 @@ struct PodShape {
     std::vector<AffinityTerm> anti_affinity;  // required
     std::vector<AffinityTerm> preferred;      // both
 };
-using PodShapes = Interner<PodShape, PodShape::Hash>;
+// What pods share.
+struct PodShapes {
+    Interner<PodShape, PodShape::Hash> shapes;
+    Interner<std::string> resize_statuses;
+};
 
 struct PodInfo {
-    // Without `shapes`, the pod gets a shape of its own.
-    explicit PodInfo(PodPtr pod, PodShapes* shapes = nullptr);
+    // Without `shared`, the pod gets a shape of its own. It keeps that of `previous`, which may be
+    // null or any pod, if that is a revision of it whose shape was derived from the same values.
+    explicit PodInfo(PodPtr pod, PodShapes* shared = nullptr, const PodInfo* previous = nullptr);
 
     std::shared_ptr<const PodShape> shape;
+    std::shared_ptr<const std::string> resize_status;  // api::resize_status_of(), with `shared`
     std::int64_t started = 0;  // seconds since 1970; a pod that has not started is the youngest
     int priority = 0;
     bool terminal = false;

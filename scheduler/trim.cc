@@ -69,8 +69,8 @@ api::InformerOptions informer_options(TrimOptions options, const api::ResourceIn
     return {.filter = std::make_shared<api::FieldFilter>(Pod::descriptor(), unread, node_name)};
 }
 
-api::ObjectPtr Trimmer::trim_pod(const PodPtr& pod) {
-    auto info = std::make_shared<PodInfo>(pod, &shapes_);
+api::ObjectPtr Trimmer::trim_pod(const PodPtr& pod, const PodInfo* previous) {
+    auto info = std::make_shared<PodInfo>(pod, &shapes_, previous);
     if (!info->node.empty() && !options_.keep_pods) {
         auto trimmed = with_identity_of(*pod);
         for (const auto& volume : pod->spec().volumes())
@@ -97,9 +97,10 @@ api::ObjectPtr Trimmer::trim_node(NodePtr node) {
     return {object, NodeAttachment{std::move(node), std::move(images)}};
 }
 
-api::ObjectPtr Trimmer::trim(api::ObjectPtr object) {
+api::ObjectPtr Trimmer::trim(api::ObjectPtr object, const PodInfo* previous) {
     const auto* kind = object->GetDescriptor();
-    if (kind == api::core::Pod::descriptor()) return trim_pod(api::as<api::core::Pod>(object));
+    if (kind == api::core::Pod::descriptor())
+        return trim_pod(api::as<api::core::Pod>(object), previous);
     if (kind == api::core::Node::descriptor()) return trim_node(api::as<api::core::Node>(object));
     if (kind == api::core::Service::descriptor())
         return with_selector_of<api::core::Service>(*object);

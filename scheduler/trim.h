@@ -29,8 +29,8 @@ class Trimmer {
   public:
     explicit Trimmer(TrimOptions options = {}) : options_(options) {}
 
-    // `object` is as the API server sent it.
-    api::ObjectPtr trim(api::ObjectPtr object);
+    // `object` is as the API server sent it. `previous`, an earlier revision of a pod, saves work.
+    api::ObjectPtr trim(api::ObjectPtr object, const PodInfo* previous = nullptr);
 
     // What was read from a pod or a node before it was trimmed. The argument must be a result of
     // trim(), or a copy of that pointer.
@@ -38,7 +38,7 @@ class Trimmer {
     static NodeImages images_of(const api::ObjectPtr& node);
 
   private:
-    api::ObjectPtr trim_pod(const PodPtr& pod);
+    api::ObjectPtr trim_pod(const PodPtr& pod, const PodInfo* previous);
     api::ObjectPtr trim_node(NodePtr node);
 
     TrimOptions options_;

@@ -109,8 +109,11 @@ bool same_pod(const PodInfo& a, const PodInfo& b) {
 View::View(api::Informers* informers, Queue* queue, TrimOptions trim, Hooks hooks)
     : trimmer_(trim), queue_(queue), hooks_(std::move(hooks)) {
     const auto follow = [&](const api::ResourceInfo& resource, auto handle) {
-        informers->set_transform(
-            resource, [this](api::ObjectPtr object) { return trimmer_.trim(std::move(object)); });
+        const bool is_pod = &resource == &api::resource_of<api::core::Pod>();
+        informers->set_transform(resource, [this, is_pod](api::ObjectPtr object) {
+            const PodInfoPtr previous = is_pod ? cluster_.placed(api::key_of(*object)) : nullptr;
+            return trimmer_.trim(std::move(object), previous.get());
+        });
         informers->of(resource).on_change(
             [this, handle](const auto& before, const auto& now) { (this->*handle)(before, now); });
     };

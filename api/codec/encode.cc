@@ -18,12 +18,16 @@ namespace {
 
 class Encoder {
   public:
-    explicit Encoder(std::string* out) : out_(*out) {}
+    explicit Encoder(std::string* out, KnownJson known = {}) : out_(*out), known_(known) {}
 
-    void message(const Message& m, const TypeInfo& info, const TypeMeta* type);
+    void object(const Message& m, const TypeMeta& type) {
+        const bool typed = !type.kind.empty() || !type.api_version.empty();
+        message(m, type_info(m), typed ? &type : nullptr);
+    }
     void field(const Message& m, const FieldInfo& f);
 
   private:
+    void message(const Message& m, const TypeInfo& info, const TypeMeta* type);
     void fields(const Message& m, const TypeInfo& info);
     void single(const Message& m, const FieldInfo& f);
     void nested(const Message& m, const FieldInfo& f);
@@ -53,6 +57,7 @@ class Encoder {
     void boolean(bool v) { out_.append(v ? "true" : "false"); }
 
     std::string& out_;
+    const KnownJson known_;
 };
 
 Instant instant_of(const Message& m, const TypeInfo& info) {
@@ -182,7 +187,10 @@ void Encoder::nested(const Message& m, const FieldInfo& f) {
     const TypeInfo& info = f.child();
     if (!f.pointer && !f.always && is_zero(sub, info)) return;
     key(f);
-    message(sub, info, nullptr);
+    if (&sub == known_.part)
+        out_.append(known_.text);
+    else
+        message(sub, info, nullptr);
 }
 
 void Encoder::single(const Message& m, const FieldInfo& f) {
@@ -285,8 +293,16 @@ void append_json_field(std::string* out, const Message& message, const FieldInfo
 }  // namespace codec
 
 void append_json(std::string* out, const google::protobuf::Message& message, const TypeMeta& type) {
-    const bool typed = !type.kind.empty() || !type.api_version.empty();
-    codec::Encoder(out).message(message, codec::type_info(message), typed ? &type : nullptr);
+    codec::Encoder(out).object(message, type);
+}
+
+std::string to_json_with(const google::protobuf::Message& message, const TypeMeta& type,
+                         KnownJson known) {
+    constexpr std::size_t kUsualRest = 4096;
+    std::string out;
+    out.reserve(known.text.size() + kUsualRest);
+    codec::Encoder(&out, known).object(message, type);
+    return out;
 }
 
 std::string to_json(const google::protobuf::Message& message, const TypeMeta& type) {

@@ -33,6 +33,14 @@ inline constexpr int kMaxJsonDepth = 512;
 std::string to_json(const google::protobuf::Message& message, const TypeMeta& type = {});
 void append_json(std::string* out, const google::protobuf::Message& message,
                  const TypeMeta& type = {});
+// A singular field of a message, and the result of to_json() for it.
+struct KnownJson {
+    const google::protobuf::Message* part = nullptr;
+    std::string_view text;
+};
+// As to_json(), which need not encode that part again.
+std::string to_json_with(const google::protobuf::Message& message, const TypeMeta& type,
+                         KnownJson known);
 boost::json::value to_value(const google::protobuf::Message& message, const TypeMeta& type = {});
 
 // Reads into `message`, which is cleared first. Field names are case-sensitive, null means unset,

@@ -291,7 +291,7 @@ net::SharedBytes Cached::json() const {
         auto ready = is_protobuf()
                          ? std::nullopt
                          : api::answer_as_stored(resource_, bytes(), revision_);
-        return ready ? std::move(*ready) : api::to_json(*object(), type_meta(resource_));
+        return ready ? std::move(*ready) : api::to_shared_json(object(), type_meta(resource_));
     });
 }
 

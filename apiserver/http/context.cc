@@ -10,6 +10,7 @@
 #include "api/codec/json.h"
 #include "api/codec/yaml.h"
 #include "api/release.h"
+#include "api/shared_spec.h"
 #include "api/status.h"
 #include "apiserver/flow/phase.h"
 #include "apiserver/flow/ticket.h"
@@ -95,12 +96,18 @@ kinds::TableOptions table_options(const RequestContext& context) {
 
 void respond_object(RequestContext& context, int status, const api::Message& object,
                     api::TypeMeta type) {
+    // The caller holds it.
+    respond_object(context, status, api::ObjectPtr(api::ObjectPtr(), &object), std::move(type));
+}
+
+void respond_object(RequestContext& context, int status, const api::ObjectPtr& held,
+                    api::TypeMeta type) {
+    const api::Message& object = *held;
     const flow::PhaseScope phase(flow::Phase::kEncoding);
     if (context.trail) context.trail->answered(object, type);
     const bool of_resource = context.resource != nullptr && type.kind == context.resource->kind;
     if (context.accepted.as == "Table" && of_resource) {
-        // Held by the caller for as long as the table is made.
-        const std::vector<api::ObjectPtr> one{api::ObjectPtr(api::ObjectPtr(), &object)};
+        const std::vector<api::ObjectPtr> one{held};
         const std::string meta =
             "{\"resourceVersion\":\"" + api::meta_of(object).resourceversion() + "\"}";
         return respond_text(
@@ -117,7 +124,7 @@ void respond_object(RequestContext& context, int status, const api::Message& obj
     if (context.accepted.format == Format::kProtobuf)
         return respond(context, status, context.accepted.content_type(),
                        net::share(api::encode_envelope(type, object)));
-    respond_text(context, status, api::to_json(object, type));
+    respond_text(context, status, api::to_shared_json(held, type));
 }
 
 void respond_cached(RequestContext& context, const Cached& object) {

@@ -58,6 +58,8 @@ kinds::TableOptions table_options(const RequestContext& context);
 // row, or with nothing but their metadata.
 void respond_object(RequestContext& context, int status, const api::Message& object,
                     api::TypeMeta type);
+void respond_object(RequestContext& context, int status, const api::ObjectPtr& held,
+                    api::TypeMeta type);
 // Whether JSON is to have line breaks.
 bool is_pretty(const RequestContext& context);
 void respond_cached(RequestContext& context, const Cached& object);

@@ -45,7 +45,7 @@ class WriteResponse {
     }
     // `written` is the registry's result for write_context().
     void send(int status, const api::ObjectPtr& written) {
-        if (written) return respond_object(context_, status, *written, type_of(*context_.resource));
+        if (written) return respond_object(context_, status, written, type_of(*context_.resource));
         respond_json(context_, status, std::move(envelope_), context_.accepted.content_type());
     }
 
@@ -348,7 +348,7 @@ base::Task<void> handle_delete(Worker& server, std::shared_ptr<RequestContext> c
         // Upstream returns 202 only to clients that use this deprecated option.
         const bool accepted = !removed.immediately && !info.param("orphanDependents").empty() &&
                               !info.flag("orphanDependents");
-        respond_object(*context, accepted ? 202 : 200, *removed.object, type_of(resource));
+        respond_object(*context, accepted ? 202 : 200, removed.object, type_of(resource));
         co_return base::Status();
     }
     respond_deleted(*context, api::meta_of(*removed.object).uid());

@@ -64,19 +64,17 @@ bool is_due(const api::ResourceInfo& resource, const api::Message& object) {
            m.finalizers().empty() && !kinds::rules_of(resource).delays_deletion(object);
 }
 
-Deletion plan_deletion(const api::ResourceInfo& resource, const api::Message& old,
-                       const api::DeleteOptions& options,
-                       std::chrono::system_clock::time_point now) {
+bool mark_deleted(const api::ResourceInfo& resource, const api::Message& old,
+                  const api::DeleteOptions& options, std::chrono::system_clock::time_point now,
+                  api::Message* object) {
     const kinds::KindRules& rules = kinds::rules_of(resource);
-    std::shared_ptr<api::Message> object = api::clone(old);
-    auto* m = api::mutable_meta(object.get());
+    auto* m = api::mutable_meta(object);
     if (!rules.facts().ignores_propagation_policy)
         set_dependents_policy(m, options.propagation_policy, rules.facts());
     const auto grace = rules.grace_seconds(old, options.grace_period_seconds);
     mark(m, std::min(grace.value_or(0), kMaxGraceSeconds), now);
-    if (!api::is_deleting(old)) rules.prepare_delete(object.get());
-    if (!is_due(resource, *object)) return {false, object};
-    return {true, grace ? object : nullptr};
+    if (!api::is_deleting(old)) rules.prepare_delete(object);
+    return grace.has_value();
 }
 
 }  // namespace apiserver

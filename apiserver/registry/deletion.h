@@ -5,15 +5,11 @@
 
 namespace apiserver {
 
-struct Deletion {
-    bool at_once = false;  // else it is marked, and waits for its grace or its finalizers
-    // As it is marked. Null for what goes at once, unless its kind has a grace period: the response
-    // then says that this is over.
-    std::shared_ptr<api::Message> object;
-};
-Deletion plan_deletion(const api::ResourceInfo& resource, const api::Message& old,
-                       const api::DeleteOptions& options,
-                       std::chrono::system_clock::time_point now);
+// Marks `object`, a copy of `old`, as being deleted. It leaves the spec alone. Returns whether the
+// kind has a grace period.
+bool mark_deleted(const api::ResourceInfo& resource, const api::Message& old,
+                  const api::DeleteOptions& options, std::chrono::system_clock::time_point now,
+                  api::Message* object);
 
 // Whether it is marked, and nothing holds it back any more.
 bool is_due(const api::ResourceInfo& resource, const api::Message& object);

@@ -63,28 +63,41 @@ base::Result<Draft> Draft::of_update(const CachedPtr& stored, std::string_view s
     return out;
 }
 
+Draft Draft::of_copy(const CachedPtr& stored) {
+    Draft out(nullptr);
+    out.stored_ = stored;
+    out.old_ = stored->object();
+    out.object_ = may_lend_spec(*stored)
+                      ? api::with_spec_of(out.old_, api::clone(*api::without_spec(out.old_)))
+                      : api::clone(*out.old_);
+    return out;
+}
+
+bool Draft::borrows_spec() const {
+    return old_ && api::shares_spec(*object_, *old_);
+}
+
+std::string Draft::message() const {
+    if (!borrows_spec()) return api::stable_bytes(*object_);
+    const std::string rest = api::stable_bytes(*api::without_spec(object_));
+    std::string_view status = rest;
+    api::wire::Field metadata;
+    CHECK(api::wire::take_field(&status, &metadata));
+    std::string out;
+    out.reserve(rest.size() + stored_->sections().spec()->pattern().size());
+    out.append(rest, 0, rest.size() - status.size());
+    stored_->sections().append_spec(&out);
+    out.append(status);
+    return out;
+}
+
 void Draft::encode(const api::ResourceInfo& resource) {
     // The version is the datastore's revision, and no part of the value.
     std::unique_ptr<std::string> version(meta()->release_resourceversion());
-    std::string message;
-    if (old_ && api::shares_spec(*object_, *old_)) {
-        const std::string rest = api::stable_bytes(*api::without_spec(object_));
-        std::string_view status = rest;
-        api::wire::Field metadata;
-        CHECK(api::wire::take_field(&status, &metadata));
-        message.reserve(rest.size() + stored_->sections().spec()->pattern().size());
-        message.append(rest, 0, rest.size() - status.size());
-        stored_->sections().append_spec(&message);
-        message.append(status);
-    } else {
-        message = api::stable_bytes(*object_);
-    }
+    const std::string bytes = message();
     meta()->set_allocated_resourceversion(version.release());
-    value_ = api::encode_envelope_raw(
-        {.api_version = std::string(api::storage_version_of(resource).api_version),
-         .kind = std::string(resource.kind)},
-        message);
-    sections_ = api::Sections::of_message(*object_->GetDescriptor(), message,
+    value_ = envelope_of(resource, bytes);
+    sections_ = api::Sections::of_message(*object_->GetDescriptor(), bytes,
                                           stored_ ? &stored_->sections() : nullptr);
     if (sections_ && sections_->spec() != nullptr) sections_->spec()->note_defaults();
 }
@@ -92,6 +105,13 @@ void Draft::encode(const api::ResourceInfo& resource) {
 void Draft::keep_only_bytes() {
     object_.reset();
     old_.reset();
+}
+
+std::string envelope_of(const api::ResourceInfo& resource, std::string_view message) {
+    return api::encode_envelope_raw(
+        {.api_version = std::string(api::storage_version_of(resource).api_version),
+         .kind = std::string(resource.kind)},
+        message);
 }
 
 }  // namespace apiserver

@@ -1,10 +1,10 @@
 #pragma once
 // Draft: the object that a write wants to store, from its first form to its stored bytes.
 //
-// A status update, or a patch of the metadata, leaves the spec alone. Its draft therefore points to
-// the decoded spec of the stored object, and takes that spec's bytes as they are. A custom
-// resource's draft takes the spec's text. Admission and validation still see a whole object. The
-// result is the same as that of copying, defaulting, comparing and encoding the spec
+// A status update, a patch of the metadata and a deletion leave the spec alone. Their draft
+// therefore points to the decoded spec of the stored object, and takes that spec's bytes as they
+// are. A custom resource's draft takes the spec's text. Admission and validation still see a whole
+// object. The result is the same as that of copying, defaulting, comparing and encoding the spec
 // (test/apiserver/draft_test.cc). API loop.
 
 #include <memory>
@@ -23,11 +23,16 @@ class Draft {
     static base::Result<Draft> of_update(const CachedPtr& stored, std::string_view subresource,
                                          const Registry::Transform& transform,
                                          const WriteContext& context);
+    // A copy of `stored`, whose spec the caller does not change.
+    static Draft of_copy(const CachedPtr& stored);
 
     const std::shared_ptr<api::Message>& object() const { return object_; }
     api::meta::ObjectMeta* meta() const { return api::mutable_meta(object_.get()); }
     // Null for a new object.
     const api::ObjectPtr& old() const { return old_; }
+    bool borrows_spec() const;
+    // The serialized message of a built-in object. Its resourceVersion must be unset.
+    std::string message() const;
 
     // Sets value() and sections() from a built-in object that has its defaults.
     void encode(const api::ResourceInfo& resource);
@@ -47,5 +52,8 @@ class Draft {
     std::string value_;
     std::optional<api::Sections> sections_;
 };
+
+// The stored form of a built-in object's message.
+std::string envelope_of(const api::ResourceInfo& resource, std::string_view message);
 
 }  // namespace apiserver

@@ -27,7 +27,8 @@ base::Result<CachedPtr> object_in(pb::RangeResponse* range, const ObjectCache& c
     if (range->kvs().empty()) return CachedPtr();
     auto* kv = range->mutable_kvs(0);
     const char* why = why_undecodable(kv->value());
-    auto found = Cached::make(cache.resource(), kv->key(), kv->mod_revision(), kv->value());
+    auto found = Cached::make(cache.resource(), kv->key(), kv->mod_revision(), kv->value(),
+                              cache.find(kv->key()).get());
     if (found == nullptr) return undecodable_value(kv->key(), why);
     return found;
 }

@@ -9,6 +9,7 @@
 #include "apiserver/custom/converter.h"
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/deletion.h"
+#include "apiserver/registry/draft.h"
 #include "apiserver/registry/identity.h"
 #include "apiserver/registry/registry.h"
 #include "base/log.h"
@@ -28,10 +29,11 @@ void warn_of_deletion(const api::ResourceInfo& resource, const api::DeleteOption
     if (std::find(told.begin(), told.end(), text) == told.end()) told.emplace_back(text);
 }
 
-std::string encode_in(const api::ResourceInfo& form, const api::Message& object) {
+std::string encode_in(const api::ResourceInfo& form, const Draft& draft) {
+    if (draft.borrows_spec()) return envelope_of(form, draft.message());
     return form.converted_by_webhook
-               ? api::to_json(object, {form.api_version(), std::string(form.kind)})
-               : kinds::rules_of(form).encode(form, object);
+               ? api::to_json(*draft.object(), {form.api_version(), std::string(form.kind)})
+               : kinds::rules_of(form).encode(form, *draft.object());
 }
 
 // `stored`, which was `old`, as those see it who saw `old` as `seen`.
@@ -67,7 +69,8 @@ base::Task<Removed> Registry::remove_stored(const api::ResourceInfo& resource,
         if (!current) co_return api::not_found(asked.qualified(), name);
         // It stays in the version that it is stored in: nobody has to convert it for that.
         const api::ResourceInfo& form = current->stored_in(resource);
-        const api::ObjectPtr old = Cached::in_version(current, form)->object();
+        const Draft draft = Draft::of_copy(Cached::in_version(current, form));
+        const api::ObjectPtr& old = draft.old();
         api::ObjectPtr seen = co_await last_seen(current, asked);
         const auto& before = api::meta_of(*old);
         CO_TRY_VOID(check_preconditions(asked, before, options.uid, options.resource_version));
@@ -83,18 +86,19 @@ base::Task<Removed> Registry::remove_stored(const api::ResourceInfo& resource,
         CO_TRY_VOID(co_await admission_->admit(resource, told, context));
         CO_TRY_VOID(co_await admission_->confirm(resource, told, context));
 
-        const Deletion plan = plan_deletion(resource, *old, options, api::wall_now());
-        const auto& object = plan.object;
+        const auto& object = draft.object();
+        const bool has_grace = mark_deleted(resource, *old, options, api::wall_now(), object.get());
         CachedPtr found;
-        if (plan.at_once) {
+        if (is_due(resource, *object)) {
             if (remove_options.dry_run) co_return Removed{seen, true};
             CO_TRY(const bool erased, co_await erase(resource, key, current->revision(),
                                                      reserved_by(*old), context.term, &found));
-            if (erased) co_return Removed{object ? object : seen, true};
+            // The response says that a grace period is over.
+            if (erased) co_return Removed{has_grace ? object : seen, true};
         } else {
             auto* m = api::mutable_meta(object.get());
             m->clear_resourceversion();
-            std::string value = encode_in(form, *object);
+            std::string value = encode_in(form, draft);
             std::optional<std::int64_t> written = current->revision();
             if (!remove_options.dry_run && value != current->bytes()) {
                 CO_TRY(written, co_await write(resource, key, std::move(value), current->revision(),

@@ -9,6 +9,7 @@
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
 #include "apiserver/operations/patch.h"
+#include "apiserver/registry/deletion.h"
 #include "apiserver/registry/field_managers.h"
 #include "base/crc32c.h"
 #include "base/virtual_time.h"
@@ -43,6 +44,11 @@ TEST(Sections, AgreeWithTheWholeMessageOfEveryKind) {
             EXPECT_EQ(sections.join(1234), api::stable_bytes(*object));
             EXPECT_GE(sections.decoded_bytes(), api::Budget::size_of(*object).bytes);
             EXPECT_EQ(api::stable_bytes(*api::decode_shared(resource.prototype(), bytes)), bytes);
+            for (int use = 0; use < 2; ++use) {
+                const auto shared = api::decode_shared(resource.prototype(), bytes);
+                EXPECT_EQ(api::to_shared_json(shared, {"v1", "K"}),
+                          api::to_json(*shared, {"v1", "K"}));
+            }
             all.emplace_back(bytes, sections);
             all.emplace_back(api::to_json(*object), api::Sections::of_text(api::to_json(*object)));
         }
@@ -201,7 +207,7 @@ class Updates : public RegistryTest {
         EXPECT_FALSE(api::shares_spec(**expected, *old));
         const auto wanted = api::clone(**expected);
         api::mutable_meta(wanted.get())->set_resourceversion(api::meta_of(**got).resourceversion());
-        EXPECT_EQ(told(got), api::to_json(*wanted));
+        EXPECT_EQ(api::to_shared_json(*got, {}), api::to_json(*wanted));
         api::mutable_meta(wanted.get())->clear_resourceversion();
         EXPECT_EQ(store_.keys().at(before->key()).value(),
                   kinds::rules_of(resource).encode(resource, *wanted));
@@ -226,6 +232,34 @@ TEST_F(Updates, GiveTheBytesAndErrorsOfWholeObjects) {
             }
             EXPECT_GT(shared, 20) << subresource;
         }
+    }
+}
+
+TEST_F(Updates, ADeletionGivesTheBytesOfAWholeObject) {
+    for (const auto& resource : api::all_resources()) {
+        const auto& rules = kinds::rules_of(resource);
+        if (!rules.facts().lends_spec) continue;
+        SCOPED_TRACE(resource.kind);
+        const auto full = full_object(resource);
+        int shared = 0;
+        for (int round = 0; round < 20 && !HasFailure(); ++round) {
+            store_random(resource, *full);
+            // An update finds out that the spec has its defaults.
+            if (round % 4 != 0) expect_same_as_whole(resource, "status", "{}");
+            const CachedPtr before = registry_.get_cached(resource, "n", "x").value();
+            RemoveOptions options;
+            options.options.propagation_policy = "Foreground";
+            const auto wanted = api::clone(*before->object());
+            mark_deleted(resource, *before->object(), options.options, api::wall_now(),
+                         wanted.get());
+            api::mutable_meta(wanted.get())->clear_resourceversion();
+            const auto removed = run(registry_.remove(resource, "n", "x", options, {}));
+            ASSERT_TRUE(removed) << removed.error().message;
+            EXPECT_EQ(store_.keys().at(before->key()).value(), rules.encode(resource, *wanted));
+            EXPECT_EQ(api::to_shared_json(removed->object, {}), api::to_json(*removed->object));
+            shared += api::shares_spec(*removed->object, *before->object()) ? 1 : 0;
+        }
+        EXPECT_GT(shared, 4);
     }
 }
 
