@@ -35,6 +35,11 @@ if not with_programs
   subdir_done()
 endif
 
+if is_static
+  program_dep = [program_dep, declare_dependency(link_args: '-Wl,--wrap=_ZN7leveldb6crc32c6ExtendEjPKcm',
+    link_whole: static_library('leveldb_crc32c', 'mvcc/leveldb_crc32c.cc', dependencies: base_dep))]
+endif
+
 kv_password_lib = static_library('kvstore_password', 'server/password.cc', dependencies: [base_dep, dep_openssl, dep_crypt])
 kv_password_dep = declare_dependency(link_with: kv_password_lib, dependencies: [dep_openssl, dep_crypt])
 
