@@ -36,7 +36,7 @@ sources = files(
 sources += encryption_sources
 sources += files(
   'admission/always_pull_images.cc', 'admission/config.cc', 'admission/event_rate_limit.cc', 'admission/node_ports.cc', 'audit/webhook_backend.cc',
-  'worker.cc', 'flow/overload.cc', 'auth/authentication_config.cc', 'auth/authorization_config.cc', 'auth/claim_rules.cc', 'auth/external_tokens.cc',
+  'worker.cc', 'auth/authentication_config.cc', 'auth/authorization_config.cc', 'auth/claim_rules.cc', 'auth/external_tokens.cc',
   'auth/issuer_keys.cc', 'auth/request_header.cc', 'auth/webhook_authorizer.cc', 'config/config_file.cc', 'external/webhook_client.cc',
   'auth/waiter.cc', 'external/egress.cc', 'registry/identity_lease.cc', 'discovery/local_api_services.cc', 'admission/toleration_restriction.cc', 'admission/node_selector.cc',
   'config/reload_metrics.cc', 'admission/static_manifests.cc', 'auth/external_signer.cc', 'tracing/tracer.cc')

@@ -128,7 +128,7 @@ void Worker::make_http_server() {
     };
     // Handshakes and requests that can only wait would take most of the loop from the loading.
     handlers.accepts_slowly = [this] {
-        return flow::take(flow::Action::kAcceptSlowly, flow_->pressure());
+        return take(flow::Action::kAcceptSlowly, flow_->pressure());
     };
     http_ = std::make_unique<net::Server>(loop_, options().http, std::move(handlers));
 }

@@ -7,8 +7,8 @@ base_lib = static_library('base', joined ? run_command(join, sources, check: tru
   'schedule.cc', 'time_zone.cc',
   # Apart, because a joined unit would include the headers of every architecture.
   'crc32c.cc',
-  # Only the programs use it.
-  'huge_pages.cc',
+  # Only the programs use these.
+  'huge_pages.cc', 'overload.cc',
   is_static ? 'fmt_impl.cc' : [],
   include_directories: inc_root,
   override_options: hot, dependencies: [dep_absl_time, dep_boost, dep_openssl, dep_spdlog, dep_fmt, dep_threads])

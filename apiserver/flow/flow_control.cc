@@ -223,6 +223,7 @@ void FlowControl::tick() {
 }
 
 Pressure FlowControl::pressure() const {
+    using namespace base::overload;
     return {.cpu = cpu_severity(cores_, loop_.is_saturated()),
             .memory = memory_.severity(),
             .reconnects = reconnect_severity(limits_.kubelet_connections.rate()),

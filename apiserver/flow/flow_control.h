@@ -5,7 +5,7 @@
 //   Concurrency  Seats bounds the requests in progress, and queues or rejects the others.
 //   Memory       MemoryGuard sheds the heaviest user's load when the process nears its limit.
 //
-// Each API worker has its own, and they share the Limits. overload.h says what applies when.
+// Each API worker has its own, and they share the Limits. base/overload.h says what applies when.
 
 #include <memory>
 #include <vector>

@@ -24,12 +24,12 @@ MemoryBudget::MemoryBudget(std::size_t limit, std::function<std::size_t()> measu
 Severity MemoryBudget::sample() {
     const std::size_t used = measure_();
     used_ = used;
-    return memory_severity(used, limit_);
+    return base::overload::memory_severity(used, limit_);
 }
 
 std::size_t MemoryBudget::excess() const {
     const std::size_t used = used_;
-    return used - std::min(used, memory_target(limit_));
+    return used - std::min(used, base::overload::memory_target(limit_));
 }
 
 void MemoryBudget::release() {

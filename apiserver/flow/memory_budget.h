@@ -13,10 +13,14 @@
 #include <string_view>
 #include <vector>
 
-#include "apiserver/flow/overload.h"
 #include "base/loop.h"
+#include "base/overload.h"
 
 namespace apiserver::flow {
+
+using base::overload::Action;
+using base::overload::Pressure;
+using base::overload::Severity;
 
 class MemoryBudget {
   public:

@@ -52,13 +52,7 @@ class SliceController final : public ServiceController {
     }
 
   private:
-    // Every node receives every write. With a fixed period, a slow rollout would cause a write for
-    // each pod, and sending those would slow it further.
-    base::Millis batch_period(const std::string& key) const override {
-        constexpr std::size_t kLongestMs = 5000;
-        return std::max(ServiceController::batch_period(key),
-                        base::Millis(std::min(nodes_.size(), kLongestMs)));
-    }
+    std::size_t watching_nodes() const override { return nodes_.size(); }
 
     void on_node(const api::Ptr<Node>& before, const api::Ptr<Node>& now) {
         const bool same_zone = before != nullptr && now != nullptr &&

@@ -55,8 +55,8 @@ ServiceController::ServiceController(std::string name, base::Loop& loop,
     });
 }
 
-// Every write goes to every node, so a burst of gains is batched. A loss, and a Service's first
-// ready pod, are not held back, and take the waiting gains along.
+// Every write goes to every node, so gains are batched under pressure. A loss, and a Service's
+// first ready pod, are not held back as long, and take the waiting gains along.
 void ServiceController::on_pod(const api::Ptr<Pod>& before, const api::Ptr<Pod>& now) {
     if (!has_address(before) && !has_address(now)) return;
     for (const auto& key : members_.on_change(before, now)) {
@@ -64,23 +64,22 @@ void ServiceController::on_pod(const api::Ptr<Pod>& before, const api::Ptr<Pod>&
             note_trigger(key, at);
         const auto steady_now = base::steady_now();
         const auto quiet = quiet_until_.find(key);
-        const bool gain = is_gain(before, now) && is_in_burst(key);
-        if (gain && !is_ready(*now))
+        if (!is_gain(before, now))
+            add_soon(key);
+        else if (!must_batch(key, watching_nodes()))
+            queue().add(key);
+        else if (!is_ready(*now))
             add_later(key);
-        else if (gain && quiet != quiet_until_.end() && steady_now < quiet->second)
+        else if (quiet != quiet_until_.end() && steady_now < quiet->second)
             queue().add_after(key, std::chrono::ceil<base::Millis>(quiet->second - steady_now));
         else
             add_soon(key);
     }
 }
 
-bool ServiceController::is_in_burst(const std::string& key) {
-    constexpr int kBurst = 20;
-    const auto now = base::steady_now();
-    const base::Millis period = batch_period(key);
-    // A gain that waits counts too, so that a long rollout stays batched.
-    paid_until_ = std::min(std::max(paid_until_, now), now + (kBurst + 1) * period) + period;
-    return paid_until_ > now + kBurst * period;
+bool ServiceController::must_batch(const std::string& key, std::size_t nodes) {
+    const auto severity = load_.add(members_.cost_of(key) + nodes, base::steady_now());
+    return take(base::overload::Action::kBatchEndpoints, {.endpoints = severity});
 }
 
 base::Task<void> ServiceController::reconcile(std::string key) {
@@ -111,7 +110,11 @@ void ServiceController::stamp_trigger_time(const std::string& key,
 }
 
 base::Millis ServiceController::batch_period(const std::string& key) const {
-    return time_between_progress(members_.cost_of(key));
+    // With a fixed period, a slow rollout would cause a write for each pod, and sending those to
+    // every node would slow it further.
+    constexpr std::size_t kLongestMs = 5000;
+    return std::max(time_between_progress(members_.cost_of(key)),
+                    base::Millis(std::min(watching_nodes(), kLongestMs)));
 }
 
 PodList ServiceController::selected(const std::string& key) const {
@@ -119,7 +122,10 @@ PodList ServiceController::selected(const std::string& key) const {
 }
 
 void ServiceController::add_soon(const std::string& key) {
-    queue().add_after(key, time_to_collect(members_.cost_of(key)));
+    if (must_batch(key, 0))
+        queue().add_after(key, time_to_collect(members_.cost_of(key)));
+    else
+        queue().add(key);
 }
 
 void ServiceController::add_later(const std::string& key) {

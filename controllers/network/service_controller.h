@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "base/overload.h"
 #include "client/controller.h"
 #include "controllers/network/endpoints.h"
 #include "controllers/pod_util.h"
@@ -21,13 +22,13 @@ class ServiceController : public api::Controller {
     // Writes the objects of one Service.
     virtual base::Task<void> sync(std::string key) = 0;
 
-    // How long added endpoints wait for others. It grows with the cost of a sync.
-    virtual base::Millis batch_period(const std::string& key) const;
+    // How many nodes receive each object that sync() writes.
+    virtual std::size_t watching_nodes() const { return 0; }
 
     PodList selected(const std::string& key) const;
-    // Batches changes, because each sync looks at all of the Service's pods.
+    // Under pressure it batches changes, because each sync looks at all of the Service's pods.
     void add_soon(const std::string& key);
-    // The same for changes that can wait for others, such as the echo of a write.
+    // For changes that can wait for others, such as the echo of a write.
     void add_later(const std::string& key);
     // Queues the Services that select the pod.
     void add_services_of(const api::Message& pod);
@@ -46,13 +47,14 @@ class ServiceController : public api::Controller {
   private:
     base::Task<void> reconcile(std::string key) final;
     void on_pod(const api::Ptr<api::core::Pod>& before, const api::Ptr<api::core::Pod>& now);
-    // Whether an added endpoint is one of so many that it must wait for others.
-    bool is_in_burst(const std::string& key);
+    // Counts a sync of the Service, which would write to `nodes` nodes.
+    bool must_batch(const std::string& key, std::size_t nodes);
+    // How long added endpoints wait for others under pressure. It grows with the cost of a sync.
+    base::Millis batch_period(const std::string& key) const;
     void note_trigger(const std::string& key, std::int64_t seconds);
 
     Members members_;
-    // When the recently added endpoints would have been written, at one per batch period.
-    base::SteadyTime paid_until_;
+    base::overload::EndpointLoad load_;
     // By Service that had a ready pod at its last sync, until when further ready pods wait.
     std::map<std::string, base::SteadyTime> quiet_until_;
     // By Service, the time of the earliest change that waits for a sync, and of the running sync.

@@ -7,9 +7,9 @@
 #include "api/proto/discovery_v1.pb.h"
 #include "api/quantity.h"
 #include "api/status.h"
+#include "base/metrics.h"
 #include "controllers/network/endpoint_mirroring.h"
 #include "controllers/network/topology_hints.h"
-#include "controllers/selector_index.h"
 #include "test/controllers/fixture.h"
 
 namespace {
@@ -88,35 +88,11 @@ std::set<std::string> members(const EndpointSlice& slice) {
     return out;
 }
 
-TEST_F(EndpointsTest, ReadyPodsAreAddedInBatchesThatALossEnds) {
+TEST_F(EndpointsTest, ReadyPodsWaitOnlyUnderPressureAndALossEndsTheWait) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        constexpr int kPods = 60;
-        for (int i = 0; i < kPods; ++i)
-            server_->put(pod(fmt::format("p{}", i)));
-        server_->put(service());
-        co_await start(controllers::make_endpointslice(loop_, client_, *informers_, *events_));
-        const auto began = std::chrono::steady_clock::now();
-        // The first half comes at once, and uses up the burst.
-        for (int i = 0; const auto& one : pods()) {
-            set_ready(*one);
-            if (++i > kPods / 2) (void)co_await base::sleep_for(base::Millis(10));
-        }
-        server_->erase(api::resource_of<Pod>(), "default/p0");
-        EXPECT_TRUE(co_await test::eventually([this] {
-            const auto slices = server_->all<EndpointSlice>();
-            return slices.size() == 1 && slices[0]->endpoints_size() == kPods - 1;
-        }));
-        const auto periods =
-            (std::chrono::steady_clock::now() - began) / controllers::time_between_progress(kPods);
-        EXPECT_LE(server_->count("update", "endpointslices"), periods + 3);
-        co_await stop();
-    });
-}
-
-TEST_F(EndpointsTest, OnlyABurstIsBatchedAndMoreSoWithMoreNodes) {
-    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
-        constexpr int kNodes = 1000;
-        constexpr int kPods = 32;
+        constexpr int kNodes = 2000;
+        constexpr int kUnhurried = 30;
+        constexpr int kPods = 100;
         for (int i = 0; i < kNodes; ++i) {
             auto node = std::make_shared<api::core::Node>();
             node->mutable_metadata()->set_name(fmt::format("n{}", i));
@@ -127,23 +103,36 @@ TEST_F(EndpointsTest, OnlyABurstIsBatchedAndMoreSoWithMoreNodes) {
         server_->put(service());
         co_await start(controllers::make_endpointslice(loop_, client_, *informers_, *events_));
         const auto all = pods();
-        for (int i = 0; i < 4; ++i) {
-            set_ready(*all[i]);
-            (void)co_await base::sleep_for(base::Millis(200));
-        }
-        const int unbatched = server_->count("update", "endpointslices");
-        EXPECT_GE(unbatched, 3);
-        const auto began = std::chrono::steady_clock::now();
-        for (int i = 4; i < kPods; ++i) {
-            set_ready(*all[i]);
-            if (i > 24) (void)co_await base::sleep_for(controllers::time_between_progress(kPods));
-        }
-        EXPECT_TRUE(co_await test::eventually([this] {
+        int wanted = 0;
+        const auto is_published = [&] {
             const auto slices = server_->all<EndpointSlice>();
-            return slices.size() == 1 && slices[0]->endpoints_size() == kPods;
-        }));
+            return slices.size() == 1 && slices[0]->endpoints_size() == wanted;
+        };
+        const auto& batched = base::metrics().counter("coxswain_overload_actions_total", "",
+                                                      {{"action", "batch_endpoints"}});
+        const auto batched_before = batched.value();
+        while (wanted < kUnhurried) {
+            set_ready(*all[wanted++]);
+            EXPECT_TRUE(co_await test::eventually(is_published));
+        }
+        EXPECT_EQ(batched.value(), batched_before);
+
+        // These use up the burst.
+        while (wanted < kPods - 10)
+            set_ready(*all[wanted++]);
+        (void)co_await base::sleep_for(base::Millis(50));
+        const int writes_before = server_->count("update", "endpointslices");
+        const auto began = std::chrono::steady_clock::now();
+        while (wanted < kPods) {
+            set_ready(*all[wanted++]);
+            (void)co_await base::sleep_for(base::Millis(10));
+        }
+        server_->erase(api::resource_of<Pod>(), api::key_of(*all[0]));
+        --wanted;
+        EXPECT_TRUE(co_await test::eventually(is_published));
+        EXPECT_GT(batched.value(), batched_before);
         const auto periods = (std::chrono::steady_clock::now() - began) / base::Millis(kNodes);
-        EXPECT_LE(server_->count("update", "endpointslices") - unbatched, periods + 2);
+        EXPECT_LE(server_->count("update", "endpointslices") - writes_before, periods + 3);
         co_await stop();
     });
 }

@@ -173,6 +173,19 @@ def a_changed_default_is_reset_unless_it_is_marked():
     equal(dangling("service-accounts"), ["False"])
 
 
+def only_a_flood_of_large_writes_is_paced():
+    paced = 'coxswain_overload_actions_total{action="pace_large_writes"'
+
+    def write(_):
+        body = {"metadata": {"name": "large"}, "data": {"a": "x" * 900_000}}
+        return send("paced", "POST", MAPS + "?dryRun=All", body)[0]
+
+    equal(write(0), 201)
+    equal(metric(paced), 0)
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        eventually("the writes are paced", lambda: set(pool.map(write, range(12))) == {201} and metric(paced) > 0)
+
+
 def clients_that_never_read_are_shed_at_the_memory_limit():
     for i in range(12):
         api.expect(201, "POST", MAPS, {"metadata": {"name": f"big-{i}"}, "data": {"a": "x" * 1_000_000}})
@@ -244,6 +257,7 @@ main(
         a_request_times_out_and_is_logged,
         a_yaml_list_is_one_document,
         a_changed_default_is_reset_unless_it_is_marked,
+        only_a_flood_of_large_writes_is_paced,
         clients_that_never_read_are_shed_at_the_memory_limit,
         stored_objects_cannot_outgrow_the_budget,
         bad_settings_name_their_flag,

@@ -1,12 +1,13 @@
 #pragma once
-// The overload policy: which pressure there is, and what the server does about it. Code that delays
-// or rejects work because the server is loaded asks here, and has no threshold of its own. Without
+// The overload policy: which pressure there is, and what the control plane does about it. Code
+// that delays or rejects work because of load asks here, and has no threshold of its own. Without
 // pressure, no action applies. Any thread.
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 
-namespace apiserver::flow {
+namespace base::overload {
 
 enum class Severity : std::uint8_t { kNone, kHigh, kCritical };
 
@@ -16,6 +17,7 @@ struct Pressure {
     Severity reconnects = Severity::kNone;  // of kubelets
     Severity loading = Severity::kNone;     // of the watch cache, in a large cluster
     Severity writes = Severity::kNone;      // of large request bodies, to the process
+    Severity endpoints = Severity::kNone;   // of pod changes, on a controller of endpoints
 };
 
 // `cores` is the worker's CPU usage. A saturated worker is never idle, even if it gets less.
@@ -26,11 +28,22 @@ std::size_t memory_target(std::size_t limit);
 Severity reconnect_severity(std::size_t kubelets_per_second);
 Severity write_severity(std::size_t bytes_per_second);
 
+// Measures the pressure on a controller of endpoints. Pure; one thread.
+class EndpointLoad {
+  public:
+    // Counts a change whose sync would visit or notify so many pods and nodes.
+    Severity add(std::size_t objects, std::chrono::steady_clock::time_point now);
+
+  private:
+    std::chrono::steady_clock::time_point paid_until_;
+};
+
 // docs/internals/flow-control.md describes each.
 enum class Action : std::uint8_t {
     kLimitFanOut,
     kTightenFanOut,
     kPaceLargeWrites,
+    kBatchEndpoints,
     kFavorHandshakes,
     kAcceptSlowly,
     kLimitNodeQueue,
@@ -45,4 +58,4 @@ bool applies(Action action, const Pressure& pressure);
 // As applies(), for a caller that then takes the action. Counts it in a metric.
 bool take(Action action, const Pressure& pressure);
 
-}  // namespace apiserver::flow
+}  // namespace base::overload

@@ -1,4 +1,4 @@
-#include "apiserver/flow/overload.h"
+#include "base/overload.h"
 
 #include <algorithm>
 #include <array>
@@ -6,7 +6,7 @@
 
 #include "base/metrics.h"
 
-namespace apiserver::flow {
+namespace base::overload {
 namespace {
 
 constexpr double kHighCores = 0.3;
@@ -14,6 +14,11 @@ constexpr std::size_t kHighMemoryPercent = 80;
 constexpr std::size_t kCriticalMemoryPercent = 92;
 constexpr std::size_t kHighReconnects = 10;
 constexpr std::size_t kHighWriteBytes = 8 << 20;
+// 20,000 objects per second, after a burst of 100,000.
+constexpr std::chrono::microseconds kPerEndpointObject{50};
+constexpr std::chrono::seconds kEndpointBurst{5};
+// For how long pressure can outlast the changes that have caused it.
+constexpr std::chrono::seconds kEndpointAftermath{2};
 
 // An action, its label in the metric, and the pressure from which it applies.
 using OverloadRule = std::tuple<Action, const char*, Severity Pressure::*, Severity>;
@@ -21,6 +26,7 @@ constexpr auto kOverloadRules = std::to_array<OverloadRule>({
     {Action::kLimitFanOut, "limit_fan_out", &Pressure::cpu, Severity::kHigh},
     {Action::kTightenFanOut, "tighten_fan_out", &Pressure::cpu, Severity::kCritical},
     {Action::kPaceLargeWrites, "pace_large_writes", &Pressure::writes, Severity::kHigh},
+    {Action::kBatchEndpoints, "batch_endpoints", &Pressure::endpoints, Severity::kHigh},
     {Action::kFavorHandshakes, "favor_handshakes", &Pressure::reconnects, Severity::kHigh},
     {Action::kAcceptSlowly, "accept_slowly", &Pressure::loading, Severity::kHigh},
     {Action::kLimitNodeQueue, "limit_node_queue", &Pressure::memory, Severity::kHigh},
@@ -58,6 +64,12 @@ Severity write_severity(std::size_t bytes_per_second) {
     return bytes_per_second >= kHighWriteBytes ? Severity::kHigh : Severity::kNone;
 }
 
+Severity EndpointLoad::add(std::size_t objects, std::chrono::steady_clock::time_point now) {
+    paid_until_ = std::clamp(paid_until_, now, now + kEndpointBurst + kEndpointAftermath) +
+                  kPerEndpointObject * static_cast<std::int64_t>(objects);
+    return paid_until_ > now + kEndpointBurst ? Severity::kHigh : Severity::kNone;
+}
+
 bool applies(Action action, const Pressure& pressure) {
     const auto& [same, label, source, from] = kOverloadRules.at(static_cast<std::size_t>(action));
     return pressure.*source >= from;
@@ -65,11 +77,11 @@ bool applies(Action action, const Pressure& pressure) {
 
 bool take(Action action, const Pressure& pressure) {
     static const auto kCounters = [] {
-        std::array<base::Counter*, kOverloadRules.size()> out{};
+        std::array<Counter*, kOverloadRules.size()> out{};
         std::ranges::transform(kOverloadRules, out.begin(), [](const OverloadRule& rule) {
-            return &base::metrics().counter(
+            return &metrics().counter(
                 "coxswain_overload_actions_total",
-                "Times that the API server has taken an action because of overload.",
+                "Times that this process has taken an action because of overload.",
                 {{"action", std::get<const char*>(rule)}});
         });
         return out;
@@ -79,4 +91,4 @@ bool take(Action action, const Pressure& pressure) {
     return true;
 }
 
-}  // namespace apiserver::flow
+}  // namespace base::overload
