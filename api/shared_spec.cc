@@ -85,8 +85,9 @@ ObjectPtr decode_spec(const Message& prototype, std::string_view bytes) {
     if (!out) return nullptr;
     auto* const owner = std::get_deleter<ArenaOwner>(out);
     owner->json = Arena::Create<SpecJson>(owner->arena.get());
+    // The bytes, and about twice as many if the JSON is made.
     recent.put(std::move(key), std::make_shared<Decoded>(bytes, out),
-               bytes.size() + decoded_bytes(out));
+               3 * bytes.size() + decoded_bytes(out));
     return out;
 }
 

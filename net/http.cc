@@ -56,6 +56,8 @@ Headers::Headers(std::initializer_list<std::pair<std::string_view, std::string_v
 }
 
 void Headers::add(std::string_view name, std::string_view value) {
+    constexpr std::size_t kUsualFields = 6;
+    if (fields_.empty()) fields_.reserve(kUsualFields);
     fields_.emplace_back(base::to_lower(name), std::string(value));
 }
 

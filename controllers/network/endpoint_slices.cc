@@ -57,9 +57,7 @@ class SliceController final : public ServiceController {
     void on_node(const api::Ptr<Node>& before, const api::Ptr<Node>& now) {
         const bool same_zone = before != nullptr && now != nullptr &&
                                api::label(*before, kZoneLabel) == api::label(*now, kZoneLabel);
-        if (!same_zone)
-            for (const auto& pod : pods_.by_index(kByNode, api::key_of(now ? *now : *before)))
-                add_services_of(*pod);
+        if (!same_zone) add_services_of(pods_.by_index(kByNode, api::key_of(now ? *now : *before)));
         if (!shares_ || (same_zone && capacity_of(*before) == capacity_of(*now))) return;
         shares_.reset();
         for (const auto& [key, outcome] : hint_outcomes_)

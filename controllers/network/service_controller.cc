@@ -1,5 +1,7 @@
 #include "controllers/network/service_controller.h"
 
+#include <set>
+
 #include "api/codec/scalars.h"
 #include "api/selector.h"
 #include "base/clock.h"
@@ -73,7 +75,7 @@ void ServiceController::on_pod(const api::Ptr<Pod>& before, const api::Ptr<Pod>&
         else if (quiet != quiet_until_.end() && steady_now < quiet->second)
             queue().add_after(key, std::chrono::ceil<base::Millis>(quiet->second - steady_now));
         else
-            add_soon(key);
+            queue().add_after(key, time_to_collect(members_.cost_of(key)));
     }
 }
 
@@ -132,8 +134,12 @@ void ServiceController::add_later(const std::string& key) {
     queue().add_after(key, batch_period(key));
 }
 
-void ServiceController::add_services_of(const api::Message& pod) {
-    for (const auto& key : members_.owners(pod))
+void ServiceController::add_services_of(const std::vector<api::ObjectPtr>& pods) {
+    std::set<std::string> keys;
+    for (const auto& pod : pods)
+        for (const auto& key : members_.owners(*pod))
+            keys.insert(key);
+    for (const auto& key : keys)
         add_soon(key);
 }
 

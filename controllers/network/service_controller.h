@@ -30,8 +30,8 @@ class ServiceController : public api::Controller {
     void add_soon(const std::string& key);
     // For changes that can wait for others, such as the echo of a write.
     void add_later(const std::string& key);
-    // Queues the Services that select the pod.
-    void add_services_of(const api::Message& pod);
+    // Queues the Services that select any of the pods.
+    void add_services_of(const std::vector<api::ObjectPtr>& pods);
     // Sets endpoints.kubernetes.io/last-change-trigger-time on an object that sync() is about to
     // write, or removes it if no pod or Service change caused the write.
     void stamp_trigger_time(const std::string& key, api::meta::ObjectMeta* meta) const;

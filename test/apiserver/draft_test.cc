@@ -242,7 +242,7 @@ TEST_F(Updates, ADeletionGivesTheBytesOfAWholeObject) {
         SCOPED_TRACE(resource.kind);
         const auto full = full_object(resource);
         int shared = 0;
-        for (int round = 0; round < 20 && !HasFailure(); ++round) {
+        for (int round = 0; round < 80 && !HasFailure(); ++round) {
             store_random(resource, *full);
             // An update finds out that the spec has its defaults.
             if (round % 4 != 0) expect_same_as_whole(resource, "status", "{}");
@@ -259,7 +259,7 @@ TEST_F(Updates, ADeletionGivesTheBytesOfAWholeObject) {
             EXPECT_EQ(api::to_shared_json(removed->object, {}), api::to_json(*removed->object));
             shared += api::shares_spec(*removed->object, *before->object()) ? 1 : 0;
         }
-        EXPECT_GT(shared, 4);
+        EXPECT_GT(shared, 2);
     }
 }
 

@@ -88,6 +88,12 @@ std::set<std::string> members(const EndpointSlice& slice) {
     return out;
 }
 
+std::uint64_t batched_changes() {
+    return base::metrics()
+        .counter("coxswain_overload_actions_total", "", {{"action", "batch_endpoints"}})
+        .value();
+}
+
 TEST_F(EndpointsTest, ReadyPodsWaitOnlyUnderPressureAndALossEndsTheWait) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         constexpr int kNodes = 2000;
@@ -108,14 +114,12 @@ TEST_F(EndpointsTest, ReadyPodsWaitOnlyUnderPressureAndALossEndsTheWait) {
             const auto slices = server_->all<EndpointSlice>();
             return slices.size() == 1 && slices[0]->endpoints_size() == wanted;
         };
-        const auto& batched = base::metrics().counter("coxswain_overload_actions_total", "",
-                                                      {{"action", "batch_endpoints"}});
-        const auto batched_before = batched.value();
+        const auto batched_before = batched_changes();
         while (wanted < kUnhurried) {
             set_ready(*all[wanted++]);
             EXPECT_TRUE(co_await test::eventually(is_published));
         }
-        EXPECT_EQ(batched.value(), batched_before);
+        EXPECT_EQ(batched_changes(), batched_before);
 
         // These use up the burst.
         while (wanted < kPods - 10)
@@ -130,9 +134,31 @@ TEST_F(EndpointsTest, ReadyPodsWaitOnlyUnderPressureAndALossEndsTheWait) {
         server_->erase(api::resource_of<Pod>(), api::key_of(*all[0]));
         --wanted;
         EXPECT_TRUE(co_await test::eventually(is_published));
-        EXPECT_GT(batched.value(), batched_before);
+        EXPECT_GT(batched_changes(), batched_before);
         const auto periods = (std::chrono::steady_clock::now() - began) / base::Millis(kNodes);
         EXPECT_LE(server_->count("update", "endpointslices") - writes_before, periods + 3);
+        co_await stop();
+    });
+}
+
+TEST_F(EndpointsTest, ANodeWithManyPodsOfAServiceCausesNoPressure) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        for (int i = 0; i < 400; ++i)
+            server_->put(pod(fmt::format("p{}", i), "n1"));
+        set_ready(*pods()[0]);
+        server_->put(service());
+        co_await start(controllers::make_endpointslice(loop_, client_, *informers_, *events_));
+        const auto batched_before = batched_changes();
+        auto node = std::make_shared<api::core::Node>();
+        node->mutable_metadata()->set_name("n1");
+        (*node->mutable_metadata()->mutable_labels())["topology.kubernetes.io/zone"] = "a";
+        server_->put(node);
+        EXPECT_TRUE(co_await test::eventually([this] {
+            const auto slices = server_->all<EndpointSlice>();
+            return slices.size() == 1 && slices[0]->endpoints_size() == 1 &&
+                   slices[0]->endpoints(0).zone() == "a";
+        }));
+        EXPECT_EQ(batched_changes(), batched_before);
         co_await stop();
     });
 }
