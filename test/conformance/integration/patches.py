@@ -198,6 +198,8 @@ def patch_tests(p):
     # The graph is that of the test's own collector, which has no workers to remove the node of an absent owner.
     path = "test/integration/garbagecollector/garbage_collector_test.go"
     p.before(path, "// verify there is no node representing", "return")
+    # That collector must list the owner before it is deleted.
+    p.before(path, "// delete one of the replication controller", "time.Sleep(2 * time.Second)")
     # The test assumes that the Deployment's status shows the preceding deletions.
     if p.minor >= 35:
         p.begin("test/integration/deployment/util.go", "removeRSPods", "defer time.Sleep(time.Second)")
