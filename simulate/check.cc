@@ -3,7 +3,6 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <boost/json/value_to.hpp>
 
 #include "simulate/cures.h"
 #include "simulate/forks.h"
@@ -65,8 +64,11 @@ json::array merged_caveats(const json::array& runs) {
                 rows.try_emplace({is_note, text_at(row, "/why")}, row.as_object()).first->second;
             for (auto& [field, list] : all) {
                 if (!list.is_array()) continue;
-                auto names = json::value_to<std::set<std::string>>(list);
-                names.merge(json::value_to<std::set<std::string>>(row.at(field)));
+                // Boost.JSON's value_to() for a set does not compile after Boost.Range's headers.
+                std::set<std::string> names;
+                for (const auto& part : {list, row.at(field)})
+                    for (const auto& name : part.as_array())
+                        names.emplace(name.as_string());
                 list = json::array(names.begin(), names.end());
             }
         }
