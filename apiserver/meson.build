@@ -24,7 +24,7 @@ sources = files(
   'operations/remove_many.cc', 'operations/reviews.cc', 'operations/scale.cc', 'operations/selection.cc', 'operations/shard.cc', 'operations/tokens.cc', 'operations/watch.cc',
   'proxy/api_services.cc', 'proxy/availability.cc', 'proxy/clients.cc', 'proxy/connection.cc', 'proxy/front_proxy.cc', 'proxy/headers.cc', 'proxy/kubelets.cc',
   'proxy/links.cc', 'proxy/pass_on.cc', 'proxy/pod_streams.cc', 'proxy/resource_proxy.cc', 'registry/bootstrap.cc', 'registry/deletion.cc',
-  'registry/field_managers.cc', 'registry/identity.cc', 'registry/in_term.cc', 'registry/master_endpoints.cc', 'registry/policy.cc',
+  'registry/field_managers.cc', 'registry/identity.cc', 'registry/in_schema.cc', 'registry/in_term.cc', 'registry/master_endpoints.cc', 'registry/policy.cc',
   'admission/claim_status.cc', 'admission/node_requests.cc', 'admission/param_access.cc', 'auth/token_file.cc', 'http/routes.cc',
   'cache/followers.cc', 'http/request.cc', 'http/request_metrics.cc', 'http/watch_stream.cc', 'operations/watch_set.cc',
   'flow/client_connection.cc', 'flow/consumer.cc', 'flow/defaults.cc', 'flow/dump_handler.cc', 'flow/fair_queue.cc', 'flow/flow_control.cc',

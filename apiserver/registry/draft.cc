@@ -24,14 +24,12 @@ bool may_lend_spec(const Cached& stored) {
 // What `transform`, which ignores the spec, makes of `old` when it does not get to see the spec.
 // Null if that is not possible, or fails: an error may quote the whole object.
 std::shared_ptr<api::Message> transform_rest(const Cached& stored, const api::ObjectPtr& old,
-                                             bool is_status, const Registry::Transform& transform) {
+                                             const Registry::Transform& transform) {
     if (may_lend_spec(stored)) {
         auto rest = transform(*api::without_spec(old));
         return rest ? api::with_spec_of(old, std::move(*rest)) : nullptr;
     }
-    // A write that overlapped a change of the CRD may have left a spec that its schema has not
-    // seen. Any other update must repair that.
-    if (!is_status || stored.resource().custom == nullptr || !stored.is_own_json()) return nullptr;
+    if (stored.resource().custom == nullptr || !stored.is_own_json()) return nullptr;
     const api::SettledSpec spec(stored.resource(), *old);
     const auto stub = spec.stub_of(*old);
     if (stub == nullptr) return nullptr;
@@ -53,7 +51,7 @@ base::Result<Draft> Draft::of_update(const CachedPtr& stored, std::string_view s
     out.old_ = stored->object();
     const bool is_status = subresource == "status";
     if (context.ignores_spec && (is_status || subresource.empty()))
-        out.object_ = transform_rest(*stored, out.old_, is_status, transform);
+        out.object_ = transform_rest(*stored, out.old_, transform);
     if (out.object_) return out;
     TRY(auto whole, transform(*out.old_));
     if (is_status && may_lend_spec(*stored) && has_equal_spec(*whole, *out.old_))

@@ -3,9 +3,9 @@
 //
 // A status update, a patch of the metadata and a deletion leave the spec alone. Their draft
 // therefore points to the decoded spec of the stored object, and takes that spec's bytes as they
-// are. A custom resource's draft takes the spec's text. Admission and validation still see a whole
-// object. The result is the same as that of copying, defaulting, comparing and encoding the spec
-// (test/apiserver/draft_test.cc). API loop.
+// are. An update of a custom resource takes the spec's text. Admission and validation still see a
+// whole object. The result is the same as that of copying, defaulting, comparing and encoding the
+// spec (test/apiserver/draft_test.cc). API loop.
 
 #include <memory>
 #include <optional>

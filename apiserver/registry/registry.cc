@@ -7,10 +7,12 @@
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/custom/converter.h"
 #include "apiserver/flow/phase.h"
+#include "apiserver/registry/in_schema.h"
 #include "apiserver/registry/in_term.h"
 #include "base/clock.h"
 #include "kinds/kind_rules.h"
 #include "kvstore/errors.h"
+#include "schema/custom_resource.h"
 
 namespace apiserver {
 
@@ -31,6 +33,14 @@ base::Result<CachedPtr> object_in(pb::RangeResponse* range, const ObjectCache& c
                               cache.find(kv->key()).get());
     if (found == nullptr) return undecodable_value(kv->key(), why);
     return found;
+}
+
+void require_revision(pb::TxnRequest* txn, const std::string& key, std::int64_t revision) {
+    auto* compare = txn->add_compare();
+    compare->set_key(key);
+    compare->set_target(pb::Compare::MOD);
+    compare->set_result(pb::Compare::EQUAL);
+    compare->set_mod_revision(revision);
 }
 
 }  // namespace
@@ -103,11 +113,7 @@ base::Task<std::optional<std::int64_t>> Registry::commit(const api::ResourceInfo
                                                          std::int64_t at_revision,
                                                          std::optional<api::LeaseTerm> term,
                                                          CachedPtr* found) {
-    auto* compare = txn.add_compare();
-    compare->set_key(key);
-    compare->set_target(pb::Compare::MOD);
-    compare->set_result(pb::Compare::EQUAL);
-    compare->set_mod_revision(at_revision);
+    require_revision(&txn, key, at_revision);
     txn.add_failure()->mutable_request_range()->set_key(std::move(key));
     const flow::PhaseScope phase(flow::Phase::kStore);
     auto committing = term ? commit_in_term(store_, caches_, std::move(txn), std::move(*term))
@@ -122,12 +128,32 @@ base::Task<std::optional<std::int64_t>> Registry::commit(const api::ResourceInfo
     co_return std::optional<std::int64_t>();
 }
 
-base::Task<std::optional<std::int64_t>> Registry::write(const api::ResourceInfo& resource,
-                                                        std::string key, std::string value,
-                                                        std::int64_t at_revision,
-                                                        std::optional<api::LeaseTerm> term,
-                                                        CachedPtr* found) {
-    pb::TxnRequest txn;
+base::Task<std::optional<std::int64_t>> Registry::write(
+    const api::ResourceInfo& resource, std::string key, std::string value, std::int64_t at_revision,
+    std::int64_t schema, std::optional<api::LeaseTerm> term, CachedPtr* found) {
+    while (schema != 0) {
+        const auto& crds = api::resource_of<api::apiextensions::CustomResourceDefinition>();
+        const std::string crd_key =
+            crds.storage_key("", resource.custom->definition().metadata().name());
+        pb::TxnRequest txn;
+        require_revision(&txn, crd_key, schema);
+        CO_TRY(const auto written,
+               co_await put(resource, key, value, std::move(txn), at_revision, term, found));
+        if (written || (*found ? (*found)->revision() : 0) != at_revision) co_return written;
+        CO_TRY(const CachedPtr crd, co_await read_store(crds, crd_key));
+        const CachedPtr object = Cached::make(caches_.of(resource).resource(), key, 0, value);
+        if (crd && object) value = completed_by(*crd, *object);
+        schema = crd ? crd->revision() : 0;
+    }
+    co_return co_await put(resource, std::move(key), std::move(value), pb::TxnRequest(),
+                           at_revision, std::move(term), found);
+}
+
+base::Task<std::optional<std::int64_t>> Registry::put(const api::ResourceInfo& resource,
+                                                      std::string key, std::string value,
+                                                      pb::TxnRequest txn, std::int64_t at_revision,
+                                                      std::optional<api::LeaseTerm> term,
+                                                      CachedPtr* found) {
     auto* put = txn.add_success()->mutable_request_put();
     put->set_key(key);
     put->set_value(std::move(value));

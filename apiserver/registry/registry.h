@@ -149,12 +149,18 @@ class Registry {
                                                    std::int64_t at_revision,
                                                    std::optional<api::LeaseTerm> term,
                                                    CachedPtr* found);
-    // The same with a put.
+    // The same with a put. `schema` is the schema_revision() from before the object was defaulted.
     base::Task<std::optional<std::int64_t>> write(const api::ResourceInfo& resource,
                                                   std::string key, std::string value,
-                                                  std::int64_t at_revision,
+                                                  std::int64_t at_revision, std::int64_t schema,
                                                   std::optional<api::LeaseTerm> term,
                                                   CachedPtr* found);
+    // Adds the put to `txn`, and commits that.
+    base::Task<std::optional<std::int64_t>> put(const api::ResourceInfo& resource, std::string key,
+                                                std::string value, etcdserverpb::TxnRequest txn,
+                                                std::int64_t at_revision,
+                                                std::optional<api::LeaseTerm> term,
+                                                CachedPtr* found);
     // `held`: keys that go with it.
     base::Task<bool> erase(const api::ResourceInfo& resource, std::string key,
                            std::int64_t at_revision, std::set<std::string> held,

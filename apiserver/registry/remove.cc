@@ -10,6 +10,7 @@
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/deletion.h"
 #include "apiserver/registry/draft.h"
+#include "apiserver/registry/in_schema.h"
 #include "apiserver/registry/identity.h"
 #include "apiserver/registry/registry.h"
 #include "base/log.h"
@@ -63,6 +64,7 @@ base::Task<Removed> Registry::remove_stored(const api::ResourceInfo& resource,
                                             RemoveOptions remove_options, WriteContext context) {
     const auto& options = remove_options.options;
     const std::string key = resource.storage_key(namespace_name, name);
+    const std::int64_t schema = schema_revision(resource);
     CO_TRY(CachedPtr current, co_await read_store(resource, key));
     if (current) warn_of_deletion(resource, options, context);
     for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
@@ -102,7 +104,7 @@ base::Task<Removed> Registry::remove_stored(const api::ResourceInfo& resource,
             std::optional<std::int64_t> written = current->revision();
             if (!remove_options.dry_run && value != current->bytes()) {
                 CO_TRY(written, co_await write(resource, key, std::move(value), current->revision(),
-                                               context.term, &found));
+                                               schema, context.term, &found));
             }
             if (written) {
                 m->set_resourceversion(std::to_string(*written));

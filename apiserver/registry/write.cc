@@ -19,6 +19,7 @@
 #include "apiserver/registry/draft.h"
 #include "apiserver/registry/field_managers.h"
 #include "apiserver/registry/identity.h"
+#include "apiserver/registry/in_schema.h"
 #include "base/account.h"
 #include "base/random.h"
 #include "kinds/gated.h"
@@ -147,6 +148,7 @@ class Registry::Write {
     const api::ResourceInfo& resource_;
     const api::ResourceInfo& asked_;
     WriteContext context_;
+    std::int64_t schema_ = schema_revision(resource_);
     std::string key_;
     CachedPtr current_;      // what is stored at key_, as far as is known
     bool is_fresh_ = false;  // current_ came from the datastore
@@ -209,7 +211,7 @@ base::Task<void> Registry::Write::validate() {
 Registry::Write::Attempt Registry::Write::put() {
     CO_TRY_VOID(flow::admit_growth(current_ ? current_->size() : 0, draft_.value().size()));
     const std::int64_t revision = current_ ? current_->revision() : 0;
-    auto written = co_await registry_.write(resource_, key_, draft_.value(), revision,
+    auto written = co_await registry_.write(resource_, key_, draft_.value(), revision, schema_,
                                             context_.term, &current_);
     is_fresh_ = true;
     // The object may fit without its managedFields, but server-side apply needs them.
@@ -330,10 +332,7 @@ base::Task<void> Registry::Write::draft_update(const Transform* transform) {
     if (!context_.is_patch) name_owners_once(m, context_);
     ManagedFields sent = std::move(*m->mutable_managedfields());
     // First the defaults: what a client leaves out is no change.
-    if (subresource == "status" || api::shares_spec(*object, old))
-        kinds::rules_of(resource_).set_update_defaults(resource_, object, old);
-    else
-        kinds::set_defaults(resource_, object);
+    kinds::rules_of(resource_).set_update_defaults(resource_, object, old);
     own_changed(asked_, context_, subresource, old, std::move(sent), object);
     if (subresource == "scale") drop_scale_times(object);
     request_.name = api::meta_of(old).name();

@@ -47,9 +47,7 @@ constexpr auto kStoredFields = std::to_array<const char*>({
 
 class SettledSpecs : public RegistryTest {
   protected:
-    // If the CRD is `newer` than an object, that has no settled spec.
-    static const api::ResourceInfo& define(api::CustomResources* table, bool is_newer,
-                                           std::string_view rule) {
+    static auto definition_at(std::int64_t revision, std::string_view part, std::string_view rule) {
         auto definition = std::make_shared<api::apiextensions::CustomResourceDefinition>();
         EXPECT_TRUE(api::from_json(
             fmt::format(R"({{"metadata":{{"name":"widgets.example.com","resourceVersion":"{0}"}},
@@ -60,10 +58,16 @@ class SettledSpecs : public RegistryTest {
                     "spec":{{{1}}},"status":{{{1}}},"note":{{"type":"string"}}}}}}}}}}]}},
               "status":{{"acceptedNames":{3},
                 "conditions":[{{"type":"Established","status":"True"}}]}}}})",
-                        is_newer ? 1'000'000 : 1, kPart, rule,
+                        revision, part, rule,
                         R"({"plural":"widgets","kind":"Widget","listKind":"WidgetList"})"),
             definition.get()));
-        table->set(definition);
+        return definition;
+    }
+
+    // If the CRD is `newer` than an object, that has no settled spec.
+    static const api::ResourceInfo& define(api::CustomResources* table, bool is_newer,
+                                           std::string_view rule) {
+        table->set(definition_at(is_newer ? 1'000'000 : 1, kPart, rule));
         return *table->find("example.com", "v1", "widgets");
     }
 
@@ -127,17 +131,40 @@ TEST_F(SettledSpecs, GiveTheBytesAndErrorsOfWholeObjects) {
     }
 }
 
-// As if it had been admitted before the CRD changed, and stored afterwards.
-TEST_F(SettledSpecs, AMetadataPatchRepairsASpecOfAnEarlierSchema) {
+// This server still has the CRD's previous revision.
+TEST_F(SettledSpecs, AWriteThatOverlapsAChangeOfTheCrdIsStoredByTheNewSchema) {
     api::CustomResources table;
     const auto& widgets = define(&table, false, "");
-    for (const char* stale : {R"("spec":{"size":1})", R"("spec":{"size":1,"gone":2})"}) {
-        store(stale);
-        const auto patch = patch_with(widgets, api::PatchType::kMerge, "{}", nullptr);
-        const auto got =
-            run(registry_.update(widgets, "n", "x", "", patch, {.ignores_spec = true}));
-        EXPECT_HAS(told(got), R"("spec":{"size":1,"mode":"a)");
+    const auto changed =
+        definition_at(0, R"("type":"object","properties":{"size":{"type":"integer"},
+                                            "tier":{"type":"string","default":"t"}})",
+                      "");
+    changed->mutable_metadata()->clear_resourceversion();
+    const auto& crds = api::resource_of<api::apiextensions::CustomResourceDefinition>();
+    store_.set(crds.storage_key("", "widgets.example.com"),
+               kinds::rules_of(crds).encode(crds, *changed));
+    constexpr const char* kCompleted = R"("spec":{"size":1,"tier":"t"})";
+
+    auto widget = std::make_unique<coxswain::api::CustomObject>();
+    widget->mutable_metadata()->set_name("x");
+    widget->set_fields(R"({"spec":{"size":1}})");
+    EXPECT_TRUE(run(registry_.create(widgets, "n", std::move(widget), {})));
+    EXPECT_HAS(store_.keys().at(kKey).value(), kCompleted);
+
+    for (const char* subresource : {"", "status"}) {
+        store(kStoredFields[0]);
+        const auto patch =
+            patch_with(widgets, api::PatchType::kMerge,
+                       R"({"metadata":{"labels":{"a":"b"}},"status":{"size":2}})", nullptr);
+        EXPECT_TRUE(run(registry_.update(widgets, "n", "x", subresource, patch, {})));
+        EXPECT_HAS(store_.keys().at(kKey).value(), kCompleted);
     }
+
+    store(kStoredFields[0]);
+    EXPECT_TRUE(run(
+        registry_.remove(widgets, "n", "x", {.options = {.propagation_policy = "Orphan"}}, {})));
+    EXPECT_HAS(store_.keys().at(kKey).value(), kCompleted);
+    EXPECT_HAS(store_.keys().at(kKey).value(), "deletionTimestamp");
 }
 
 }  // namespace
