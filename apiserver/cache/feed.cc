@@ -171,6 +171,7 @@ base::Task<void> CacheSet::read_pages(Pages* pages, std::int64_t at) {
     etcdserverpb::RangeRequest next;
     next.set_limit(kFirstPage);
     next.set_revision(at);
+    if (ready_) base::charge_to(background_);
     for (bool more = false; more || !pages->empty();) {
         if (tasks_.stopping() || watch_has_ended_)
             co_return base::cancelled("the cache was stopped");
@@ -187,6 +188,7 @@ base::Task<void> CacheSet::read_pages(Pages* pages, std::int64_t at) {
         next.set_limit(std::clamp<std::int64_t>(static_cast<std::int64_t>(kPageBytes / an_object),
                                                 1, kMostAPage));
         for (auto& kv : *page.mutable_kvs()) {
+            if (base::turn_is_over()) co_await base::yield();
             const base::Activity activity("caching ", kv.key());
             next.set_key(kv.key() + '\0');
             auto* cache = cache_of_key(kv.key());
@@ -284,6 +286,8 @@ base::Task<void> CacheSet::load_and_watch() {
 }
 
 base::Task<void> CacheSet::follow() {
+    // Requests wait for these changes, so they must not inherit the account of a late load.
+    base::charge_to(nullptr);
     for (;;) {
         auto next = co_await watcher_->next();
         watch_has_ended_ = !next;

@@ -19,6 +19,7 @@
 
 #include "apiserver/cache/recent_events.h"
 #include "apiserver/cache/scan_results.h"
+#include "base/account.h"
 #include "base/coro.h"
 #include "kvstore/client.h"
 
@@ -159,6 +160,8 @@ class CacheSet {
     // with a backlog above kMaxBacklogBytes is reset instead, and gets the content again.
     void start(std::vector<CacheSet*> followers = {});
     base::Awaitable<void> stop();
+    // Loading that continues after ready() takes its turns on `account`.
+    void set_background_account(base::AccountPtr account) { background_ = std::move(account); }
 
     // CHECKs that the resource is stored. Custom resources are cached whether or not their CRD
     // exists: it may arrive later than they do, or be created again.
@@ -261,6 +264,7 @@ class CacheSet {
     std::uint64_t next_waiter_ = 0;
     bool ready_ = false;
     bool is_loading_many_ = false;
+    base::AccountPtr background_;
     // Cleared once an Event cannot be decrypted, which must keep the caches from becoming ready.
     bool may_load_late_ = true;
     bool watch_has_ended_ = false;

@@ -22,6 +22,8 @@ constexpr double kInputWeight = 0.3;
 // A kubelet's heartbeats share a connection with its other requests, and get priority only once
 // they have been read.
 constexpr double kNodeInputWeight = 2;
+// Less than the levels of the nodes that list again at the same time.
+constexpr double kBackgroundWeight = 0.05;
 constexpr auto kCheckRequestsEvery = 100ms;
 constexpr auto kLedgerPeriod = 2500ms;
 
@@ -31,6 +33,14 @@ FairQueue::NodePtr internal_level(Turns& turns, const char* name, double weight)
     out->set_weight(weight);
     return out;
 }
+
+// The server's own work that no request waits for.
+class Background final : public Consumer {
+  public:
+    using Consumer::Consumer;
+    Holding holding() const override { return {}; }
+    void shed() override {}
+};
 
 // The default limit leaves the child processes a third of its size. What they use beyond that
 // counts too, because they hold objects decoded, which can take many times the stored size.
@@ -100,6 +110,9 @@ FlowControl::FlowControl(base::Loop& loop, CacheSet& caches, Limits& limits)
       tick_timer_(loop) {
     base::describe_accounts_with(describe_current_account);
     own_payer_.node = own_payer_.node->child("");
+    Payer background = own_payer_;
+    background.node = internal_level(*turns_, "background", kBackgroundWeight);
+    caches.set_background_account(std::make_shared<Background>(std::move(background)));
     periods_.fill({base::steady_now(), base::thread_cpu_time()});
     turns_->on_round = [this](base::SteadyTime now) { memory_.check(now); };
     tick_timer_.every(1s, [this] { tick(); });

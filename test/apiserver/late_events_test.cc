@@ -146,6 +146,28 @@ TEST_F(LateEvents, ChangesDuringTheLoadReachListsAndResumedWatches) {
     EXPECT_EQ(missed.size(), 4U);
 }
 
+TEST_F(LateEvents, TheLoadWaitsForItsTurnOnABusyLoop) {
+    struct Busy final : base::Account {
+        void charge(std::chrono::nanoseconds /*cpu_time*/) override {}
+        bool may_run() override { return false; }
+        void enqueue(base::UniqueFunction<void()> work) override { turn = std::move(work); }
+        base::UniqueFunction<void()> turn;
+    };
+    const auto account = std::make_shared<Busy>();
+    sequencer_.set_background_account(account);
+    start(11'000);
+    release();
+    put("changed", "new");
+    EXPECT_EQ(list(), "429");
+    EXPECT_EQ(follower_.revision(), store_.revision());
+
+    while (account->turn) {
+        std::exchange(account->turn, nullptr)();
+        loop_.context().poll();
+    }
+    EXPECT_EQ(list(), "changed=new deleted=old kept=old ");
+}
+
 TEST_F(LateEvents, GetsAndPlainPagesComeFromTheDatastoreMeanwhile) {
     start(11'000);
     Registry registry(store_, sequencer_);
