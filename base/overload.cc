@@ -15,10 +15,10 @@ constexpr std::size_t kCriticalMemoryPercent = 92;
 constexpr std::size_t kHighReconnects = 10;
 constexpr std::size_t kHighWriteBytes = 8 << 20;
 // 20,000 objects per second, after a burst of 100,000.
-constexpr std::chrono::microseconds kPerEndpointObject{50};
-constexpr std::chrono::seconds kEndpointBurst{5};
+constexpr std::chrono::microseconds kPerSyncedObject{50};
+constexpr std::chrono::seconds kSyncBurst{5};
 // For how long pressure can outlast the changes that have caused it.
-constexpr std::chrono::seconds kEndpointAftermath{2};
+constexpr std::chrono::seconds kSyncAftermath{2};
 
 // An action, its label in the metric, and the pressure from which it applies.
 using OverloadRule = std::tuple<Action, const char*, Severity Pressure::*, Severity>;
@@ -26,7 +26,7 @@ constexpr auto kOverloadRules = std::to_array<OverloadRule>({
     {Action::kLimitFanOut, "limit_fan_out", &Pressure::cpu, Severity::kHigh},
     {Action::kTightenFanOut, "tighten_fan_out", &Pressure::cpu, Severity::kCritical},
     {Action::kPaceLargeWrites, "pace_large_writes", &Pressure::writes, Severity::kHigh},
-    {Action::kBatchEndpoints, "batch_endpoints", &Pressure::endpoints, Severity::kHigh},
+    {Action::kBatchSyncs, "batch_syncs", &Pressure::syncs, Severity::kHigh},
     {Action::kFavorHandshakes, "favor_handshakes", &Pressure::reconnects, Severity::kHigh},
     {Action::kAcceptSlowly, "accept_slowly", &Pressure::loading, Severity::kHigh},
     {Action::kLimitNodeQueue, "limit_node_queue", &Pressure::memory, Severity::kHigh},
@@ -64,10 +64,10 @@ Severity write_severity(std::size_t bytes_per_second) {
     return bytes_per_second >= kHighWriteBytes ? Severity::kHigh : Severity::kNone;
 }
 
-Severity EndpointLoad::add(std::size_t objects, std::chrono::steady_clock::time_point now) {
-    paid_until_ = std::clamp(paid_until_, now, now + kEndpointBurst + kEndpointAftermath) +
-                  kPerEndpointObject * static_cast<std::int64_t>(objects);
-    return paid_until_ > now + kEndpointBurst ? Severity::kHigh : Severity::kNone;
+Severity SyncLoad::add(std::size_t objects, std::chrono::steady_clock::time_point now) {
+    paid_until_ = std::clamp(paid_until_, now, now + kSyncBurst + kSyncAftermath) +
+                  kPerSyncedObject * static_cast<std::int64_t>(objects);
+    return paid_until_ > now + kSyncBurst ? Severity::kHigh : Severity::kNone;
 }
 
 bool applies(Action action, const Pressure& pressure) {

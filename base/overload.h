@@ -17,7 +17,7 @@ struct Pressure {
     Severity reconnects = Severity::kNone;  // of kubelets
     Severity loading = Severity::kNone;     // of the watch cache, in a large cluster
     Severity writes = Severity::kNone;      // of large request bodies, to the process
-    Severity endpoints = Severity::kNone;   // of pod changes, on a controller of endpoints
+    Severity syncs = Severity::kNone;       // of changes, on one controller
 };
 
 // `cores` is the worker's CPU usage. A saturated worker is never idle, even if it gets less.
@@ -28,10 +28,10 @@ std::size_t memory_target(std::size_t limit);
 Severity reconnect_severity(std::size_t kubelets_per_second);
 Severity write_severity(std::size_t bytes_per_second);
 
-// Measures the pressure on a controller of endpoints. Pure; one thread.
-class EndpointLoad {
+// Measures the pressure on one controller. Pure; one thread.
+class SyncLoad {
   public:
-    // Counts a change whose sync would visit or notify so many pods and nodes.
+    // Counts a change whose sync would visit or notify so many objects.
     Severity add(std::size_t objects, std::chrono::steady_clock::time_point now);
 
   private:
@@ -43,7 +43,7 @@ enum class Action : std::uint8_t {
     kLimitFanOut,
     kTightenFanOut,
     kPaceLargeWrites,
-    kBatchEndpoints,
+    kBatchSyncs,
     kFavorHandshakes,
     kAcceptSlowly,
     kLimitNodeQueue,

@@ -50,6 +50,15 @@ void WorkQueue::add_after(const std::string& key, base::Millis delay) {
     if (added == by_time_.begin()) arm();
 }
 
+void WorkQueue::add_batched(const std::string& key, std::size_t objects, std::size_t per_milli) {
+    add_after(key, must_batch(objects) ? batch_delay(objects / per_milli) : base::Millis::zero());
+}
+
+bool WorkQueue::must_batch(std::size_t objects) {
+    const auto severity = load_.add(objects, base::steady_now());
+    return take(base::overload::Action::kBatchSyncs, {.syncs = severity});
+}
+
 void WorkQueue::add_rate_limited(const std::string& key) {
     add_after(key, backoff(key));
     ++failures_[key];

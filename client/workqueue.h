@@ -4,6 +4,7 @@
 // so no two workers ever have the same key. Bounded by the number of different keys. Used on its
 // loop only.
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <memory>
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "base/coro.h"
+#include "base/overload.h"
 
 namespace api {
 
@@ -24,6 +26,11 @@ struct WorkQueueOptions {
     // Its label in the workqueue_* metrics of base::component_metrics(). Empty: it has none.
     std::string name = {};
 };
+
+// The longest that a change waits for others under pressure is 1 s.
+inline base::Millis batch_delay(std::size_t millis) {
+    return base::Millis(std::min<std::size_t>(millis, 1000));
+}
 
 class WorkQueueMetrics;
 
@@ -37,6 +44,11 @@ class WorkQueue {
     void add(const std::string& key);
     // Not before `delay` has passed; of several, the earliest counts.
     void add_after(const std::string& key, base::Millis delay);
+    // For a change whose sync visits `objects`. Under pressure, the key waits for further changes:
+    // 1 ms for each `per_milli` objects, and at most 1 s.
+    void add_batched(const std::string& key, std::size_t objects, std::size_t per_milli = 1);
+    // Counts work that visits or notifies `objects`. True if the queue is under pressure.
+    bool must_batch(std::size_t objects);
     // After the key's backoff, which doubles with each call until forget().
     void add_rate_limited(const std::string& key);
     void forget(const std::string& key);
@@ -66,6 +78,7 @@ class WorkQueue {
 
     WorkQueueOptions options_;
     base::Timer timer_;
+    base::overload::SyncLoad load_;
     std::deque<std::string> order_;
     // Both with the time since when the key is in them.
     std::unordered_map<std::string, base::SteadyTime> dirty_;

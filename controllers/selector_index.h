@@ -12,18 +12,13 @@
 
 #include "api/selector.h"
 #include "client/informer.h"
+#include "client/workqueue.h"
 
 namespace controllers {
 
-// How long changes are collected where each costs a look at so many objects, `per_milli` of them a
-// millisecond: the more there are, the longer, so that the looking takes a fixed share of the time.
-inline base::Millis time_to_collect(std::size_t objects, std::size_t per_milli = 1) {
-    return base::Millis(std::min<std::size_t>(objects / per_milli, 1000));
-}
-
-// How long progress in a rollout of so many pods may wait to be written together with more of it.
+// Under pressure, how long progress in a rollout of so many pods waits for more of it.
 inline base::Millis time_between_progress(std::size_t pods) {
-    return time_to_collect(20 * pods);
+    return api::batch_delay(20 * pods);
 }
 
 // Whether a change left the spec as it was, of kinds that have a generation.

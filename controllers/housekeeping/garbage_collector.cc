@@ -146,7 +146,7 @@ class GarbageCollector final : public api::Controller {
             if (owner.object == nullptr || !deletes_dependents(*owner.object)) continue;
             // Each look at it is one at all of its dependents.
             const auto left = graph_.count_cached_dependents(*node.resource, reference.uid());
-            queue().add_after(queue_key(owner), time_to_collect(left, 20));
+            queue().add_batched(queue_key(owner), left, 20);
         }
     }
 

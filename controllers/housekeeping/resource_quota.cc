@@ -8,6 +8,7 @@
 #include "api/util.h"
 #include "base/clock.h"
 #include "client/object_cache.h"
+#include "client/write_barrier.h"
 #include "controllers/custom_resources.h"
 #include "controllers/housekeeping/dynamic_informers.h"
 #include "controllers/selector_index.h"
@@ -112,8 +113,7 @@ class Quotas final : public api::Controller {
             const auto had = kinds::quota_usage(q, resource, before, {}, lookup());
             const auto has = now == nullptr ? kinds::QuotaAmounts()
                                             : kinds::quota_usage(q, resource, *now, at, lookup());
-            if (had != has)
-                queue().add_after(api::key_of(*quota), time_to_collect(informer.size(), 20));
+            if (had != has) queue().add_batched(api::key_of(*quota), informer.size(), 20);
         }
     }
 
@@ -232,7 +232,8 @@ class Quotas final : public api::Controller {
             (*status->mutable_used())[name] = amount.to_message();
         if (api::same(next->status(), quota->status())) co_return base::Status();
         // Admission may have added something meanwhile: then it is a conflict, and counted again.
-        CO_TRY_VOID(co_await client_->update_status<ResourceQuota>(std::move(next)));
+        CO_TRY(const auto written, co_await client_->update_status<ResourceQuota>(std::move(next)));
+        quotas_.barrier().wrote(queue(), api::key_of(*quota), *written);
         co_return base::Status();
     }
 

@@ -68,20 +68,15 @@ void ServiceController::on_pod(const api::Ptr<Pod>& before, const api::Ptr<Pod>&
         const auto quiet = quiet_until_.find(key);
         if (!is_gain(before, now))
             add_soon(key);
-        else if (!must_batch(key, watching_nodes()))
+        else if (!queue().must_batch(members_.cost_of(key) + watching_nodes()))
             queue().add(key);
         else if (!is_ready(*now))
             add_later(key);
         else if (quiet != quiet_until_.end() && steady_now < quiet->second)
             queue().add_after(key, std::chrono::ceil<base::Millis>(quiet->second - steady_now));
         else
-            queue().add_after(key, time_to_collect(members_.cost_of(key)));
+            queue().add_after(key, api::batch_delay(members_.cost_of(key)));
     }
-}
-
-bool ServiceController::must_batch(const std::string& key, std::size_t nodes) {
-    const auto severity = load_.add(members_.cost_of(key) + nodes, base::steady_now());
-    return take(base::overload::Action::kBatchEndpoints, {.endpoints = severity});
 }
 
 base::Task<void> ServiceController::reconcile(std::string key) {
@@ -124,10 +119,7 @@ PodList ServiceController::selected(const std::string& key) const {
 }
 
 void ServiceController::add_soon(const std::string& key) {
-    if (must_batch(key, 0))
-        queue().add_after(key, time_to_collect(members_.cost_of(key)));
-    else
-        queue().add(key);
+    queue().add_batched(key, members_.cost_of(key));
 }
 
 void ServiceController::add_later(const std::string& key) {

@@ -6,7 +6,6 @@
 #include <memory>
 #include <string>
 
-#include "base/overload.h"
 #include "client/controller.h"
 #include "controllers/network/endpoints.h"
 #include "controllers/pod_util.h"
@@ -47,14 +46,11 @@ class ServiceController : public api::Controller {
   private:
     base::Task<void> reconcile(std::string key) final;
     void on_pod(const api::Ptr<api::core::Pod>& before, const api::Ptr<api::core::Pod>& now);
-    // Counts a sync of the Service, which would write to `nodes` nodes.
-    bool must_batch(const std::string& key, std::size_t nodes);
     // How long added endpoints wait for others under pressure. It grows with the cost of a sync.
     base::Millis batch_period(const std::string& key) const;
     void note_trigger(const std::string& key, std::int64_t seconds);
 
     Members members_;
-    base::overload::EndpointLoad load_;
     // By Service that had a ready pod at its last sync, until when further ready pods wait.
     std::map<std::string, base::SteadyTime> quiet_until_;
     // By Service, the time of the earliest change that waits for a sync, and of the running sync.

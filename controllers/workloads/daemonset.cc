@@ -77,8 +77,8 @@ class DaemonSets final : public api::Controller {
         nodes_.on_change([this](const auto& before, const auto& now) {
             if (before != nullptr && now != nullptr && same_place(*before, *now)) return;
             // Each sync looks at every node.
-            const auto delay = time_to_collect(nodes_.size(), 10);
-            sets_.for_each([&](const auto& set) { queue().add_after(api::key_of(*set), delay); });
+            sets_.for_each(
+                [&](const auto& set) { queue().add_batched(api::key_of(*set), nodes_.size(), 10); });
         });
     }
 

@@ -9,6 +9,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "base/planted_cluster.h"
+#include "client/write_barrier.h"
 #include "controllers/patches.h"
 #include "controllers/selector_index.h"
 #include "controllers/uncached.h"
@@ -75,7 +76,7 @@ class Disruption final : public api::Controller {
             else
                 members_.set(key, selector_of(api::as<PodDisruptionBudget>(*now)));
             if (is_status_only(before, now))
-                queue().add_after(key, time_to_collect(members_.cost_of(key)));
+                queue().add_batched(key, members_.cost_of(key));
             else
                 queue().add(key);
         });
@@ -98,13 +99,13 @@ class Disruption final : public api::Controller {
             return;
         if (const auto readers = readers_.extract(meta.uid()))
             for (const auto& key : readers.mapped())
-                queue().add_after(key, time_to_collect(members_.cost_of(key)));
+                queue().add_batched(key, members_.cost_of(key));
     }
 
     void on_pod(const api::ObjectPtr& before, const api::ObjectPtr& now) {
         const auto budgets = members_.on_change(before, now);
         for (const auto& key : budgets)
-            queue().add_after(key, time_to_collect(members_.cost_of(key)));
+            queue().add_batched(key, members_.cost_of(key));
         if (now == nullptr) return;
         if (before == nullptr && budgets.size() > 1)
             events_.warning(*now, "MultiplePodDisruptionBudgets",
@@ -208,7 +209,9 @@ class Disruption final : public api::Controller {
     base::Task<void> write(api::Ptr<PodDisruptionBudget> budget,
                            std::shared_ptr<PodDisruptionBudget> next) {
         if (api::equivalent(next->status(), budget->status())) co_return base::Status();
-        CO_TRY_VOID(co_await client_->update_status<PodDisruptionBudget>(std::move(next)));
+        CO_TRY(const auto written,
+               co_await client_->update_status<PodDisruptionBudget>(std::move(next)));
+        budgets_.barrier().wrote(queue(), api::key_of(*budget), *written);
         co_return base::Status();
     }
 

@@ -45,7 +45,7 @@ void OwnedPods::on_owner(const api::ObjectPtr& before, const api::ObjectPtr& now
                          const base::Result<api::LabelSelector>& selector) {
     orphans_.on_owner(before, now, selector);
     const std::string key = api::key_of(now != nullptr ? *now : *before);
-    // What was written here comes back: it must not bring the next look at once.
+    // What was written here comes back: under pressure, it must not cause a sync at once.
     if (is_status_only(before, now)) return look_soon(key, api::meta_of(*now).uid());
     queue_.add(key);
 }
@@ -57,7 +57,7 @@ void OwnedPods::forget(const std::string& key) {
 
 void OwnedPods::look_soon(const std::string& key, const std::string& owner_uid) {
     const std::size_t pods = pods_.count_by_index(api::Informer::kByController, owner_uid);
-    queue_.add_after(key, time_to_collect(pods, options_.pods_per_milli));
+    queue_.add_batched(key, pods, options_.pods_per_milli);
 }
 
 // Null when the pod's controller is not of this kind.

@@ -165,8 +165,11 @@ base::Task<void> ReplicaController::report(std::string key, api::ObjectPtr owner
     const auto change = compare_status(status_of(*owner, status), status, wish.replicas);
     if (change == StatusChange::kNone) co_return base::Status();
     const auto steady_now = base::steady_now();
-    if (const auto until = quiet_until_[key];
-        change == StatusChange::kProgress && steady_now < until) {
+    // A status write, with the syncs that it causes, counts as a visit to so many objects.
+    constexpr std::size_t kObjectsPerWrite = 1000;
+    const auto until = quiet_until_[key];
+    if (change == StatusChange::kProgress && steady_now < until &&
+        queue().must_batch(kObjectsPerWrite)) {
         queue().add_after(key, std::chrono::ceil<base::Millis>(until - steady_now));
         co_return base::Status();
     }

@@ -31,6 +31,18 @@ TEST_F(WorkQueueTest, AKeyStandsInItOnce) {
     });
 }
 
+TEST_F(WorkQueueTest, ChangesAreBatchedOnlyUnderPressure) {
+    test::on_loop(loop, [this]() -> base::Awaitable<void> {
+        queue->add_batched("within the burst", 90'000);
+        EXPECT_EQ(queue->size(), 1U);
+        EXPECT_EQ(queue->delayed(), 0U);
+        queue->add_batched("beyond it", 200'000);
+        EXPECT_EQ(queue->size(), 1U);
+        EXPECT_EQ(queue->delayed(), 1U);
+        co_return;
+    });
+}
+
 TEST_F(WorkQueueTest, AKeyAddedWhileWorkedOnComesAgainAfterDone) {
     test::on_loop(loop, [this]() -> base::Awaitable<void> {
         queue->add("a");

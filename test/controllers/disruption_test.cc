@@ -99,6 +99,29 @@ class DisruptionTest : public test::Cluster {
     }
 };
 
+TEST_F(DisruptionTest, ItDoesNotConflictWithItsOwnWrite) {
+    test::on_loop(loop_, [this]() -> base::Awaitable<void> {
+        auto b = budget("web");
+        *b->mutable_spec()->mutable_minavailable() = api::int_or_string(1);
+        server_->put(b);
+        server_->put(replica_set("web", 3));
+        co_await begin();
+        EXPECT_TRUE(co_await test::eventually([this] { return says("3 1 3 2"); }));
+        server_->hold(&api::resource_of<PodDisruptionBudget>());
+        const int before = server_->count("update", "poddisruptionbudgets");
+        auto more = api::copy(*server_->find<api::apps::ReplicaSet>("default/web"));
+        more->mutable_spec()->set_replicas(9);
+        server_->put(more);
+        EXPECT_TRUE(co_await test::eventually([this] {
+            return server_->find<api::apps::ReplicaSet>("default/web")->status().readyreplicas() == 9;
+        }));
+        EXPECT_LE(server_->count("update", "poddisruptionbudgets") - before, 1);
+        server_->hold(nullptr);
+        EXPECT_TRUE(co_await test::eventually([this] { return says("9 1 9 8"); }));
+        co_await stop();
+    });
+}
+
 TEST_F(DisruptionTest, TheStatusFollowsPodsAndTheirOwners) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         auto b = budget("web");

@@ -90,11 +90,11 @@ std::set<std::string> members(const EndpointSlice& slice) {
 
 std::uint64_t batched_changes() {
     return base::metrics()
-        .counter("coxswain_overload_actions_total", "", {{"action", "batch_endpoints"}})
+        .counter("coxswain_overload_actions_total", "", {{"action", "batch_syncs"}})
         .value();
 }
 
-TEST_F(EndpointsTest, ReadyPodsWaitOnlyUnderPressureAndALossEndsTheWait) {
+TEST_F(EndpointsTest, ReadyPodsWaitOnlyUnderPressure) {
     test::on_loop(loop_, [this]() -> base::Awaitable<void> {
         constexpr int kNodes = 2000;
         constexpr int kUnhurried = 30;
