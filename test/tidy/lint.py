@@ -50,7 +50,8 @@ def compiler_flags(build):
             if word.startswith(("-D", "-isystem", "-std=")):
                 flags[word] = None
     # clang-tidy 22 rejects the consteval code of fmt 10. The compiler checks the format strings.
-    return [f"-I{ROOT}", f"-isystem{build}", "-w", "-DFMT_CONSTEVAL=", *flags]
+    # Only a build with fuzzers defines the other macro.
+    return [f"-I{ROOT}", f"-isystem{build}", "-w", "-DFMT_CONSTEVAL=", "-DSERVER_OPTIMIZATION=0", *flags]
 
 
 def units_of(files):
