@@ -27,7 +27,7 @@ struct WorkQueueOptions {
     std::string name = {};
 };
 
-// The longest that a change waits for others under pressure is 1 s.
+// How long a change waits for others under pressure: `millis`, but at most 1 s.
 inline base::Millis batch_delay(std::size_t millis) {
     return base::Millis(std::min<std::size_t>(millis, 1000));
 }

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "kvstore/proto/rpc.pb.h"
+#include "kvstore/compare.h"
 
 namespace hosts {
 
@@ -13,11 +13,7 @@ namespace hosts {
 inline etcdserverpb::TxnRequest put_at(std::int64_t revision, std::string_view key,
                                        std::string value) {
     etcdserverpb::TxnRequest txn;
-    auto* compare = txn.add_compare();
-    compare->set_key(std::string(key));
-    compare->set_target(etcdserverpb::Compare::MOD);
-    compare->set_result(etcdserverpb::Compare::EQUAL);
-    compare->set_mod_revision(revision);
+    kvstore::require_revision(key, revision, &txn);
     auto* put = txn.add_success()->mutable_request_put();
     put->set_key(std::string(key));
     put->set_value(std::move(value));

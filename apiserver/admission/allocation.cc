@@ -7,6 +7,7 @@
 #include "apiserver/admission/node_ports.h"
 #include "apiserver/admission/service_index.h"
 #include "kinds/core/service_addresses.h"
+#include "kvstore/compare.h"
 
 namespace apiserver {
 
@@ -37,15 +38,6 @@ base::Task<bool> is_used_by_another(Registry& registry, std::string key, std::st
 
 }  // namespace
 
-void require_revision(const std::string& key, std::int64_t revision,
-                      etcdserverpb::TxnRequest* txn) {
-    auto* compare = txn->add_compare();
-    compare->set_key(key);
-    compare->set_target(etcdserverpb::Compare::MOD);
-    compare->set_result(etcdserverpb::Compare::EQUAL);
-    compare->set_mod_revision(revision);
-}
-
 base::Task<bool> reserve(Registry& registry, std::string key, std::string value,
                          Allocation* allocation) {
     // The same port may be there with two protocols.
@@ -58,7 +50,7 @@ base::Task<bool> reserve(Registry& registry, std::string key, std::string value,
     if (claim == BitmapClaim::kClaimed && !allocation->dry_run) allocation->taken.insert(key);
     etcdserverpb::TxnRequest txn;
     // When kube-apiserver deletes a Service, it leaves the keys of the node ports behind.
-    if (claim == BitmapClaim::kNotShared) require_revision(key, 0, &txn);
+    if (claim == BitmapClaim::kNotShared) kvstore::require_revision(key, 0, &txn);
     if (!allocation->dry_run) {
         auto* put = txn.add_success()->mutable_request_put();
         put->set_key(key);

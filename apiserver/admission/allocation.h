@@ -21,9 +21,6 @@ inline constexpr const char* kIpAllocator = "ipallocator.k8s.io";
 // The stored form of the IPAddress that reserves `ip` for the Service.
 std::string ip_object(const api::core::Service& service, const std::string& ip);
 
-// Makes `txn` conditional. Revision 0 requires that the key does not exist.
-void require_revision(const std::string& key, std::int64_t revision, etcdserverpb::TxnRequest* txn);
-
 struct Allocation {
     std::string service;   // its storage key
     bool dry_run = false;  // looks, and reserves nothing

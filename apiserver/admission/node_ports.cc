@@ -7,6 +7,7 @@
 #include "apiserver/admission/allocation.h"
 #include "apiserver/registry/attempts.h"
 #include "apiserver/registry/master_endpoints.h"
+#include "kvstore/compare.h"
 
 namespace apiserver {
 namespace {
@@ -49,7 +50,7 @@ struct PortBitmap {
         auto* put = txn.add_success()->mutable_request_put();
         put->set_key(kBitmapKey);
         put->set_value(api::encode_envelope({"v1", "RangeAllocation"}, stored));
-        require_revision(kBitmapKey, revision, &txn);
+        kvstore::require_revision(kBitmapKey, revision, &txn);
         return txn;
     }
 };

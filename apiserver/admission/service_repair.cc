@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/planted_cluster.h"
+#include "kvstore/compare.h"
 
 namespace apiserver {
 namespace {
@@ -67,8 +68,8 @@ void ServiceRepair::plan_missing(const Records& records, std::vector<Repair>* ou
         const auto service = api::as<api::core::Service>(user.object());
         Repair& repair = out->emplace_back();
         repair.what = fmt::format("restored {} for Service {}", key, api::key_of(*service));
-        require_revision(key, exists ? record->second.revision : 0, &repair.txn);
-        require_revision(user.key(), user.revision(), &repair.txn);
+        kvstore::require_revision(key, exists ? record->second.revision : 0, &repair.txn);
+        kvstore::require_revision(user.key(), user.revision(), &repair.txn);
         auto* put = repair.txn.add_success()->mutable_request_put();
         put->set_key(key);
         put->set_value(key.starts_with(kNodePortPrefix)
@@ -90,11 +91,11 @@ void ServiceRepair::plan_leaked(const Records& records, base::SteadyTime now,
         if (now - since < kLeakGrace) continue;
         Repair& repair = out->emplace_back();
         repair.what = fmt::format("freed {}, which no Service uses", key);
-        require_revision(key, record.revision, &repair.txn);
+        kvstore::require_revision(key, record.revision, &repair.txn);
         // Fails if the store has a Service that the cache lacks or could not decode.
         if (!record.owner.empty()) {
             const auto owner = registry_.caches().of(services()).find(record.owner);
-            require_revision(record.owner, owner ? owner->revision() : 0, &repair.txn);
+            kvstore::require_revision(record.owner, owner ? owner->revision() : 0, &repair.txn);
         }
         repair.txn.add_success()->mutable_request_delete_range()->set_key(key);
     }

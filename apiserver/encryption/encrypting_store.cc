@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "kvstore/compare.h"
 #include "kvstore/mvcc/record.h"
 
 namespace apiserver::encryption {
@@ -20,14 +21,6 @@ namespace {
 std::string unreadable(std::string_view value, const base::Error& error) {
     if (!is_encrypted(value)) return std::string(kRejectedPlaintext);
     return std::string(value).append(error.code == base::Code::kDataLoss ? kFailedDecryption : "");
-}
-
-void require_revision(const std::string& key, std::int64_t revision, pb::TxnRequest* txn) {
-    auto* compare = txn->add_compare();
-    compare->set_key(key);
-    compare->set_target(pb::Compare::MOD);
-    compare->set_result(pb::Compare::EQUAL);
-    compare->set_mod_revision(revision);
 }
 
 class DecryptingWatcher final : public kvstore::Watcher {
@@ -279,7 +272,7 @@ base::Task<std::optional<pb::TxnResponse>> EncryptingStore::attempt_txn(pb::TxnR
     }
     if (uses_stored_keys) {
         CHECK(revision != 0);
-        require_revision(transformer_->options().stored.key, revision, &request);
+        kvstore::require_revision(transformer_->options().stored.key, revision, &request);
         auto* read = request.add_failure()->mutable_request_range();
         read->set_key(transformer_->options().stored.key);
         read->set_keys_only(true);
@@ -314,7 +307,7 @@ base::Task<void> EncryptingStore::rewrite_if_stale(std::string key) {
     CO_TRY(auto decrypted, co_await transformer_->decrypt(key, found.kvs(0).value()));
     if (!decrypted.stale) co_return base::Status();
     pb::TxnRequest txn;
-    require_revision(key, found.kvs(0).mod_revision(), &txn);
+    kvstore::require_revision(key, found.kvs(0).mod_revision(), &txn);
     auto* put = txn.add_success()->mutable_request_put();
     put->set_key(key);
     put->set_value(std::move(decrypted.plaintext));

@@ -8,6 +8,7 @@
 #include "api/util.h"
 #include "apiserver/cache/stored_object.h"
 #include "base/file.h"
+#include "kvstore/compare.h"
 
 namespace apiserver {
 
@@ -65,11 +66,7 @@ void add_front_proxy(const std::string& authorities, const FrontProxyOptions& op
 // Of several servers that make one at the same time, the first one's counts.
 pb::TxnRequest put_at(std::int64_t revision, std::string value) {
     pb::TxnRequest txn;
-    auto* compare = txn.add_compare();
-    compare->set_key(kStoreKey);
-    compare->set_target(pb::Compare::MOD);
-    compare->set_result(pb::Compare::EQUAL);
-    compare->set_mod_revision(revision);
+    kvstore::require_revision(kStoreKey, revision, &txn);
     auto* put = txn.add_success()->mutable_request_put();
     put->set_key(kStoreKey);
     put->set_value(std::move(value));

@@ -2,6 +2,7 @@
 
 #include "api/proto/coordination_v1.pb.h"
 #include "api/status.h"
+#include "kvstore/compare.h"
 
 namespace apiserver {
 
@@ -32,10 +33,7 @@ base::Task<pb::TxnResponse> commit_in_term(kvstore::Client& store, CacheSet& cac
     if (txn.compare(0).key() == key) co_return co_await store.txn(std::move(txn));
     // It is renewed all the time: what counts is that it is the one that was looked at.
     CachedPtr lease = caches.of(leases).find(key);
-    auto* condition = txn.add_compare();
-    condition->set_key(key);
-    condition->set_target(pb::Compare::MOD);
-    condition->set_result(pb::Compare::EQUAL);
+    kvstore::require_revision(key, 0, &txn);  // each attempt sets the revision
     txn.add_failure()->mutable_request_range()->set_key(key);
     for (;;) {
         if (lease && !goes_on(lease, term)) lease.reset();

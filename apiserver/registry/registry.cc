@@ -13,6 +13,7 @@
 #include "kinds/kind_rules.h"
 #include "kvstore/errors.h"
 #include "schema/custom_resource.h"
+#include "kvstore/compare.h"
 
 namespace apiserver {
 
@@ -33,14 +34,6 @@ base::Result<CachedPtr> object_in(pb::RangeResponse* range, const ObjectCache& c
                               cache.find(kv->key()).get());
     if (found == nullptr) return undecodable_value(kv->key(), why);
     return found;
-}
-
-void require_revision(pb::TxnRequest* txn, const std::string& key, std::int64_t revision) {
-    auto* compare = txn->add_compare();
-    compare->set_key(key);
-    compare->set_target(pb::Compare::MOD);
-    compare->set_result(pb::Compare::EQUAL);
-    compare->set_mod_revision(revision);
 }
 
 }  // namespace
@@ -113,7 +106,7 @@ base::Task<std::optional<std::int64_t>> Registry::commit(const api::ResourceInfo
                                                          std::int64_t at_revision,
                                                          std::optional<api::LeaseTerm> term,
                                                          CachedPtr* found) {
-    require_revision(&txn, key, at_revision);
+    kvstore::require_revision(key, at_revision, &txn);
     txn.add_failure()->mutable_request_range()->set_key(std::move(key));
     const flow::PhaseScope phase(flow::Phase::kStore);
     auto committing = term ? commit_in_term(store_, caches_, std::move(txn), std::move(*term))
@@ -136,7 +129,7 @@ base::Task<std::optional<std::int64_t>> Registry::write(
         const std::string crd_key =
             crds.storage_key("", resource.custom->definition().metadata().name());
         pb::TxnRequest txn;
-        require_revision(&txn, crd_key, schema);
+        kvstore::require_revision(crd_key, schema, &txn);
         CO_TRY(const auto written,
                co_await put(resource, key, value, std::move(txn), at_revision, term, found));
         if (written || (*found ? (*found)->revision() : 0) != at_revision) co_return written;
