@@ -126,10 +126,7 @@ void Worker::make_http_server() {
         flow_->set_cluster_id(store_probe_->cluster());
         return flow_->add_connection(std::move(connection), crowded);
     };
-    // Handshakes and requests that can only wait would take most of the loop from the loading.
-    handlers.accepts_slowly = [this] {
-        return take(flow::Action::kAcceptSlowly, flow_->pressure());
-    };
+    handlers.accepts_slowly = [this](bool crowded) { return flow_->accepts_slowly(crowded); };
     http_ = std::make_unique<net::Server>(loop_, options().http, std::move(handlers));
 }
 

@@ -236,9 +236,11 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     void start_ticking();
     base::Status bind(Listener* listener, std::uint16_t number);
     void accept(Listener* listener);
+    bool accepts_slowly();
     void accept_after(Listener* listener, base::Millis pause);
     void accept_waiting(Listener* listener);
     std::optional<ProxyHeader> read_proxy_header(tcp::socket& socket);
+    void warn_of_limit(std::string_view doing);
     void assign(const Listener* listener, tcp::socket socket);
     void take(tcp::socket socket, bool crowded, const std::string& client);
     void tick();
@@ -255,6 +257,7 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     base::SteadyTime warn_of_proxy_at{};
     std::uint16_t port = 0;
     bool listening = false;
+    bool is_crowded = false;  // when the latest connection arrived
 };
 
 base::Status Server::Impl::load_tls() {
@@ -329,8 +332,7 @@ void Server::Impl::accept(Listener* listener) {
             if (!listener->acceptor.is_open()) return;
             if (!ec) {
                 self->assign(listener, std::move(socket));
-                if (self->handlers.accepts_slowly && self->handlers.accepts_slowly())
-                    return self->accept_after(listener, base::Millis(50));
+                if (self->accepts_slowly()) return self->accept_after(listener, base::Millis(50));
                 self->accept_waiting(listener);
             } else if (ec != asio::error::connection_aborted) {
                 // Out of descriptors, most likely: try again when some may have been freed.
@@ -339,6 +341,12 @@ void Server::Impl::accept(Listener* listener) {
             }
             self->accept(listener);
         });
+}
+
+bool Server::Impl::accepts_slowly() {
+    if (!handlers.accepts_slowly || !handlers.accepts_slowly(is_crowded)) return false;
+    if (is_crowded) warn_of_limit("delaying connections near");
+    return true;
 }
 
 void Server::Impl::accept_after(Listener* listener, base::Millis pause) {
@@ -350,7 +358,7 @@ void Server::Impl::accept_after(Listener* listener, base::Millis pause) {
 // the loop no time for requests.
 void Server::Impl::accept_waiting(Listener* listener) {
     const int at_once = burst_credit > 0 ? 256 : 16;
-    for (int i = 0; i < at_once; ++i) {
+    for (int i = 0; i < at_once && !is_crowded; ++i) {
         boost::system::error_code ec;
         tcp::socket socket = listener->acceptor.accept(ec);
         if (ec) return;
@@ -379,6 +387,17 @@ std::optional<ProxyHeader> Server::Impl::read_proxy_header(tcp::socket& socket) 
     return {};
 }
 
+void Server::Impl::warn_of_limit(std::string_view doing) {
+    const auto now = steady_clock::now();
+    if (now < warn_at) return;
+    warn_at = now + std::chrono::seconds(10);
+    LOG_WARN("net",
+             "{}: {} the limit of {}. The limit is at most {}% of the open file limit of {}: raise "
+             "LimitNOFILE in the systemd unit, or ulimit -n",
+             options.name, doing, options.max_connections, options.max_percent_of_files,
+             base::max_open_files());
+}
+
 void Server::Impl::assign(const Listener* listener, tcp::socket socket) {
     const auto header = listener == &proxied ? read_proxy_header(socket) : ProxyHeader();
     if (!header) return;  // closes it
@@ -386,21 +405,14 @@ void Server::Impl::assign(const Listener* listener, tcp::socket socket) {
     std::vector<std::size_t> counts;
     for (const auto& worker : workers)
         open += counts.emplace_back(worker->connection_count);
+    is_crowded = open >= options.max_connections - options.max_connections / 20;
     if (open >= options.max_connections) {
-        if (const auto now = steady_clock::now(); now >= warn_at) {
-            warn_at = now + std::chrono::seconds(10);
-            LOG_WARN("net",
-                     "{}: refusing connections at the limit of {}. The limit is at most {}% of the "
-                     "open file limit of {}: raise LimitNOFILE in the systemd unit, or ulimit -n",
-                     options.name, options.max_connections, options.max_percent_of_files,
-                     base::max_open_files());
-        }
+        warn_of_limit("refusing connections at");
         return;  // closes it
     }
-    const bool crowded = open >= options.max_connections - options.max_connections / 20;
     if (workers.empty()) {
         ++connection_count;
-        return take(std::move(socket), crowded, header->client);
+        return take(std::move(socket), is_crowded, header->client);
     }
     boost::system::error_code ec;
     const auto protocol = listener->acceptor.local_endpoint(ec).protocol();
@@ -409,7 +421,7 @@ void Server::Impl::assign(const Listener* listener, tcp::socket socket) {
     last_worker = next_worker(counts, last_worker);
     const auto worker = workers[last_worker];
     ++worker->connection_count;
-    worker->loop.post([worker, protocol, fd, crowded, client = header->client] {
+    worker->loop.post([worker, protocol, fd, crowded = is_crowded, client = header->client] {
         boost::system::error_code failed;
         tcp::socket adopted(worker->loop.context());
         if (!worker->draining) adopted.assign(protocol, fd, failed);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <linux/sockios.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
@@ -256,6 +257,11 @@ std::string Transport::peek(std::size_t most) {
     const ssize_t n = ::recv(socket_.native_handle(), out.data(), most, MSG_PEEK);
     out.resize(static_cast<std::size_t>(std::max<ssize_t>(n, 0)));
     return out;
+}
+
+bool Transport::has_hung_up() {
+    pollfd socket{.fd = socket_.native_handle(), .events = POLLRDHUP, .revents = 0};
+    return ::poll(&socket, 1, 0) > 0;
 }
 
 void Transport::flush() {

@@ -86,8 +86,9 @@ class Transport : public std::enable_shared_from_this<Transport> {
     // Of bytes_out(), what the peer's system has not confirmed: on their way, on a slow line for
     // long.
     std::uint64_t bytes_on_their_way();
-    // As Connection::peek().
+    // As those of Connection.
     std::string peek(std::size_t most);
+    bool has_hung_up();
 
   private:
     void arm_read();

@@ -49,6 +49,18 @@ bool ClientConnection::may_run() {
     return Consumer::may_run();
 }
 
+// A Go client without a connection dials once for each waiting request, and closes all but the
+// first connection to succeed. So the slower the handshakes, the more of them are abandoned.
+void ClientConnection::enqueue(base::UniqueFunction<void()> work) {
+    if (is_identified_) return Consumer::enqueue(std::move(work));
+    Consumer::enqueue([this, run = std::move(work)]() mutable {
+        const auto connection = connection_.lock();
+        if (connection && !is_identified_ && connection->active() == 0 && connection->has_hung_up())
+            connection->close();
+        run();
+    });
+}
+
 void ClientConnection::identify(std::string_view user) {
     if (std::exchange(is_identified_, true) && *payer_.user == user) return;
     payer_ = control_.connection_payer(user);

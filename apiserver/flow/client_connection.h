@@ -23,6 +23,8 @@ class ClientConnection final : public Consumer {
     void retire();
 
     bool may_run() override;
+    // If the client leaves while its handshake waits, the connection is closed without the rest.
+    void enqueue(base::UniqueFunction<void()> work) override;
     Holding holding() const override;
     void shed() override;
 

@@ -25,6 +25,8 @@ constexpr double kNodeInputWeight = 2;
 // Less than the levels of the nodes that list again at the same time.
 constexpr double kBackgroundWeight = 0.05;
 constexpr auto kCheckRequestsEvery = 100ms;
+// However many requests wait, checking them takes about 1% of the loop's time.
+constexpr auto kPausePerRequest = 25us;
 constexpr auto kLedgerPeriod = 2500ms;
 
 // Object names have no slash, so these cannot collide with a priority level.
@@ -156,10 +158,18 @@ void FlowControl::note_address(const std::string& address, const Usage& of) {
 
 base::AccountPtr FlowControl::add_connection(std::weak_ptr<net::Connection> connection,
                                              bool crowded) {
-    if (crowded) make_room_for_connections();
+    if (crowded && !applies(Action::kDeferConnections, pressure())) make_room_for_connections();
     auto out = std::make_shared<ClientConnection>(*this, std::move(connection));
     connections_.push_back(*out);
     return out;
+}
+
+bool FlowControl::accepts_slowly(bool crowded) const {
+    const Pressure now = pressure();
+    // Handshakes and requests that can only wait would take most of the loop from the loading.
+    if (take(Action::kAcceptSlowly, now)) return true;
+    // The oldest handshakes are then those of kubelets, which would dial again if room were made.
+    return crowded && take(Action::kDeferConnections, now);
 }
 
 // Closes the oldest connections of a tenant that has more than a quarter of them.
@@ -200,11 +210,15 @@ std::shared_ptr<Ticket> FlowControl::add_request(RequestContext& context) {
 void FlowControl::check_requests() {
     // A response can start the next request of an HTTP/1.1 connection, but none finishes here.
     const auto now = base::steady_now();
-    for (Consumer& ticket : requests_)
+    std::chrono::microseconds pause{0};
+    for (Consumer& ticket : requests_) {
         static_cast<Ticket&>(ticket).check(now);
+        pause += kPausePerRequest;
+    }
     is_checking_requests_ = !requests_.empty();
     if (is_checking_requests_)
-        request_timer_.after(kCheckRequestsEvery, [this] { check_requests(); });
+        request_timer_.after(std::max(kCheckRequestsEvery, std::chrono::ceil<base::Millis>(pause)),
+                             [this] { check_requests(); });
 }
 
 void FlowControl::reject_waiting() {
@@ -224,6 +238,7 @@ void FlowControl::tick() {
     cores_ = in_seconds(cpu_time - std::exchange(cpu_time_, cpu_time));
     memory_.check(now);
     request_log_.tick();
+    reconnects_.tick(limits_.kubelet_connections.rate(), pressure().loading);
     if (!applies(Action::kFavorHandshakes, pressure())) handshakes_->set_weight(kHandshakeWeight);
     for (const auto& [name, level] : priorities_.levels())
         level->retry_after.tick();
@@ -239,7 +254,7 @@ Pressure FlowControl::pressure() const {
     using namespace base::overload;
     return {.cpu = cpu_severity(cores_, loop_.is_saturated()),
             .memory = memory_.severity(),
-            .reconnects = reconnect_severity(limits_.kubelet_connections.rate()),
+            .reconnects = reconnects_.severity(limits_.kubelet_connections.rate()),
             .loading = caches_.is_loading_many() ? Severity::kHigh : Severity::kNone,
             .writes = write_severity(limits_.large_body_bytes.rate())};
 }

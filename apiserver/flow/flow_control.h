@@ -71,8 +71,9 @@ class FlowControl {
     FlowControl(const FlowControl&) = delete;
     FlowControl& operator=(const FlowControl&) = delete;
 
-    // For net::ServerHandlers::on_connection.
+    // For net::ServerHandlers.
     base::AccountPtr add_connection(std::weak_ptr<net::Connection> connection, bool crowded);
+    bool accepts_slowly(bool crowded) const;
     // Makes the new ticket the current account. The caller must finish() it.
     std::shared_ptr<Ticket> add_request(RequestContext& context);
     void add_watch(Consumer& watch) { watches_.push_back(watch); }
@@ -147,6 +148,7 @@ class FlowControl {
     Payer own_payer_;
     MemoryGuard memory_;
     RequestLog request_log_;
+    base::overload::Reconnects reconnects_;
     Watermark reads_{"readOnly"};
     Watermark writes_{"mutating"};
     base::Random random_{base::entropy64()};

@@ -12,7 +12,7 @@ foreach name : ['etcd_api', 'etcd_auth', 'member', 'leadership', 'etcd_breadth',
     'damage', 'empty_disk', 'full_disk', 'snapshot', 'import', 'health_metrics', 'etcdctl', 'etcd3', 'grpc_client', 'tls', 'history', 'contract', 'differential', 'others_faults',
     'service_account', 'serving', 'custom_resources', 'upstream_answers', 'controllers', 'stored_format', 'rights', 'security', 'authorization', 'answers', 'long_lists', 'webhooks', 'audit', 'pod_certificates', 'conversion', 'envtest', 'hosts', 'package', 'workloads', 'housekeeping', 'kubelet', 'node_joining', 'aggregation', 'deletion', 'autoscaling', 'stages', 'scheduler', 'chaos',
     'role_isolation', 'crash', 'host_safety', 'responses', 'workers', 'docs', 'wire_nodes', 'top', 'monitoring', 'shutdown', 'bursts', 'reload',
-    'encryption_file', 'encryption_hosts', 'flow_control', 'overload', 'sso', 'external_access', 'admission_config', 'admission_scope', 'server_files', 'dual_stack',
+    'encryption_file', 'encryption_hosts', 'flow_control', 'handshakes', 'overload', 'sso', 'external_access', 'admission_config', 'admission_scope', 'server_files', 'dual_stack',
     'dual_stack_controllers', 'devices', 'upstream_flags', 'revocation', 'hardening', 'migration', 'migration_systemd', 'egress', 'limits', 'launchers', 'local_cluster', 'simulate',
     'simulate_inputs', 'simulate_model', 'simulate_check', 'old_objects', 'write_semantics', 'api_surface', 'emulation']
   test(name, in_own_network, args: [python.full_path(), files(name + '_test.py')], suite: 'integration', protocol: 'tap', timeout: 600,
