@@ -12,9 +12,9 @@ namespace {
 constexpr double kHighCores = 0.3;
 constexpr std::size_t kHighMemoryPercent = 80;
 constexpr std::size_t kCriticalMemoryPercent = 92;
-constexpr std::size_t kCriticalReconnects = 10;
-// The longest backoff of client-go's informers, with its jitter.
-constexpr int kReconnectSeconds = 60;
+constexpr std::size_t kHighReconnects = 10;
+// Twice the longest backoff of client-go's informers.
+constexpr std::chrono::minutes kLoadingAftermath{2};
 constexpr std::size_t kHighWriteBytes = 8 << 20;
 // 20,000 objects per second, after a burst of 100,000.
 constexpr std::chrono::microseconds kPerSyncedObject{50};
@@ -29,9 +29,9 @@ constexpr auto kOverloadRules = std::to_array<OverloadRule>({
     {Action::kTightenFanOut, "tighten_fan_out", &Pressure::cpu, Severity::kCritical},
     {Action::kPaceLargeWrites, "pace_large_writes", &Pressure::writes, Severity::kHigh},
     {Action::kBatchSyncs, "batch_syncs", &Pressure::syncs, Severity::kHigh},
-    {Action::kFavorHandshakes, "favor_handshakes", &Pressure::reconnects, Severity::kCritical},
-    {Action::kAcceptSlowly, "accept_slowly", &Pressure::loading, Severity::kHigh},
-    {Action::kDeferConnections, "defer_connections", &Pressure::reconnects, Severity::kHigh},
+    {Action::kFavorHandshakes, "favor_handshakes", &Pressure::reconnects, Severity::kHigh},
+    {Action::kAcceptSlowly, "accept_slowly", &Pressure::loading, Severity::kCritical},
+    {Action::kDeferConnections, "defer_connections", &Pressure::loading, Severity::kHigh},
     {Action::kLimitNodeQueue, "limit_node_queue", &Pressure::memory, Severity::kHigh},
     {Action::kShedBacklog, "shed_backlog", &Pressure::memory, Severity::kHigh},
     {Action::kRejectHeavyWriters, "reject_heavy_writers", &Pressure::memory, Severity::kHigh},
@@ -59,18 +59,17 @@ Severity memory_severity(std::size_t used, std::size_t limit) {
     return used > memory_target(limit) ? Severity::kHigh : Severity::kNone;
 }
 
+Severity reconnect_severity(std::size_t kubelets_per_second) {
+    return kubelets_per_second >= kHighReconnects ? Severity::kHigh : Severity::kNone;
+}
+
+Severity loading_severity(bool is_loading, std::chrono::nanoseconds since_loading) {
+    if (is_loading) return Severity::kCritical;
+    return since_loading < kLoadingAftermath ? Severity::kHigh : Severity::kNone;
+}
+
 Severity write_severity(std::size_t bytes_per_second) {
     return bytes_per_second >= kHighWriteBytes ? Severity::kHigh : Severity::kNone;
-}
-
-void Reconnects::tick(std::size_t kubelets_per_second, Severity loading) {
-    const bool is_seen = kubelets_per_second >= kCriticalReconnects || loading != Severity::kNone;
-    seconds_left_ = is_seen ? kReconnectSeconds : std::max(seconds_left_ - 1, 0);
-}
-
-Severity Reconnects::severity(std::size_t kubelets_per_second) const {
-    if (kubelets_per_second >= kCriticalReconnects) return Severity::kCritical;
-    return seconds_left_ > 0 ? Severity::kHigh : Severity::kNone;
 }
 
 Severity SyncLoad::add(std::size_t objects, std::chrono::steady_clock::time_point now) {

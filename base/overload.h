@@ -14,7 +14,7 @@ enum class Severity : std::uint8_t { kNone, kHigh, kCritical };
 struct Pressure {
     Severity cpu = Severity::kNone;         // of one worker
     Severity memory = Severity::kNone;      // of the process
-    Severity reconnects = Severity::kNone;  // of kubelets: recent, or critical while they last
+    Severity reconnects = Severity::kNone;  // of kubelets
     Severity loading = Severity::kNone;     // of the watch cache, in a large cluster
     Severity writes = Severity::kNone;      // of large request bodies, to the process
     Severity syncs = Severity::kNone;       // of changes, on one controller
@@ -25,18 +25,10 @@ Severity cpu_severity(double cores, bool is_saturated);
 Severity memory_severity(std::size_t used, std::size_t limit);
 // The most that may be in use without pressure.
 std::size_t memory_target(std::size_t limit);
+Severity reconnect_severity(std::size_t kubelets_per_second);
+// Critical while a large cache loads. Then high, until the clients that waited have reconnected.
+Severity loading_severity(bool is_loading, std::chrono::nanoseconds since_loading);
 Severity write_severity(std::size_t bytes_per_second);
-
-// Measures the pressure of reconnecting kubelets. Pure; one thread.
-class Reconnects {
-  public:
-    // Once a second. The loading of a large cache announces them.
-    void tick(std::size_t kubelets_per_second, Severity loading);
-    Severity severity(std::size_t kubelets_per_second) const;
-
-  private:
-    int seconds_left_ = 0;
-};
 
 // Measures the pressure on one controller. Pure; one thread.
 class SyncLoad {

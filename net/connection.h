@@ -19,8 +19,8 @@ class Connection {
     virtual const std::string& remote_address() const = 0;
     // Up to `most` bytes that have arrived and are unread, as they are on the wire.
     virtual std::string peek(std::size_t most) = 0;
-    // Whether the peer has closed its end, even if some of its bytes are still unread.
-    virtual bool has_hung_up() = 0;
+    // Whether the client has hung up during the TLS handshake, and cannot expect a response.
+    virtual bool is_abandoned() = 0;
     // Requests that are not complete.
     virtual std::size_t active() const = 0;
     // Request headers, unread request bodies and unsent output.

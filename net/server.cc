@@ -101,6 +101,12 @@ bool ServerConnection::requires_certificate() const {
     return core_.options.tls && core_.options.tls->client_auth == ClientAuth::kRequire;
 }
 
+// An HTTP/1.1 client may send its request along with the end of the handshake, and then half-close.
+bool ServerConnection::is_abandoned() {
+    if (protocol_ || !transport_->tls()) return false;
+    return (transport_->bytes_in() == 0 || transport_->alpn() == "h2") && transport_->has_hung_up();
+}
+
 std::size_t ServerConnection::buffered_bytes() const {
     return transport_->unsent_bytes() + (protocol_ ? protocol_->buffered_bytes() : 0);
 }
@@ -235,12 +241,14 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     base::Status load_tls();
     void start_ticking();
     base::Status bind(Listener* listener, std::uint16_t number);
+    std::size_t open_connections() const;
+    bool is_crowded() const;
+    bool waits_for_room();
+    void warn_of_limit(std::string_view doing);
     void accept(Listener* listener);
-    bool accepts_slowly();
     void accept_after(Listener* listener, base::Millis pause);
     void accept_waiting(Listener* listener);
     std::optional<ProxyHeader> read_proxy_header(tcp::socket& socket);
-    void warn_of_limit(std::string_view doing);
     void assign(const Listener* listener, tcp::socket socket);
     void take(tcp::socket socket, bool crowded, const std::string& client);
     void tick();
@@ -257,7 +265,6 @@ struct Server::Impl : ServerCore, std::enable_shared_from_this<Server::Impl> {
     base::SteadyTime warn_of_proxy_at{};
     std::uint16_t port = 0;
     bool listening = false;
-    bool is_crowded = false;  // when the latest connection arrived
 };
 
 base::Status Server::Impl::load_tls() {
@@ -326,13 +333,43 @@ void Server::Impl::start_ticking() {
     timer.every(period, [this] { tick(); });
 }
 
+std::size_t Server::Impl::open_connections() const {
+    std::size_t open = connection_count;
+    for (const auto& worker : workers)
+        open += worker->connection_count;
+    return open;
+}
+
+bool Server::Impl::is_crowded() const {
+    return open_connections() >= options.max_connections - options.max_connections / 20;
+}
+
+bool Server::Impl::waits_for_room() {
+    if (!handlers.waits_for_room || !is_crowded() || !handlers.waits_for_room()) return false;
+    warn_of_limit("delaying connections near");
+    return true;
+}
+
+void Server::Impl::warn_of_limit(std::string_view doing) {
+    const auto now = steady_clock::now();
+    if (now < warn_at) return;
+    warn_at = now + std::chrono::seconds(10);
+    LOG_WARN("net",
+             "{}: {} the limit of {}. The limit is at most {}% of the open file limit of {}: raise "
+             "LimitNOFILE in the systemd unit, or ulimit -n",
+             options.name, doing, options.max_connections, options.max_percent_of_files,
+             base::max_open_files());
+}
+
 void Server::Impl::accept(Listener* listener) {
+    if (waits_for_room()) return accept_after(listener, base::Millis(10));
     listener->acceptor.async_accept(
         [self = shared_from_this(), listener](boost::system::error_code ec, tcp::socket socket) {
             if (!listener->acceptor.is_open()) return;
             if (!ec) {
                 self->assign(listener, std::move(socket));
-                if (self->accepts_slowly()) return self->accept_after(listener, base::Millis(50));
+                if (self->handlers.accepts_slowly && self->handlers.accepts_slowly())
+                    return self->accept_after(listener, base::Millis(50));
                 self->accept_waiting(listener);
             } else if (ec != asio::error::connection_aborted) {
                 // Out of descriptors, most likely: try again when some may have been freed.
@@ -341,12 +378,6 @@ void Server::Impl::accept(Listener* listener) {
             }
             self->accept(listener);
         });
-}
-
-bool Server::Impl::accepts_slowly() {
-    if (!handlers.accepts_slowly || !handlers.accepts_slowly(is_crowded)) return false;
-    if (is_crowded) warn_of_limit("delaying connections near");
-    return true;
 }
 
 void Server::Impl::accept_after(Listener* listener, base::Millis pause) {
@@ -358,7 +389,7 @@ void Server::Impl::accept_after(Listener* listener, base::Millis pause) {
 // the loop no time for requests.
 void Server::Impl::accept_waiting(Listener* listener) {
     const int at_once = burst_credit > 0 ? 256 : 16;
-    for (int i = 0; i < at_once && !is_crowded; ++i) {
+    for (int i = 0; i < at_once && !waits_for_room(); ++i) {
         boost::system::error_code ec;
         tcp::socket socket = listener->acceptor.accept(ec);
         if (ec) return;
@@ -387,41 +418,30 @@ std::optional<ProxyHeader> Server::Impl::read_proxy_header(tcp::socket& socket) 
     return {};
 }
 
-void Server::Impl::warn_of_limit(std::string_view doing) {
-    const auto now = steady_clock::now();
-    if (now < warn_at) return;
-    warn_at = now + std::chrono::seconds(10);
-    LOG_WARN("net",
-             "{}: {} the limit of {}. The limit is at most {}% of the open file limit of {}: raise "
-             "LimitNOFILE in the systemd unit, or ulimit -n",
-             options.name, doing, options.max_connections, options.max_percent_of_files,
-             base::max_open_files());
-}
-
 void Server::Impl::assign(const Listener* listener, tcp::socket socket) {
     const auto header = listener == &proxied ? read_proxy_header(socket) : ProxyHeader();
     if (!header) return;  // closes it
-    std::size_t open = connection_count;
-    std::vector<std::size_t> counts;
-    for (const auto& worker : workers)
-        open += counts.emplace_back(worker->connection_count);
-    is_crowded = open >= options.max_connections - options.max_connections / 20;
-    if (open >= options.max_connections) {
+    if (open_connections() >= options.max_connections) {
         warn_of_limit("refusing connections at");
         return;  // closes it
     }
+    const bool crowded = is_crowded();
     if (workers.empty()) {
         ++connection_count;
-        return take(std::move(socket), is_crowded, header->client);
+        return take(std::move(socket), crowded, header->client);
     }
     boost::system::error_code ec;
     const auto protocol = listener->acceptor.local_endpoint(ec).protocol();
     const int fd = socket.release(ec);
     if (ec) return;
+    std::vector<std::size_t> counts;
+    counts.reserve(workers.size());
+    for (const auto& worker : workers)
+        counts.push_back(worker->connection_count);
     last_worker = next_worker(counts, last_worker);
     const auto worker = workers[last_worker];
     ++worker->connection_count;
-    worker->loop.post([worker, protocol, fd, crowded = is_crowded, client = header->client] {
+    worker->loop.post([worker, protocol, fd, crowded, client = header->client] {
         boost::system::error_code failed;
         tcp::socket adopted(worker->loop.context());
         if (!worker->draining) adopted.assign(protocol, fd, failed);

@@ -125,7 +125,7 @@ class ServerConnection : public TransportOwner,
 
     const std::string& remote_address() const override { return transport_->remote_address(); }
     std::string peek(std::size_t most) override { return transport_->peek(most); }
-    bool has_hung_up() override { return transport_->has_hung_up(); }
+    bool is_abandoned() override;
     std::size_t active() const override { return protocol_ ? protocol_->active() : 0; }
     std::size_t buffered_bytes() const override;
     void retire() override;

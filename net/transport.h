@@ -86,8 +86,9 @@ class Transport : public std::enable_shared_from_this<Transport> {
     // Of bytes_out(), what the peer's system has not confirmed: on their way, on a slow line for
     // long.
     std::uint64_t bytes_on_their_way();
-    // As those of Connection.
+    // As Connection::peek().
     std::string peek(std::size_t most);
+    // Whether the peer has closed its end, even if some of its bytes are still unread.
     bool has_hung_up();
 
   private:

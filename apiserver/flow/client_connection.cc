@@ -54,8 +54,7 @@ bool ClientConnection::may_run() {
 void ClientConnection::enqueue(base::UniqueFunction<void()> work) {
     if (is_identified_) return Consumer::enqueue(std::move(work));
     Consumer::enqueue([this, run = std::move(work)]() mutable {
-        const auto connection = connection_.lock();
-        if (connection && !is_identified_ && connection->active() == 0 && connection->has_hung_up())
+        if (const auto connection = connection_.lock(); connection && connection->is_abandoned())
             connection->close();
         run();
     });

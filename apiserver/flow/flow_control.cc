@@ -144,6 +144,7 @@ FairQueue::NodePtr FlowControl::health_check_leaf(net::Connection& connection,
     if (cluster_id_.empty() || connection.peek(kHelloBytes).find(cluster_id_) == std::string::npos)
         return nullptr;
     recognized.add();
+    limits_.has_balancer = true;
     return health_checks_->child(address);
 }
 
@@ -158,18 +159,23 @@ void FlowControl::note_address(const std::string& address, const Usage& of) {
 
 base::AccountPtr FlowControl::add_connection(std::weak_ptr<net::Connection> connection,
                                              bool crowded) {
-    if (crowded && !applies(Action::kDeferConnections, pressure())) make_room_for_connections();
+    if (crowded) make_room_for_connections();
     auto out = std::make_shared<ClientConnection>(*this, std::move(connection));
     connections_.push_back(*out);
     return out;
 }
 
-bool FlowControl::accepts_slowly(bool crowded) const {
-    const Pressure now = pressure();
-    // Handshakes and requests that can only wait would take most of the loop from the loading.
-    if (take(Action::kAcceptSlowly, now)) return true;
-    // The oldest handshakes are then those of kubelets, which would dial again if room were made.
-    return crowded && take(Action::kDeferConnections, now);
+// Handshakes and requests that can only wait would take most of the loop from the loading.
+bool FlowControl::accepts_slowly() {
+    if (!take(Action::kAcceptSlowly, pressure())) return false;
+    slowed_at_ = base::steady_now();
+    return true;
+}
+
+// After a restart, making room would end the handshakes of kubelets, which would only dial again.
+// But a load balancer's checks must not wait: it would close all of its connections.
+bool FlowControl::waits_for_room() const {
+    return !limits_.has_balancer && take(Action::kDeferConnections, pressure());
 }
 
 // Closes the oldest connections of a tenant that has more than a quarter of them.
@@ -238,7 +244,6 @@ void FlowControl::tick() {
     cores_ = in_seconds(cpu_time - std::exchange(cpu_time_, cpu_time));
     memory_.check(now);
     request_log_.tick();
-    reconnects_.tick(limits_.kubelet_connections.rate(), pressure().loading);
     if (!applies(Action::kFavorHandshakes, pressure())) handshakes_->set_weight(kHandshakeWeight);
     for (const auto& [name, level] : priorities_.levels())
         level->retry_after.tick();
@@ -252,10 +257,12 @@ void FlowControl::tick() {
 
 Pressure FlowControl::pressure() const {
     using namespace base::overload;
+    const auto since_loading =
+        slowed_at_ ? base::steady_now() - *slowed_at_ : std::chrono::nanoseconds::max();
     return {.cpu = cpu_severity(cores_, loop_.is_saturated()),
             .memory = memory_.severity(),
-            .reconnects = reconnects_.severity(limits_.kubelet_connections.rate()),
-            .loading = caches_.is_loading_many() ? Severity::kHigh : Severity::kNone,
+            .reconnects = reconnect_severity(limits_.kubelet_connections.rate()),
+            .loading = loading_severity(caches_.is_loading_many(), since_loading),
             .writes = write_severity(limits_.large_body_bytes.rate())};
 }
 

@@ -11,9 +11,9 @@
 #include "apiserver/registry/in_term.h"
 #include "base/clock.h"
 #include "kinds/kind_rules.h"
+#include "kvstore/compare.h"
 #include "kvstore/errors.h"
 #include "schema/custom_resource.h"
-#include "kvstore/compare.h"
 
 namespace apiserver {
 

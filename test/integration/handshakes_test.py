@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """New connections to a server that is busy, or near its connection limit."""
 
+import concurrent.futures
 import contextlib
+import json
 import os
 import pathlib
-import re
 import resource
 import select
 import signal
@@ -13,7 +14,7 @@ import ssl
 import sys
 import time
 
-from harness import SOURCE, Cluster, contains, equal, eventually, main, run, scratch
+from harness import SOURCE, Cluster, equal, eventually, main
 
 sys.path.insert(0, str(SOURCE / "test/conformance"))
 from servers import api_of
@@ -22,6 +23,7 @@ from servers import api_of
 resource.setrlimit(resource.RLIMIT_NOFILE, (1000, 1000))
 c = Cluster("--members", "1")
 api = api_of(c)
+MAPS = "/api/v1/namespaces/default/configmaps"
 
 
 def connect():
@@ -34,30 +36,29 @@ def connections(count):
         yield [stack.enter_context(connect()) for _ in range(count)]
 
 
-def is_served(plain, context=api.context):
-    with context.wrap_socket(plain, server_hostname="127.0.0.1") as secure:
+def is_served(plain, half_close=False):
+    with api.context.wrap_socket(plain, server_hostname="127.0.0.1") as secure:
         secure.sendall(b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n")
+        if half_close:
+            socket.socket.shutdown(secure, socket.SHUT_WR)
         return secure.recv(12) == b"HTTP/1.1 200"
+
+
+def gets_in():
+    with contextlib.suppress(OSError):
+        return is_served(connect())
+    return False
 
 
 def count_closed(sockets):
     return len(select.select(sockets, [], [], 0)[0])
 
 
-def client_hello():
+def client_hello(name="127.0.0.1"):
     sent = ssl.MemoryBIO()
     with contextlib.suppress(ssl.SSLWantReadError):
-        api.context.wrap_bio(ssl.MemoryBIO(), sent, server_hostname="127.0.0.1").do_handshake()
+        api.context.wrap_bio(ssl.MemoryBIO(), sent, server_hostname=name).do_handshake()
     return sent.read()
-
-
-def kubelet_context():
-    key, certificate, pki = scratch() + "/key", scratch() + "/certificate", c.dir + "/pki"
-    run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/O=system:nodes/CN=system:node:n1",
-        "-CA", pki + "/users-ca.crt", "-CAkey", pki + "/users-ca.key", "-keyout", key, "-out", certificate)  # fmt: skip
-    context = ssl.create_default_context(cafile=api.ca)
-    context.load_cert_chain(certificate, key)
-    return context
 
 
 def a_handshake_may_begin_late():
@@ -85,43 +86,57 @@ def abandoned_handshakes_are_skipped():
     equal(answered < len(sockets) / 2, True, f"{answered} were answered")
 
 
-def idle_connections_make_room_for_a_client():
-    def gets_in():
-        with contextlib.suppress(OSError):
-            return is_served(connect())
-        return False
+def a_client_that_half_closes_gets_its_response():
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        equal(set(pool.map(lambda _: is_served(connect(), half_close=True), range(200))), {True})
 
+
+def idle_connections_make_room_for_a_client():
     with connections(700) as sockets:
         eventually("a client gets in", gets_in, seconds=10)
         equal(count_closed(sockets[:100]) > 0, True, "the oldest are closed")
 
 
-def while_kubelets_reconnect_new_connections_wait_instead():
-    def was_taken(action):
-        metrics = api.send("GET", "/metrics", {}, None)[2].decode()
-        return re.search(rf'^coxswain_overload_actions_total{{action="{action}"}} [1-9]', metrics, re.M)
+def after_a_large_cluster_restarts_new_connections_wait_instead():
+    def create(count):
+        connection, body = api.new_connection(), b'{"metadata": {"generateName": "m-"}}'
+        return {connection.send("POST", MAPS, {"Content-Type": "application/json"}, body)[0] for _ in range(count)}
 
-    def reconnect():
-        equal([is_served(connect(), kubelet) for _ in range(20)], [True] * 20)
-        return was_taken("favor_handshakes")
-
-    kubelet = kubelet_context()
-    eventually("the reconnects are noticed", reconnect)
-    time.sleep(2)
-    with connections(550) as oldest, connections(400) as newest:
-        eventually("connections are deferred", lambda: was_taken("defer_connections"))
-        equal(count_closed(oldest), 0)
+    with concurrent.futures.ThreadPoolExecutor(15) as pool:
+        equal(list(pool.map(create, [700] * 15)), [{201}] * 15)
+    c.cluster("down")
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        starting = pool.submit(c.cluster, "up")
+        while not starting.done():
+            with contextlib.suppress(OSError):
+                connect().close()
+            time.sleep(0.01)
+        starting.result()
+    with connections(550) as oldest, connections(150) as newest:
+        log = pathlib.Path(c.dir, "m1/log")
+        eventually("they are delayed", lambda: "delaying connections near the limit of 600" in log.read_text())
+        time.sleep(2)
+        equal(count_closed(oldest + newest), 0)
         for plain in oldest:
             plain.close()
-        equal(is_served(newest[-1], kubelet), True)
-    contains(pathlib.Path(c.dir, "m1/log").read_text(), "the limit of 600")
+        equal(set(map(is_served, newest)), {True})
+
+
+def but_not_behind_a_load_balancer():
+    cluster = json.loads(c.etcdctl("endpoint", "status", "-w", "json"))[0]["Status"]["header"]["cluster_id"]
+    with connect() as check:
+        check.sendall(client_hello(f"{cluster:x}.invalid"))
+        check.recv(1)
+    idle_connections_make_room_for_a_client()
 
 
 main(
     [
         a_handshake_may_begin_late,
         abandoned_handshakes_are_skipped,
+        a_client_that_half_closes_gets_its_response,
         idle_connections_make_room_for_a_client,
-        while_kubelets_reconnect_new_connections_wait_instead,
+        after_a_large_cluster_restarts_new_connections_wait_instead,
+        but_not_behind_a_load_balancer,
     ]
 )

@@ -122,7 +122,7 @@ base::Result<apiserver::ApiServerOptions> server_options(const Config& config) {
     options.http.address = listen.host;
     options.http.port = listen.port;
     options.http.max_header_bytes = kMaxHeaderBytes;
-    // As upstream.
+    // What upstream allows for a handshake, and for a header.
     options.http.header_timeout = std::chrono::seconds(32);
     // Each node has two connections.
     options.http.max_connections = SIZE_MAX;
