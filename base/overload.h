@@ -26,7 +26,7 @@ Severity memory_severity(std::size_t used, std::size_t limit);
 // The most that may be in use without pressure.
 std::size_t memory_target(std::size_t limit);
 Severity reconnect_severity(std::size_t kubelets_per_second);
-// Critical while a large cache loads. Then high, until the clients that waited have reconnected.
+// Critical while a large cache loads. Then high for a fixed time, in which clients reconnect.
 Severity loading_severity(bool is_loading, std::chrono::nanoseconds since_loading);
 Severity write_severity(std::size_t bytes_per_second);
 

@@ -23,7 +23,7 @@ class ClientConnection final : public Consumer {
     void retire();
 
     bool may_run() override;
-    // If the client leaves while its handshake waits, the connection is closed without the rest.
+    // Closes the connection instead if the client has abandoned its handshake when the turn comes.
     void enqueue(base::UniqueFunction<void()> work) override;
     Holding holding() const override;
     void shed() override;

@@ -25,7 +25,7 @@ constexpr double kNodeInputWeight = 2;
 // Less than the levels of the nodes that list again at the same time.
 constexpr double kBackgroundWeight = 0.05;
 constexpr auto kCheckRequestsEvery = 100ms;
-// However many requests wait, checking them takes about 1% of the loop's time.
+// Bounds the share of the loop that checking takes, however many requests wait.
 constexpr auto kPausePerRequest = 25us;
 constexpr auto kLedgerPeriod = 2500ms;
 
