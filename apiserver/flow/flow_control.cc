@@ -141,10 +141,11 @@ FairQueue::NodePtr FlowControl::health_check_leaf(net::Connection& connection,
         "Load balancer health checks that were served ahead of other TLS handshakes.");
     // OpenSSL sends the server name as the first extension.
     constexpr std::size_t kHelloBytes = 512;
-    if (cluster_id_.empty() || connection.peek(kHelloBytes).find(cluster_id_) == std::string::npos)
-        return nullptr;
+    const std::string hello = connection.peek(kHelloBytes);
+    // The name is "<cluster ID>.invalid", but the ID is unknown until the watch cache has loaded.
+    if (hello.find(".invalid") != std::string::npos) limits_.has_balancer = true;
+    if (cluster_id_.empty() || hello.find(cluster_id_) == std::string::npos) return nullptr;
     recognized.add();
-    limits_.has_balancer = true;
     return health_checks_->child(address);
 }
 

@@ -3,7 +3,6 @@
 
 import concurrent.futures
 import contextlib
-import json
 import os
 import pathlib
 import resource
@@ -24,6 +23,7 @@ resource.setrlimit(resource.RLIMIT_NOFILE, (1000, 1000))
 c = Cluster("--members", "1")
 api = api_of(c)
 MAPS = "/api/v1/namespaces/default/configmaps"
+REQUEST = b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n"
 
 
 def connect():
@@ -36,11 +36,9 @@ def connections(count):
         yield [stack.enter_context(connect()) for _ in range(count)]
 
 
-def is_served(plain, half_close=False):
+def is_served(plain):
     with api.context.wrap_socket(plain, server_hostname="127.0.0.1") as secure:
-        secure.sendall(b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n")
-        if half_close:
-            socket.socket.shutdown(secure, socket.SHUT_WR)
+        secure.sendall(REQUEST)
         return secure.recv(12) == b"HTTP/1.1 200"
 
 
@@ -61,6 +59,57 @@ def client_hello(name="127.0.0.1"):
     return sent.read()
 
 
+def send_and_hang_up(messages):
+    """Sends each message on its socket while the server is stopped, so that they all wait for a turn."""
+    pid = c.status()["members"][0]["pid"]
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        for plain, message in messages:
+            plain.sendall(message)
+            plain.shutdown(socket.SHUT_WR)
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+class Handshake:
+    """Runs a TLS handshake except for the client's last flight, which `unsent` holds with the request."""
+
+    def __init__(self, plain, protocol, request):
+        self.plain, self.received, sent = plain, ssl.MemoryBIO(), ssl.MemoryBIO()
+        context = api.without_certificate().context
+        context.set_alpn_protocols([protocol])
+        self.tls = context.wrap_bio(self.received, sent, server_hostname="127.0.0.1")
+        while True:
+            with contextlib.suppress(ssl.SSLWantReadError):
+                self.tls.do_handshake()
+                break
+            plain.sendall(sent.read())
+            self.receive()
+        self.tls.write(request)
+        self.unsent = sent.read()
+
+    def receive(self):
+        if data := self.plain.recv(1 << 16):
+            self.received.write(data)
+        else:
+            self.received.write_eof()
+
+    def is_answered(self):
+        with contextlib.suppress(ssl.SSLEOFError, ConnectionResetError):
+            while True:
+                with contextlib.suppress(ssl.SSLWantReadError):
+                    return self.tls.read(1) != b""
+                self.receive()
+        return False
+
+
+def count_answers_after_hang_up(protocol, request):
+    with connections(400) as sockets:
+        handshakes = [Handshake(plain, protocol, request) for plain in sockets]
+        send_and_hang_up((one.plain, one.unsent) for one in handshakes)
+        return sum(one.is_answered() for one in handshakes)
+
+
 def a_handshake_may_begin_late():
     plain = connect()
     time.sleep(12)
@@ -73,22 +122,20 @@ def abandoned_handshakes_are_skipped():
             return plain.recv(1) != b""
         return False
 
-    hello, pid = client_hello(), c.status()["members"][0]["pid"]
+    hello = client_hello()
     with connections(400) as sockets:
-        os.kill(pid, signal.SIGSTOP)
-        try:
-            for plain in sockets:
-                plain.sendall(hello)
-                plain.shutdown(socket.SHUT_WR)
-        finally:
-            os.kill(pid, signal.SIGCONT)
+        send_and_hang_up((plain, hello) for plain in sockets)
         answered = sum(map(got_server_hello, sockets))
     equal(answered < len(sockets) / 2, True, f"{answered} were answered")
 
 
-def a_client_that_half_closes_gets_its_response():
-    with concurrent.futures.ThreadPoolExecutor(8) as pool:
-        equal(set(pool.map(lambda _: is_served(connect(), half_close=True), range(200))), {True})
+def an_http2_client_may_also_abandon_the_end_of_its_handshake():
+    answered = count_answers_after_hang_up("h2", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+    equal(answered < 400, True, f"{answered} were answered")
+
+
+def an_http1_client_that_half_closes_gets_its_response():
+    equal(count_answers_after_hang_up("http/1.1", REQUEST), 400)
 
 
 def idle_connections_make_room_for_a_client():
@@ -123,9 +170,9 @@ def after_a_large_cluster_restarts_new_connections_wait_instead():
 
 
 def but_not_behind_a_load_balancer():
-    cluster = json.loads(c.etcdctl("endpoint", "status", "-w", "json"))[0]["Status"]["header"]["cluster_id"]
     with connect() as check:
-        check.sendall(client_hello(f"{cluster:x}.invalid"))
+        # An ID that the server does not know, as is the case for any while it loads.
+        check.sendall(client_hello("0123456789abcdef.invalid"))
         check.recv(1)
     idle_connections_make_room_for_a_client()
 
@@ -134,7 +181,8 @@ main(
     [
         a_handshake_may_begin_late,
         abandoned_handshakes_are_skipped,
-        a_client_that_half_closes_gets_its_response,
+        an_http2_client_may_also_abandon_the_end_of_its_handshake,
+        an_http1_client_that_half_closes_gets_its_response,
         idle_connections_make_room_for_a_client,
         after_a_large_cluster_restarts_new_connections_wait_instead,
         but_not_behind_a_load_balancer,
