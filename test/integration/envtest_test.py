@@ -17,7 +17,8 @@ for program in "kube-apiserver", "etcd":
     (ROOT / program).symlink_to(COXSWAIN)
 # Starts its arguments, commands in JSON, as its children, says their ids, and waits to be killed.
 PARENT = """
-import json, subprocess, sys, time
+import json, signal, subprocess, sys, time
+signal.signal(signal.SIGHUP, signal.SIG_DFL)  # under nohup, they would outlive their parent
 print(*(subprocess.Popen(json.loads(c), stderr=subprocess.DEVNULL).pid for c in sys.argv[1:]), flush=True)
 time.sleep(600)
 """
