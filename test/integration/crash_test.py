@@ -25,7 +25,7 @@ def crash_report(name, method, path, body=None, *flags):
     """The log of an API server that has received the request."""
     port = free_port()
     command = [COXSWAIN, "apiserver", "--insecure", "--store", store.client, "--listen-api", f"127.0.0.1:{port}"]
-    server = spawn([*command, "--api-workers", 2, *flags], name + ".log")
+    server = spawn([*command, "--api-workers", 3, *flags], name + ".log")
 
     def send(*request):
         connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
@@ -43,7 +43,7 @@ def crash_report(name, method, path, body=None, *flags):
 def a_request_is_named_without_its_credentials():
     store.ready()
     log = crash_report("request", "GET", MAPS + "/poison?token=canary")
-    equal(bool(re.search(r"crash: SIGSEGV at address 0x\w+ on thread api-[12]\n", log)), True, log)
+    equal(bool(re.search(r"crash: SIGSEGV at address 0x\w+ on thread api-[123]\n", log)), True, log)
     contains(log, f"crash: activity: {REQUEST}\n")
     equal("canary" in log, False)
     offset, symbol = re.search(r"crash: #1 exe\+(0x\w+) (.*)", log).groups()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""--encryption-provider-config on an API server with two workers: reloads, stale objects, missing keys, and a KMS
+"""--encryption-provider-config on an API server with three workers: reloads, stale objects, missing keys, and a KMS
 plugin that fails."""
 
 import base64
@@ -29,7 +29,7 @@ class Api:
     def __init__(self, name):
         self.name, self.port, self.process = name, free_port(), None
         self.file = pathlib.Path(root, name + ".yaml")
-        self.command = [COXSWAIN, "apiserver", "--insecure", "--store", store.client, "--api-workers", 2]
+        self.command = [COXSWAIN, "apiserver", "--insecure", "--store", store.client, "--api-workers", 3]
         self.command += ["--listen-api", f"127.0.0.1:{self.port}", "--encryption-provider-config", self.file]
         self.command += ["--encryption-provider-config-automatic-reload"]
 
@@ -177,7 +177,7 @@ def a_new_key_id_makes_objects_stale():
 def a_hanging_plugin_affects_only_the_values_that_need_it():
     a.start()
     a.wait("/readyz")
-    probes = 'Service/Status",provider_name="fake"} 3'
+    probes = 'Service/Status",provider_name="fake"} 4'
     eventually("each loop has probed", lambda: probes in a.send("GET", "/metrics")[1])
     contains(a.send("GET", "/metrics")[1], 'Service/Encrypt",provider_name="fake"} 1\n')
     secrets, maps = b.watch(SECRETS), b.watch(MAPS)

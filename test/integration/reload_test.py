@@ -119,7 +119,7 @@ def check_admission(port, name):
 
 
 def admission_policies_stay_in_force():
-    for workers in (1, 2):
+    for workers in (1, 3):
         with api_server(relay.port, workers) as port:
             check_admission(port, f"forbidden-{workers}")
 
@@ -140,7 +140,7 @@ def define_widgets(port, **metadata):
 
 
 def a_crd_that_was_recreated_meanwhile_keeps_its_objects():
-    with api_server(relay.port, 2) as port, api_server(relay.target[1], 1) as other:
+    with api_server(relay.port, 3) as port, api_server(relay.target[1], 3) as other:
         define_widgets(port, name="old", finalizers=["example.com/hold"])
         equal(call(port, "DELETE", CRDS + "/widgets.example.com")[0], 200)
         eventually("the CRD's objects are being deleted", lambda: "deletionTimestamp" in call(port, "GET", WIDGETS)[1])
