@@ -24,6 +24,7 @@ c = Cluster("--members", "1")
 api = api_of(c)
 MAPS = "/api/v1/namespaces/default/configmaps"
 REQUEST = b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n"
+CROWD = 400  # enough handshakes at once to keep the server busy
 
 
 def connect():
@@ -104,7 +105,7 @@ class Handshake:
 
 
 def count_answers_after_hang_up(protocol, request):
-    with connections(400) as sockets:
+    with connections(CROWD) as sockets:
         handshakes = [Handshake(plain, protocol, request) for plain in sockets]
         send_and_hang_up((one.plain, one.unsent) for one in handshakes)
         return sum(one.is_answered() for one in handshakes)
@@ -123,19 +124,19 @@ def abandoned_handshakes_are_skipped():
         return False
 
     hello = client_hello()
-    with connections(400) as sockets:
+    with connections(CROWD) as sockets:
         send_and_hang_up((plain, hello) for plain in sockets)
         answered = sum(map(got_server_hello, sockets))
-    equal(answered < len(sockets) / 2, True, f"{answered} were answered")
+    equal(answered < CROWD / 2, True, f"{answered} were answered")
 
 
 def an_http2_client_may_also_abandon_the_end_of_its_handshake():
     answered = count_answers_after_hang_up("h2", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
-    equal(answered < 400, True, f"{answered} were answered")
+    equal(answered < CROWD / 2, True, f"{answered} were answered")
 
 
 def an_http1_client_that_half_closes_gets_its_response():
-    equal(count_answers_after_hang_up("http/1.1", REQUEST), 400)
+    equal(count_answers_after_hang_up("http/1.1", REQUEST), CROWD)
 
 
 def idle_connections_make_room_for_a_client():
@@ -171,7 +172,7 @@ def after_a_large_cluster_restarts_new_connections_wait_instead():
 
 def but_not_behind_a_load_balancer():
     with connect() as check:
-        # An ID that the server does not know, as is the case for any while it loads.
+        # A loading server does not know the cluster ID yet, so any ID must do.
         check.sendall(client_hello("0123456789abcdef.invalid"))
         check.recv(1)
     idle_connections_make_room_for_a_client()
