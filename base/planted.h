@@ -31,6 +31,7 @@ enum class PlantedBug {
     kUnfinishedStays,           // what a crash left of a deletion in slices stays
     kEmptiedVotes,              // a member that has lost everything votes as a new one does
     kSameOrigin,                // the log of a cluster that was founded again matches the first
+    kRolledBackVotes,           // a member ignores the proof that it has lost entries
 };
 
 #ifdef COXSWAIN_PLANTED_BUGS
@@ -70,6 +71,7 @@ inline constexpr PlantedBugName kPlantedBugs[] = {
     {PlantedBug::kUnfinishedStays, "unfinished-stays"},
     {PlantedBug::kEmptiedVotes, "emptied-votes"},
     {PlantedBug::kSameOrigin, "same-origin"},
+    {PlantedBug::kRolledBackVotes, "rolled-back-votes"},
 };
 
 }  // namespace base

@@ -82,8 +82,8 @@ void Replica::Impl::carry_out(raft::Effects effects) {
     if (effects.status) status_changed();
     if (effects.damaged_in) {
         LOG_ERROR("replica",
-                  "this member ran before but its data is missing; it will not vote until it has "
-                  "received all committed entries from its peers");
+                  "this member ran before but its data is missing or was rolled back; it will not "
+                  "vote until it has received all committed entries from its peers");
         wal->note_damage(*effects.damaged_in);
     }
     if (effects.origin) wal->note_origin(*effects.origin);

@@ -103,13 +103,14 @@ void Core::step(Message m) {
         log_.last_index() <= Index(1) || (has_other_origin(m) && !has_committed_origin());
     if (m.has_run && lacks_history && !repairing() &&
         !base::planted(base::PlantedBug::kEmptiedVotes))
-        lost_everything(m.term);
+        begin_repair(m.term);
+    if (proves_loss(m)) begin_repair(m.term);
     if (!handle_terms(m)) return;
     step_current_term(m);
     maybe_repaired();
 }
 
-void Core::lost_everything(Term heard_of) {
+void Core::begin_repair(Term heard_of) {
     damaged_in_ = std::max(hard_.term, heard_of);
     damaged_ = true;
     become_follower(*damaged_in_ + 1, kNobody);

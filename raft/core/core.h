@@ -200,7 +200,8 @@ class Core {
     // campaigns: leaders are then chosen by a majority of others, which has all that is committed.
     // It is over once this member durably has what a leader of a later term knows to be committed.
     // A member whose log has nothing but the initial membership, while others know that it has run
-    // before, has lost everything: somebody emptied its directory.
+    // before, has lost everything: somebody emptied its directory. One that lacks what the leader
+    // has seen it acknowledge runs on a disk that was rolled back.
     // After Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018).
     bool repairing() const { return damaged_in_.has_value(); }
     // A member that starts without its data may found the cluster again, and write other entries
@@ -279,7 +280,7 @@ class Core {
     bool is_malformed(const Message& m) const;
     void step_current_term(Message& m);
     void malformed() { ++counters_.malformed; }
-    void lost_everything(Term heard_of);
+    void begin_repair(Term heard_of);
     void maybe_repaired();
     void entries_written(const PendingWrite& write);
     Index apply_limit() const;
@@ -312,6 +313,7 @@ class Core {
     bool send_one_append(NodeId to, Progress& p, bool even_if_empty);
     void send_snapshot(NodeId to, Progress& p);
     void broadcast_heartbeat();
+    Message commit_message(MessageType type, NodeId to, Progress& p);
     void tell_commit(NodeId to, Progress& p);
     bool maybe_commit();
     void committed_more();
@@ -320,6 +322,7 @@ class Core {
     void handle_append_reject(NodeId from, Progress& p, const Message& m);
     void handle_heartbeat(const Message& m);
     void handle_heartbeat_response(const Message& m);
+    bool proves_loss(const Message& m) const;
     void handle_commit(const Message& m);
     void handle_snapshot(const Message& m);
     template <class F>

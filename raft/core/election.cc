@@ -143,18 +143,25 @@ bool Core::handle_terms(Message& m) {
         }
         if (m.type == MessageType::kPreVote) return true;  // promises nothing, changes nothing
         if (m.type == MessageType::kPreVoteResponse && !m.reject) return true;
+        // A member that begins a repair needs a new term, not another leader.
+        const bool stands_again = is_leader() && m.type == MessageType::kHeartbeatResponse &&
+                                  m.reject && m.term == hard_.term + 1;
         become_follower(m.term, is_from_leader(m.type) ? m.from : kNobody);
+        if (stands_again) campaign(false, true);
         return true;
     }
     if (m.term == hard_.term) return true;
     switch (m.type) {
         case MessageType::kAppend:
         case MessageType::kHeartbeat:
-        case MessageType::kSnapshot:
+        case MessageType::kSnapshot: {
             // A deposed leader that does not know it yet, and may hold us stuck with its pre-vote
             // protection: tell it the term.
-            send(make(MessageType::kHeartbeatResponse, m.from));
+            Message answer = make(MessageType::kHeartbeatResponse, m.from);
+            answer.reject = repairing();
+            send(std::move(answer));
             break;
+        }
         case MessageType::kPreVote: {
             Message no = make(MessageType::kPreVoteResponse, m.from);
             no.reject = true;

@@ -21,13 +21,14 @@ enum class MessageType : std::uint8_t {
     // hint/log_term a position up to which the logs may agree.
     kAppendResponse,
     // commit (never past what the receiver has acknowledged), context. low_space: the receiver is
-    // low on space, and a quorum is not.
+    // low on space, and a quorum is not. index/log_term: the last entry that the receiver has
+    // acknowledged; 0 where that is unknown.
     kHeartbeat,
     // context, echoed: confirms the leader for reads up to it. lease: the sender helps nobody to
     // depose the leader for a while. priority: the sender's. reject: it has no vote for now
     // (Core::repairing). low_space: the sender is.
     kHeartbeatResponse,
-    kCommit,  // commit; needs no answer
+    kCommit,  // commit and index/log_term as in kHeartbeat; needs no answer
     // Requests of followers to the leader.
     kPropose,            // payload; context names it. Valid only in `term`: see Core::propose
     kProposeConfig,      // payload: a ChangeRequest; context and term as above

@@ -127,16 +127,26 @@ void Core::snapshot_finished(NodeId peer, Position position, bool ok) {
     p.probe_sent = true;
 }
 
+// A disk that was rolled back may hold other entries than those that it acknowledged, so a commit
+// index is sent only with a position that the follower can check.
+Message Core::commit_message(MessageType type, NodeId to, Progress& p) {
+    Message m = make(type, to);
+    m.index = p.match;
+    m.log_term = log_.term(p.match).value_or(Term(0));
+    const Index known = std::min(p.match, log_.commit());
+    if (m.log_term != Term(0)) m.commit = known;
+    p.sent_commit = std::max(p.sent_commit, known);
+    return m;
+}
+
 void Core::broadcast_heartbeat() {
     if (lead_.read_round_wanted || needs_new_round()) start_read_round();
     round_sent();
     for (auto& [id, p] : lead_.progress) {
         if (id == options_.id) continue;
-        Message m = make(MessageType::kHeartbeat, id);
-        m.commit = std::min(p.match, log_.commit());
+        Message m = commit_message(MessageType::kHeartbeat, id, p);
         m.context = lead_.read_sequence;
         m.low_space = p.low_space.value_or(false) && quorum_has_space();
-        p.sent_commit = std::max(p.sent_commit, m.commit);
         send(std::move(m));
     }
 }
@@ -145,10 +155,7 @@ void Core::broadcast_heartbeat() {
 void Core::tell_commit(NodeId to, Progress& p) {
     const Index known = std::min(p.match, log_.commit());
     if (known <= p.sent_commit || to == options_.id) return;
-    p.sent_commit = known;
-    Message m = make(MessageType::kCommit, to);
-    m.commit = known;
-    send(std::move(m));
+    send(commit_message(MessageType::kCommit, to, p));
 }
 
 // ------------------------------------------------------------------ commit
@@ -230,6 +237,15 @@ void Core::handle_append(Message& m) {
     send_after_write(std::move(answer));
 }
 
+// Within a term, a follower never drops what it has acknowledged. Earlier releases send only the
+// commit index.
+bool Core::proves_loss(const Message& m) const {
+    if (m.type != MessageType::kHeartbeat && m.type != MessageType::kCommit) return false;
+    if (m.term < hard_.term || base::planted(base::PlantedBug::kRolledBackVotes)) return false;
+    if (std::max(m.index, m.commit) > log_.last_index()) return true;
+    return m.log_term != Term(0) && log_.term(m.index).value_or(m.log_term) != m.log_term;
+}
+
 void Core::handle_heartbeat(const Message& m) {
     if (role_ == Role::kLeader) return malformed();
     follow(m.from);
@@ -247,8 +263,7 @@ void Core::handle_heartbeat(const Message& m) {
 void Core::handle_commit(const Message& m) {
     if (role_ == Role::kLeader) return malformed();
     if (m.type == MessageType::kCommit) follow(m.from);
-    if (m.commit > log_.last_index()) return malformed();
-    log_.commit_to(m.commit);
+    if (m.commit <= log_.last_index()) log_.commit_to(m.commit);
 }
 
 void Core::handle_snapshot(const Message& m) {
@@ -318,8 +333,7 @@ void Core::handle_append_reject(NodeId from, Progress& p, const Message& m) {
     Index agree = std::min(m.hint, m.index);
     agree = log_.conflict_hint(agree, m.log_term);
     const Index next = std::max(p.match + 1, std::min(m.index, agree + 1));
-    // It has lost what it acknowledged, and will say so again for as long as it is asked: with each
-    // heartbeat then, not at once.
+    // It has lost what it acknowledged. The next heartbeat proves that to it.
     if (next == p.next) return;
     p.next = next;
     p.probe_sent = false;
