@@ -16,7 +16,7 @@ sources = files(
   'lifecycle/systemd_unit.cc', 'lifecycle/role_serving.cc', 'lifecycle/role_supervisor.cc', 'lifecycle/secret_rotation.cc', 'lifecycle/secrets.cc', 'lifecycle/settings.cc', 'lifecycle/wake_clients.cc',
   'lifecycle/config_check.cc', 'lifecycle/cluster_relocation.cc', 'lifecycle/manifests.cc')
 sources += files(
-  'lifecycle/kubeadm_config.cc', 'lifecycle/spec/spec.cc', 'lifecycle/spec/trial.cc',
+  'lifecycle/kubeadm_config.cc', 'lifecycle/live_cluster.cc', 'lifecycle/spec/spec.cc', 'lifecycle/spec/trial.cc',
   'lifecycle/agent/cluster_lock.cc', 'lifecycle/agent/configuration.cc', 'lifecycle/agent/inspection.cc',
   'lifecycle/agent/node_agent.cc', 'lifecycle/agent/node_call.cc', 'lifecycle/agent/server_probe.cc',
   'lifecycle/backup/restore_in_place.cc', 'lifecycle/backup/s3_bucket.cc', 'lifecycle/backup/s3_signature.cc',

@@ -9,8 +9,8 @@
 #include "base/file.h"
 #include "base/random.h"
 #include "base/seal.h"
-#include "hosts/lifecycle/agent/node_call.h"
 #include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/live_cluster.h"
 #include "hosts/lifecycle/progress.h"
 #include "kvstore/admin/identity.h"
 #include "kvstore/admin/snapshots.h"
@@ -24,6 +24,8 @@ namespace fs = std::filesystem;
 namespace {
 
 constexpr base::Millis kReadyTimeout{60'000};
+// Longer than an election.
+constexpr base::Millis kQuorumTimeout{6000};
 constexpr std::chrono::seconds kTokenLife = std::chrono::hours(1);
 // For a clock that is behind the snapshot: more than a cluster writes between two snapshots.
 constexpr std::int64_t kLostRevisions = 1'000'000'000;
@@ -76,9 +78,14 @@ base::Status start_and_tell(const MasterHost& host, const RecoveryOptions& flags
 
 // --- recover
 
-const char* const kHasMajority =
-    "the cluster has quorum and needs no recovery. To replace a failed node, run coxctl token "
-    "create --replace NAME, then run the printed command on the new host";
+base::Status check_quorum_is_lost(const MasterHost& host, const std::set<std::string>& urls) {
+    const auto live = urls.empty() ? std::nullopt : find_live_cluster(host, urls, kQuorumTimeout);
+    if (!live) return {};
+    return base::Error(base::Code::kFailedPrecondition,
+                       "the cluster has quorum and needs no recovery: it serves at " + *live +
+                           ". To replace a failed node, run coxctl token create --replace NAME on "
+                           "a healthy node, then run the printed command on the new host");
+}
 
 base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host) {
     TRY(const std::string text, base::read_file(host.data_dir() + "/identity"));
@@ -90,17 +97,6 @@ base::Result<kvstore::Salvaged> salvage_data(const MasterHost& host) {
     options.id = raft::NodeId(identity.id);
     options.snapshots = {host.state(), "recovered", 0};
     return kvstore::salvage(options);
-}
-
-// Asked at the others, for this host's master did not run.
-bool others_have_majority(const MasterHost& host, const std::vector<kvstore::Member>& members) {
-    std::vector<std::string> urls;
-    for (const auto& m : members)
-        if (m.name != host.name() && !m.learner)
-            urls.insert(urls.end(), m.client_urls.begin(), m.client_urls.end());
-    if (urls.empty()) return false;
-    const auto others = host_target(host, std::move(urls));
-    return others && members_of(*others);
 }
 
 base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept) {
@@ -119,9 +115,7 @@ base::Status replace_data(const MasterHost& host, const kvstore::Salvaged& kept)
 base::Status check_vip_is_unused(const hosts::Keyring& keyring, std::uint16_t port) {
     TRY(const Spec spec, spec_from_lines(keyring.settings));
     const net::Endpoint vip{setting_of(spec, "vip"), port};
-    if (vip.host.empty() || !http_get("https://" + vip.to_string() + "/readyz?balancer",
-                                      {.skip_verify = true}, base::Millis(2000)))
-        return {};
+    if (vip.host.empty() || !is_api_ready(vip, kQuorumTimeout)) return {};
     return base::Error(base::Code::kFailedPrecondition,
                        "a running cluster serves the VIP " + vip.host +
                            "; stop its nodes first, or run coxctl restore --in-place on one");
@@ -175,17 +169,19 @@ base::Status restore_data(const MasterHost& host, const std::string& snapshot) {
 
 base::Status recover(const RecoveryOptions& flags) {
     TRY(MasterHost host, MasterHost::open(flags.host.directory));
-    TRY(const Target store, host_target(host));
-    // It waits as long as an election may take.
-    if (!flags.force && members_of(store))
-        return base::Error(base::Code::kFailedPrecondition, kHasMajority);
+    const std::set<std::string> remembered = remembered_members(host);
+    if (!flags.force) TRY_VOID(check_quorum_is_lost(host, remembered));
     const bool ran = host.runs();
     TRY_VOID(host.stop());
     auto kept = salvage_data(host);
-    // A standby's configuration says who the masters were when it began; its data, who they are.
-    const bool asks = !ran || host.is_standby();
-    if (kept && !flags.force && asks && others_have_majority(host, kept->members))
-        kept = base::Error(base::Code::kFailedPrecondition, kHasMajority);
+    // The data may name more members than the host directory.
+    if (kept && !flags.force) {
+        std::set<std::string> others;
+        for (const auto& m : kept->members)
+            for (const auto& url : m.client_urls)
+                if (!m.learner && !remembered.contains(url)) others.insert(url);
+        if (const auto lost = check_quorum_is_lost(host, others); !lost) kept = lost.error();
+    }
     std::error_code ignored;
     if (host.is_standby() && (kept ? !keyring_in(kept->file)
                                    : !std::filesystem::exists(host.data_dir() + "/db", ignored)))

@@ -214,6 +214,7 @@ def a_hung_member_and_a_lost_quorum() -> None:
         equal(time.monotonic() - began < 6, True, "it keeps its deadline")
         contains(str(found), "c does not respond")
         a.fails("status", "--timeout-ms=500", reason="name=c")
+        c.fails("recover", reason="has quorum")
         contains(b.coxctl("stop", errors=True), "c does not respond")
         a.names("--timeout=2s", quorum="no quorum", member="b does not respond")
     b.coxctl("start")

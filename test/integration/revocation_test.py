@@ -210,6 +210,13 @@ def nothing_on_a_stolen_disk_works():
     equal(json.loads(a.coxctl("token", "list", "-o", "json"))["tokens"], [])
 
 
+def a_node_with_revoked_keys_does_not_found_a_cluster() -> None:
+    [finding] = json.loads(c.coxctl("doctor", "-o", "json", "--timeout=20s", check=False)[1])["findings"]
+    equal((finding["check"], "recover" in finding["cure"]), ("isolated", False))
+    contains(finding["cure"], "coxctl leave --force here, and join")  # as the next test does
+    contains(c.coxctl("recover", check=False)[1], "has quorum")
+
+
 def join_and_restore_use_the_new_keys():
     c.coxctl("leave", "--force")
     c.join()
@@ -230,6 +237,7 @@ main(
         the_administrator_is_never_locked_out,
         an_old_ca_is_revoked,
         nothing_on_a_stolen_disk_works,
+        a_node_with_revoked_keys_does_not_found_a_cluster,
         join_and_restore_use_the_new_keys,
     ]
 )

@@ -55,6 +55,14 @@ class Diagnosis {
     explicit Diagnosis(const json::value& facts) : facts_(facts) {}
 
     std::vector<Finding> run() {
+        // All other facts would blame the healthy nodes.
+        if (const std::string live = string_at(facts_, "/liveCluster"); !live.empty()) {
+            add(kError, "isolated", "",
+                "This node is cut off from a cluster that has a quorum, and serves at " + live,
+                "Run coxctl doctor on another node, and check the network to it. If this node's "
+                "keys were revoked, run coxctl leave --force here, and join it again.");
+            return std::move(found_);
+        }
         for (const auto& member : array_at(facts_, "/members"))
             check_responds(member);
         check_quorum();

@@ -9,6 +9,7 @@
 #include "hosts/lifecycle/doctor/api_facts.h"
 #include "hosts/lifecycle/doctor/doctor.h"
 #include "hosts/lifecycle/host_store.h"
+#include "hosts/lifecycle/live_cluster.h"
 #include "hosts/lifecycle/quarantine.h"
 #include "kvstore/admin/key_calls.h"
 #include "kvstore/admin/known_peers.h"
@@ -61,7 +62,11 @@ class Gatherer {
 
     json::value run() {
         const auto nodes = find_members();
-        if (!nodes) return json::object{{"members", recorded(nodes.error())}};
+        if (!nodes) {
+            facts_["members"] = recorded(nodes.error());
+            look_for_quorum(remembered_members(host_));
+            return std::move(facts_);
+        }
         for (const auto& node : *nodes)
             members_.push_back({node,
                                 {{"name", node.name},
@@ -71,6 +76,11 @@ class Gatherer {
                                  {"started", !node.client_url.empty()}}});
         facts_["kubernetes"] = setting_of(host_.settings().value_or(Spec()), kReleaseKey);
         look_at_members();
+        std::set<std::string> silent;
+        for (const Member& m : members_)
+            if (m.facts.contains("metrics") && !has_fact(m.facts, "metrics"))
+                silent.insert(m.node.client_url);
+        look_for_quorum(silent);
         if (!options_.is_quick) look_deeper();
         json::array list;
         for (auto& member : members_)
@@ -165,6 +175,14 @@ class Gatherer {
             });
         }
         round.finish();
+    }
+
+    // Members that do not respond to this node may have a quorum without it.
+    void look_for_quorum(const std::set<std::string>& silent) {
+        const auto has_quorum = [](const Member& m) { return has_fact(m.facts, "quorum"); };
+        if (silent.empty() || std::ranges::any_of(members_, has_quorum)) return;
+        if (const auto live = find_live_cluster(host_, silent, prober_.time_left() / 2))
+            facts_["liveCluster"] = *live;
     }
 
     Fact hash_of(const ClusterNode& node, std::int64_t revision) const {
