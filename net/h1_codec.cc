@@ -24,6 +24,7 @@ class Parser final : public http::basic_parser<kRequest> {
 
     H1Head head;
     std::string_view piece;
+    std::size_t max_fields = 0;
 
   private:
     void on_request_impl(http::verb, View method, View target, int version,
@@ -44,7 +45,9 @@ class Parser final : public http::basic_parser<kRequest> {
     }
     void on_field_impl(http::field, View name, View value, error_code& ec) override {
         ec = {};
-        (this->is_header_done() ? head.trailers : head.headers).add(sv(name), sv(value));
+        Headers& fields = this->is_header_done() ? head.trailers : head.headers;
+        fields.add(sv(name), sv(value));
+        if (fields.size() > max_fields) ec = http::error::header_limit;
     }
     void on_header_impl(error_code& ec) override { ec = {}; }
     void on_body_init_impl(const boost::optional<std::uint64_t>&, error_code& ec) override {
@@ -96,6 +99,8 @@ H1Parser::~H1Parser() = default;
 void H1Parser::reset(bool no_body) {
     const auto set_up = [&](auto& parser) {
         parser.header_limit(static_cast<std::uint32_t>(impl_->header_limit));
+        // As many as in HTTP/2, where an empty field counts 32 bytes.
+        parser.max_fields = impl_->header_limit / 32;
         parser.body_limit(boost::none);
         if (no_body) parser.skip(true);
     };

@@ -65,6 +65,7 @@ class H1Exchange final : public ExchangeBase {
 
     friend class H1Protocol;
     Request request_;
+    std::size_t head_bytes_ = 0;
     H1Protocol* protocol_;  // valid while !closed()
     bool keep_alive_;
     bool expects_;  // "100 Continue" is still owed
@@ -134,6 +135,9 @@ H1Exchange::H1Exchange(ServerConnection& connection, H1Protocol& protocol, H1Hea
     request_.method = std::move(head.method);
     request_.target = std::move(head.target);
     request_.headers = std::move(head.headers);
+    head_bytes_ = request_.target.size();
+    for (const auto& [name, value] : request_.headers)
+        head_bytes_ += name.size() + value.size();
     request_.version = head.version;
     request_.peer = connection.peer();
     request_.remote_address = connection.transport().remote_address();
@@ -278,9 +282,7 @@ std::size_t H1Protocol::buffered_bytes() const {
     std::size_t out = queued_ + stash_.size();
     if (head_since_) out += c_.core().options.max_header_bytes;
     if (!current_) return out;
-    for (const auto& [name, value] : current_->request_.headers)
-        out += name.size() + value.size();
-    return out + current_->request_.target.size() + current_->inbox().size();
+    return out + current_->head_bytes_ + current_->inbox().size();
 }
 
 bool H1Protocol::blocked() const {

@@ -212,21 +212,16 @@ const Request& H2Exchange::request() {
         r.remote_address = connection_->transport().remote_address();
         r.secure = connection_->transport().tls();
     }
-    if (header("host") == authority_.view() && !authority_.view().empty())
-        r.headers.add("host", authority_.view());
-    bool cookie = false;
+    if (const auto host = header("host"); !host.empty()) r.headers.add("host", host);
+    std::optional<std::string> cookies;
     each_field([&](const Field& f) {
         // HTTP/2 may split cookies over fields (RFC 9113 section 8.2.3).
-        if (f.name.view() == "cookie" && cookie) {
-            const std::string joined =
-                fmt::format("{}; {}", r.headers.get("cookie"), f.value.view());
-            r.headers.set("cookie", joined);
-            return;
-        }
-        cookie = cookie || f.name.view() == "cookie";
-        if (f.name.view() != "host" || !r.headers.has("host"))
+        if (f.name.view() == "cookie")
+            (cookies ? cookies->append("; ") : cookies.emplace()).append(f.value.view());
+        else if (f.name.view() != "host")
             r.headers.add(f.name.view(), f.value.view());
     });
+    if (cookies) r.headers.add("cookie", *cookies);
     return r;
 }
 

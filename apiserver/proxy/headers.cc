@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <boost/algorithm/string.hpp>
+#include <set>
 
+#include "base/ascii.h"
 #include "base/bytes.h"
 
 namespace apiserver {
@@ -26,6 +28,27 @@ constexpr std::string_view kOfClient[] = {"authorization", "expect", "host", "x-
 template <class List>
 bool is_in(const List& list, std::string_view name) {
     return std::find(std::begin(list), std::end(list), name) != std::end(list);
+}
+
+std::set<std::string_view> field_names(const net::Headers& headers) {
+    std::set<std::string_view> out;
+    for (const auto& field : headers)
+        out.insert(field.first);
+    return out;
+}
+
+// The names of the fields that are not hop-by-hop.
+std::set<std::string_view> end_to_end_names(const net::Headers& headers) {
+    auto out = field_names(headers);
+    for (const auto name : kOfConnection)
+        out.erase(name);
+    for (auto options : headers.all("connection"))
+        while (!options.empty()) {
+            const auto option = options.substr(0, options.find(','));
+            out.erase(base::to_lower(base::trim(option, " \t")));
+            options.remove_prefix(std::min(option.size() + 1, options.size()));
+        }
+    return out;
 }
 
 std::vector<std::string> all_protocols(std::string_view header) {
@@ -66,11 +89,11 @@ std::string offered_token(std::string_view header) {
 }
 
 net::Headers passed_request_headers(const net::Request& request) {
-    const auto connection = request.headers.get("connection");
+    const auto passed = end_to_end_names(request.headers);
     net::Headers out;
     for (const auto& [name, value] : request.headers) {
-        if (is_in(kOfConnection, name) || is_in(kOfClient, name) || name.starts_with("x-remote-") ||
-            name.starts_with("impersonate-") || net::list_has_token(connection, name))
+        if (!passed.contains(name) || is_in(kOfClient, name) || name.starts_with("x-remote-") ||
+            name.starts_with("impersonate-"))
             continue;
         if (name == "sec-websocket-protocol") {
             const auto offered = boost::join(offered_protocols(value), ", ");
@@ -87,12 +110,19 @@ net::Headers passed_request_headers(const net::Request& request) {
 }
 
 net::Headers passed_response_headers(const net::Headers& headers) {
-    const auto connection = headers.get("connection");
+    const auto passed = end_to_end_names(headers);
     net::Headers out;
     for (const auto& [name, value] : headers)
-        if (!is_in(kOfConnection, name) && !net::list_has_token(connection, name))
-            out.add(name, value);
+        if (passed.contains(name)) out.add(name, value);
     return out;
+}
+
+void override_headers(const net::Headers& overrides, net::Headers* headers) {
+    const auto replaced = field_names(overrides);
+    for (const auto& [name, value] : std::exchange(*headers, {}))
+        if (!replaced.contains(name)) headers->add(name, value);
+    for (const auto& [name, value] : overrides)
+        headers->add(name, value);
 }
 
 void add_user(const User& user, net::Headers* headers) {

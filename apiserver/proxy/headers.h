@@ -23,6 +23,8 @@ std::string offered_token(std::string_view header);
 net::Headers passed_request_headers(const net::Request& request);
 // What of a server's fields the client is sent.
 net::Headers passed_response_headers(const net::Headers& headers);
+// Appends `overrides`, and removes the other fields that have their names.
+void override_headers(const net::Headers& overrides, net::Headers* headers);
 
 // Tells an API server behind this one who asks: X-Remote-User, -Uid, -Group and -Extra-….
 void add_user(const User& user, net::Headers* headers);

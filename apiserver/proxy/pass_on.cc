@@ -33,10 +33,7 @@ net::Request request_to(net::Exchange& exchange, const Passage& passage) {
             if (!is_identity_header(*passage.front_proxy, name)) out.headers.add(name, value);
     // Pages are read here.
     if (!passage.prefix.empty()) out.headers.remove("accept-encoding");
-    for (const auto& [name, value] : passage.headers)
-        out.headers.remove(name);
-    for (const auto& [name, value] : passage.headers)
-        out.headers.add(name, value);
+    override_headers(passage.headers, &out.headers);
     return out;
 }
 

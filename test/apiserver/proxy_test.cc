@@ -31,6 +31,30 @@ std::string text_of(const net::Headers& headers) {
     return out;
 }
 
+TEST(PassedHeaders, FieldsAreNotMultipliedByConnectionOptionsOrGroups) {
+    const auto cpu_for = [](std::size_t count) {
+        net::Request request;
+        net::Headers groups;
+        std::string options;
+        for (int i = 0; i < 10'000; ++i)
+            request.headers.add("h" + std::to_string(i), "");
+        for (std::size_t i = 0; i < count; ++i) {
+            options += "b,";
+            groups.add("h2", "group");
+        }
+        request.headers.add("connection", options + " H0");
+        request.headers.add("connection", "h1");
+        const std::clock_t began = std::clock();
+        EXPECT_EQ(passed_response_headers(request.headers).size(), 9998U);
+        net::Headers passed = passed_request_headers(request);
+        override_headers(groups, &passed);
+        EXPECT_EQ(passed.size(), 9997 + count);
+        return std::clock() - began;
+    };
+    // A quadratic cost is over 100 times as high.
+    EXPECT_LT(cpu_for(10'000), 20 * cpu_for(1) + CLOCKS_PER_SEC / 20);
+}
+
 TEST(PassedHeaders, AreTheMessagesAndNotTheConnectionsOrTheClients) {
     net::Request request;
     request.remote_address = "10.0.0.9:555";

@@ -125,6 +125,12 @@ TEST(ServerH1, RefusesRequestsWithoutHostAndWithTooMuchHeader) {
     RawSocket large(s.port());
     large.send("GET /hello HTTP/1.1\r\nhost: x\r\nx: " + std::string(100'000, 'y') + "\r\n\r\n");
     EXPECT_THAT(large.read_all(), StartsWith("HTTP/1.1 431"));
+    RawSocket many(s.port());
+    std::string fields;
+    for (int i = 0; i < 2048; ++i)
+        fields += "a:\r\n";
+    many.send("GET /hello HTTP/1.1\r\nhost: x\r\nconnection: close\r\n" + fields + "\r\n");
+    EXPECT_THAT(many.read_all(), StartsWith("HTTP/1.1 431"));
     RawSocket bad_chunk(s.port());
     bad_chunk.send("POST /echo HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\nzz\r\n");
     EXPECT_THAT(bad_chunk.read_all(), StartsWith("HTTP/1.1 400"));

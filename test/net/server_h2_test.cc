@@ -126,6 +126,30 @@ TEST(ServerH2, ChecksHeadersItselfAndTakesAnyAuthority) {
     EXPECT_EQ(h2_status(s.port(), {{"x", "y"}, {":method", "GET"}, {":path", "/hello"}}), "400");
 }
 
+TEST(ServerH2, RepeatedCookiesAndHostsCostNoMoreThanOtherFields) {
+    ServerOptions o;
+    o.max_header_bytes = 1 << 20;
+    TestServer s(o);
+    const auto cpu_for = [&](const std::string& name) {
+        std::string block = Client::block({{":method", "GET"}, {":path", "/cookie"}});
+        // Each is added to HPACK's table, and then repeated in one byte.
+        for (const std::string& each : {std::string(name.size(), 'x'), name})
+            block += '\x40' + Client::block({{each, "a"}}).substr(1) + std::string(8000, '\xbe');
+        const std::clock_t began = std::clock();
+        Client c(s.port());
+        c.send(NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS | NGHTTP2_FLAG_END_STREAM, 1, block);
+        EXPECT_TRUE(c.next(NGHTTP2_HEADERS).payload.starts_with('\x88'));
+        if (name == "cookie") {
+            EXPECT_TRUE(c.next(NGHTTP2_DATA).payload.starts_with("a; a; a"));
+        }
+        return std::clock() - began;
+    };
+    // A quadratic cost is over 100 times as high.
+    const std::clock_t limit = 20 * cpu_for("other") + CLOCKS_PER_SEC / 20;
+    EXPECT_LT(cpu_for("cookie"), limit);
+    EXPECT_LT(cpu_for("host"), limit);
+}
+
 TEST(ServerH2, RefusesTooMuchHeader) {
     ServerOptions o;
     o.max_header_bytes = 8 << 10;

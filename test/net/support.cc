@@ -234,6 +234,8 @@ base::Awaitable<void> route(std::shared_ptr<Exchange> e, Seen* seen) {
         e->respond(Response::of(200, text + "\n"));
     } else if (path == "/digest") {
         e->respond(Response::of(200, base::hex_encode(base::sha256(r.query()))));
+    } else if (path == "/cookie") {
+        e->respond(Response::of(200, std::string(r.headers.get("cookie"))));
     } else if (path == "/version") {
         e->respond(Response::of(200, r.version == HttpVersion::kHttp2 ? "2" : "1"));
     } else {
