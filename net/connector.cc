@@ -11,6 +11,7 @@
 #include "net/call_failure.h"
 #include "net/client.h"
 #include "net/konnectivity.h"
+#include "net/resolver.h"
 #include "net/tunnel.h"
 
 namespace net {
@@ -48,7 +49,6 @@ class Attempt final : public ConnectAttempt,
         : endpoint_(std::move(endpoint)),
           tls_(std::move(tls)),
           done_(std::move(done)),
-          resolver_(loop.context()),
           socket_(loop.context()),
           timer_(loop.context()) {}
 
@@ -71,7 +71,7 @@ class Attempt final : public ConnectAttempt,
                              });
     }
 
-    void begin(base::Millis timeout) {
+    void begin(base::Loop& loop, base::Millis timeout) {
         start_timer(timeout);
         error_code ec;
         const auto address = asio::ip::make_address(endpoint_.host, ec);
@@ -81,14 +81,10 @@ class Attempt final : public ConnectAttempt,
                 target, [self = shared_from_this()](const error_code& e) { self->connected(e); });
             return;
         }
-        resolver_.async_resolve(
-            endpoint_.host, std::to_string(endpoint_.port),
-            [self = shared_from_this()](const error_code& e, const tcp::resolver::results_type& r) {
-                if (e || !self->done_) return self->fail(e.message());
-                asio::async_connect(
-                    self->socket_, r,
-                    [self](const error_code& e2, const tcp::endpoint&) { self->connected(e2); });
-            });
+        // The timer keeps the attempt alive.
+        Resolver::of(loop).resolve(endpoint_.host, [weak = weak_from_this()](const auto& found) {
+            if (const auto self = weak.lock(); self && self->done_) self->resolved(found);
+        });
     }
 
     void begin_through(base::Loop& loop, const Proxy& proxy, std::shared_ptr<TlsContext> tls,
@@ -129,6 +125,19 @@ class Attempt final : public ConnectAttempt,
         });
     }
 
+    void resolved(const Resolver::Addresses& found) {
+        if (!found) return fail(found.error().message);
+        std::vector<tcp::endpoint> targets;
+        error_code ec;
+        for (const auto& text : *found)
+            if (const auto address = asio::ip::make_address(text, ec); !ec)
+                targets.emplace_back(address, endpoint_.port);
+        asio::async_connect(socket_, targets,
+                            [self = shared_from_this()](const error_code& e, const tcp::endpoint&) {
+                                self->connected(e);
+                            });
+    }
+
     void reached_proxy(bool is_konnectivity, const std::string& authorization,
                        base::Result<std::shared_ptr<Transport>> proxy) {
         proxy_attempt_.reset();
@@ -167,7 +176,6 @@ class Attempt final : public ConnectAttempt,
 
     void release() {
         timer_.cancel();
-        resolver_.cancel();
         if (const auto attempt = std::exchange(proxy_attempt_, nullptr)) attempt->cancel();
         if (const auto proxy = std::exchange(proxy_, nullptr)) proxy->end(base::cancelled("ended"));
         error_code ec;
@@ -179,7 +187,6 @@ class Attempt final : public ConnectAttempt,
     Endpoint endpoint_;
     std::shared_ptr<TlsContext> tls_;
     Done done_;
-    tcp::resolver resolver_;
     tcp::socket socket_;
     asio::steady_timer timer_;
     std::shared_ptr<ConnectAttempt> proxy_attempt_;
@@ -194,7 +201,7 @@ std::shared_ptr<ConnectAttempt> connect(
     base::Millis timeout,
     base::UniqueFunction<void(base::Result<std::shared_ptr<Transport>>)> done) {
     auto attempt = std::make_shared<Attempt>(loop, endpoint, std::move(tls), std::move(done));
-    attempt->begin(timeout);
+    attempt->begin(loop, timeout);
     return attempt;
 }
 

@@ -4,8 +4,6 @@
 
 #include <algorithm>
 #include <boost/algorithm/string.hpp>
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/redirect_error.hpp>
 #include <charconv>
 
 #include "api/proto/core_v1_pod.pb.h"
@@ -19,6 +17,7 @@
 #include "apiserver/worker.h"
 #include "base/random.h"
 #include "kinds/addresses.h"
+#include "net/resolver.h"
 #include "net/websocket.h"
 
 namespace apiserver {
@@ -86,20 +85,17 @@ std::optional<net::ClientTls> tls_of(const ProxyName& name) {
 // Resolves a node's address and checks every result. The caller connects to the returned IP
 // address, so that a second DNS lookup cannot lead elsewhere.
 base::Task<std::string> allowed_address(base::Loop* loop, std::string host) {
-    namespace asio = boost::asio;
     if (kinds::read_ip(host)) {
         CO_TRY_VOID(allow(host));
         co_return host;
     }
-    asio::ip::tcp::resolver resolver(loop->context());
-    boost::system::error_code ec;
-    auto token = asio::redirect_error(asio::use_awaitable, ec);
-    const auto found = co_await resolver.async_resolve(host, "", token);
-    if (ec || found.empty())
-        co_return api::bad_request(fmt::format("lookup {}: {}", host, ec.message()));
-    for (const auto& entry : found)
-        CO_TRY_VOID(allow(entry.endpoint().address().to_string()));
-    co_return found.begin()->endpoint().address().to_string();
+    const auto start = [&](auto done) { net::Resolver::of(*loop).resolve(host, std::move(done)); };
+    const auto found = co_await base::suspend<net::Resolver::Addresses>(start);
+    if (!found)
+        co_return api::bad_request(fmt::format("lookup {}: {}", host, found.error().message));
+    for (const auto& address : *found)
+        CO_TRY_VOID(allow(address));
+    co_return found->front();
 }
 
 // Hollow kubelets listen in 127.16.0.0/12. A node could claim to be hollow, but no service that is
