@@ -4,17 +4,33 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/metrics.h"
 #include "raft/core/core.h"
 
 namespace kvstore {
+namespace {
+
+base::Counter& hash_checks(const char* result) {
+    return base::metrics().counter("coxswain_hash_checks_total",
+                                   "Number of comparisons of this member's data with that of the "
+                                   "others, by result.",
+                                   {{"result", result}});
+}
+
+}  // namespace
 
 Agreement compare_digests(const Digest& own, const std::map<raft::NodeId, Digest>& reports,
-                          const raft::Config& config) {
+                          const std::set<raft::NodeId>& copies, const raft::Config& config) {
+    const auto has = [&](raft::NodeId member, const Digest& digest) {
+        const auto found = reports.find(member);
+        return found != reports.end() && found->second == digest;
+    };
+    const auto agrees = [&](const raft::Peer& peer) { return peer.learner || has(peer.id, own); };
+    if (std::ranges::all_of(config.members(), agrees)) return Agreement::kAgreed;
     Agreement out = Agreement::kUnknown;
     for (const auto& report : reports) {
         const bool has_quorum = config.majority([&](raft::NodeId voter) {
-            const auto found = reports.find(voter);
-            return found != reports.end() && found->second == report.second;
+            return has(voter, report.second) && !copies.contains(voter);
         });
         if (has_quorum) return report.second == own ? Agreement::kAgreed : Agreement::kOutvoted;
         if (report.second != own && config.is_voter(report.first)) out = Agreement::kDisputed;
@@ -29,9 +45,13 @@ HashCheck::HashCheck(Timers& timers, Machine& machine, Replica& replica, Options
       replayed_to_(replica.core().log().last_index()),
       timer_(timers.make_timer()),
       due_ms_(machine.now_ms() + interval_ms() / 10) {
+    for (const char* result : {"agreed", "disputed", "outvoted"})
+        hash_checks(result);
     machine_.on_hash_check = [this] { begin_round(); };
     machine_.on_hash_report = [this](const HashReport& report) {
         if (report.index() != round_.index.value()) return;
+        if (std::max(report.version(), 1U) != kHashVersion) return;
+        if (report.is_copy()) round_.copies.insert(raft::NodeId(report.member()));
         round_.reports[raft::NodeId(report.member())] = {report.revision(), report.hash()};
         judge();
     };
@@ -56,6 +76,7 @@ void HashCheck::tick() {
                   "the members hold different data at revision {}, and no quorum agrees, so none "
                   "of them repairs itself; compare them with coxctl hash",
                   round_.own->revision);
+        hash_checks("disputed").add();
         round_ = {};
         raise_alarm();
     }
@@ -72,6 +93,7 @@ void HashCheck::begin_round() {
     const raft::Index index = machine_.applied().index;
     if (index <= replayed_to_) return;
     round_ = {.index = index, .began_ms = machine_.now_ms(), .view = machine_.view()};
+    round_.snapshots_installed = replica_.counters().snapshots_installed;
     // A follower only steps in for a leader of an earlier release.
     due_ms_ = round_.began_ms + interval_ms() * (replica_.is_leader() ? 1 : 2);
     hash_view();
@@ -101,16 +123,31 @@ void HashCheck::hash_view() {
             report.set_index(index.value());
             report.set_revision(digest->revision);
             report.set_hash(digest->hash);
+            report.set_version(kHashVersion);
+            report.set_is_copy(machine_.is_copy());
             replica_.propose(command.SerializeAsString(), [](const base::Result<ApplyResult>&) {});
             judge();
         });
 }
 
+bool HashCheck::has_open_dispute() const {
+    etcdserverpb::AlarmResponse raised;
+    machine_.alarms().list(0, etcdserverpb::DIVERGED, &raised);
+    return std::ranges::any_of(raised.alarms(), [&](const auto& alarm) {
+        return alarm.memberid() != replica_.id().value();
+    });
+}
+
 void HashCheck::judge() {
+    // The digest is of a database that has been replaced.
+    if (round_.snapshots_installed != replica_.counters().snapshots_installed) round_ = {};
     if (!round_.own) return;
-    round_.agreement = compare_digests(*round_.own, round_.reports, replica_.core().config());
+    round_.agreement =
+        compare_digests(*round_.own, round_.reports, round_.copies, replica_.core().config());
     if (round_.agreement == Agreement::kAgreed) {
         ++agreed_;
+        hash_checks("agreed").add();
+        machine_.confirm_copy();
         round_ = {};
     } else if (round_.agreement == Agreement::kOutvoted) {
         LOG_ERROR("kvstore",
@@ -118,7 +155,12 @@ void HashCheck::judge() {
                   "revision {} and hash {}",
                   round_.index, round_.own->revision, round_.own->hash);
         round_ = {};
-        options_.on_diverged();
+        hash_checks("outvoted").add();
+        if (!has_open_dispute()) return options_.on_diverged();
+        LOG_ERROR("kvstore",
+                  "this member keeps its data while another member's DIVERGED alarm is raised; to "
+                  "replace it with the quorum's, run coxctl alarm disarm");
+        raise_alarm();
     }
 }
 

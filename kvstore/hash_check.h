@@ -4,13 +4,15 @@
 // A `hash_check` entry in the log makes every member hash its keys and their history as of that
 // entry, off the loop, and propose the result as a `hash_report`. So each member sees all results,
 // and judges only itself. Neither entry changes the data, and earlier releases skip both.
-// Store loop only.
+// A member that is outvoted repairs itself, unless another member's DIVERGED alarm shows that the
+// operator has a dispute to settle. Store loop only.
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 
 #include "kvstore/machine.h"
 #include "kvstore/replica/replica.h"
@@ -18,6 +20,10 @@
 #include "raft/core/config.h"
 
 namespace kvstore {
+
+// Raise it with any change to the hash, or to what a command does to the data. Otherwise, a rolling
+// upgrade would outvote the first upgraded member.
+inline constexpr std::uint32_t kHashVersion = 1;
 
 struct Digest {
     std::int64_t revision = 0;
@@ -31,9 +37,10 @@ enum class Agreement {
     kDisputed,  // a member differs, and no digest has a quorum so far
     kOutvoted,  // a quorum has one other digest
 };
-// Pure. Only the reports of voters count.
+// Pure. Only the reports of voters count. `copies` would repeat the fault of their source, so they
+// count only if all voters agree.
 Agreement compare_digests(const Digest& own, const std::map<raft::NodeId, Digest>& reports,
-                          const raft::Config& config);
+                          const std::set<raft::NodeId>& copies, const raft::Config& config);
 
 class HashCheck {
   public:
@@ -63,6 +70,8 @@ class HashCheck {
         // Not from `reports`, which may be replayed from before a repair.
         std::optional<Digest> own;
         std::map<raft::NodeId, Digest> reports;
+        std::set<raft::NodeId> copies;
+        std::uint64_t snapshots_installed = 0;  // when it began
         Agreement agreement = Agreement::kUnknown;
     };
 
@@ -71,6 +80,7 @@ class HashCheck {
     void begin_round();
     void hash_view();
     void judge();
+    bool has_open_dispute() const;
     void propose_alarm();
 
     Machine& machine_;

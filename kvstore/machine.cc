@@ -37,7 +37,11 @@ class Machine::Writer final : public SnapshotWriter {
            raft::Position position)
         : machine_(machine), installer_(std::move(installer)), position_(position) {}
     base::Status write(std::string_view chunk) override { return installer_->add(chunk); }
-    base::Status seal() override { return installer_->seal(); }
+    base::Status seal() override {
+        TRY_VOID(installer_->seal());
+        if (machine_.is_copy()) return {};
+        return machine_.files().write_atomic(machine_.copy_mark(), "");
+    }
     base::Status finish() override {
         base::Status status = installer_->finish();
         installer_.reset();
@@ -138,6 +142,15 @@ base::Status Machine::set_damaged_aside(const std::string& damage) const {
 
 Files& Machine::files() const {
     return options_.database.files != nullptr ? *options_.database.files : Files::of_system();
+}
+
+bool Machine::is_copy() const {
+    return files().exists(copy_mark());
+}
+
+// If the mark stays, the next check tries again.
+void Machine::confirm_copy() {
+    if (is_copy()) (void)files().remove_all(copy_mark());
 }
 
 void Machine::keep_membership(std::string_view bytes) {

@@ -117,6 +117,9 @@ class Machine final : public StateMachine {
     // exactly those of its log entry.
     std::function<void()> on_hash_check;
     std::function<void(const HashReport&)> on_hash_report;
+    // Whether the database came from another member, without a confirm_copy() since. Durable.
+    bool is_copy() const;
+    void confirm_copy();
 
     // What the disk of the database still holds.
     std::uint64_t free_bytes() const;
@@ -156,6 +159,7 @@ class Machine final : public StateMachine {
     base::Status set_damaged_aside(const std::string& damage) const;
     Files& files() const;
     std::string damage_mark() const { return options_.directory + "/damaged"; }
+    std::string copy_mark() const { return options_.directory + "/copied"; }
     // After an install: the new generation in the old one's place. Watchers read on from history.
     base::Status reload(raft::Position position);
     // Whether the command counts at all.
