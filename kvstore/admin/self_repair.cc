@@ -24,9 +24,12 @@ SelfRepair::SelfRepair(base::Loop& loop, kvstore::Node& node, Options options)
     });
     node_.replica().on_leader_change(
         [this, alive = std::weak_ptr(alive_)](raft::NodeId, raft::Term) {
-            if (!alive.expired() && !has_diverged_) update_files();
+            if (!alive.expired()) update_files();
         });
-    timer_.every(kUpdateInterval, [this] { update_files(); });
+    node_.replica().on_members_change([this, alive = std::weak_ptr(alive_)](const auto&) {
+        if (!alive.expired()) update_files();
+    });
+    update_soon();
     for (const std::string& file : diverged_snapshots(options_.data_dir)) {
         LOG_ERROR("store",
                   "{} holds data that differed from the cluster's, so the DIVERGED alarm is "
@@ -36,26 +39,40 @@ SelfRepair::SelfRepair(base::Loop& loop, kvstore::Node& node, Options options)
     }
 }
 
-// It blocks the loop for a sync, but only at a start and when the membership changes.
+void SelfRepair::update_soon() {
+    timer_.after(kUpdateInterval, [this] { update_files(); });
+}
+
 void SelfRepair::update_files() {
     const kvstore::Replica& replica = node_.replica();
     // A member takes part only once its log is durable.
-    if (replica.leader() == raft::kNobody) return;
-    if (!std::exchange(is_confirmed_, true))
-        if (const auto done = confirm_data_directory(options_.data_dir); !done)
-            LOG_ERROR("store", "{}", done.error().message);
+    if (replica.leader() == raft::kNobody || has_diverged_ || is_writing_) return;
     // A member that catches up passes through the memberships of the past.
-    if (options_.peers_file.empty() || replica.core().repairing()) return;
+    if (replica.core().repairing()) return update_soon();
     KnownPeers peers{replica.cluster_id(), {}};
     for (const kvstore::Member& member : replica.members())
         if (member.id != replica.id() && !member.learner)
             peers.client_urls.insert(peers.client_urls.end(), member.client_urls.begin(),
                                      member.client_urls.end());
     if (written_peers_ == peers) return;
-    const auto done = write_known_peers(options_.peers_file, peers);
-    if (done) written_peers_ = std::move(peers);
-    if (!std::exchange(has_failed_to_write_, !done) && !done)
-        LOG_ERROR("store", "{}; retrying", done.error().message);
+    // On a slow disk, these syncs would stop the heartbeats for longer than an election timeout.
+    is_writing_ = true;
+    auto done = std::make_shared<base::Status>();
+    node_.machine().in_background(
+        kvstore::Lane::kApply,
+        [directory = options_.data_dir, file = options_.peers_file, peers, done] {
+            *done = confirm_data_directory(directory);
+            if (*done && !file.empty()) *done = write_known_peers(file, peers);
+        },
+        [this, alive = std::weak_ptr(alive_), peers, done] {
+            if (alive.expired()) return;
+            is_writing_ = false;
+            if (!std::exchange(has_failed_to_write_, !*done) && !*done)
+                LOG_ERROR("store", "{}; retrying", done->error().message);
+            if (!*done) return update_soon();
+            written_peers_ = peers;
+            update_files();
+        });
 }
 
 void SelfRepair::on_diverged() {

@@ -8,6 +8,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/loop.h"
@@ -28,6 +29,7 @@ class SelfRepair {
     SelfRepair(base::Loop& loop, kvstore::Node& node, Options options);
 
   private:
+    void update_soon();
     void update_files();
     void on_diverged();
 
@@ -35,9 +37,9 @@ class SelfRepair {
     const Options options_;
     kvstore::HashCheck hash_check_;
     base::Timer timer_;
-    KnownPeers written_peers_;
+    std::optional<KnownPeers> written_peers_;
     bool has_failed_to_write_ = false;
-    bool is_confirmed_ = false;
+    bool is_writing_ = false;
     bool has_diverged_ = false;
     std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
