@@ -32,6 +32,11 @@ enum class PlantedBug {
     kEmptiedVotes,              // a member that has lost everything votes as a new one does
     kSameOrigin,                // the log of a cluster that was founded again matches the first
     kRolledBackVotes,           // a member ignores the proof that it has lost entries
+    kElectionStartsOver,        // an election ends after a fixed time, and late votes are dropped
+    kReadStartsOver,            // likewise for the confirmation of a read
+    kControlBehindBulk,         // heartbeats, votes and reads wait behind entries
+    kStateTakesLog,             // a lost database is treated as a lost log
+    kRestoredNeverStarts,       // a restored member does not record that it has run
 };
 
 #ifdef COXSWAIN_PLANTED_BUGS
@@ -72,6 +77,11 @@ inline constexpr PlantedBugName kPlantedBugs[] = {
     {PlantedBug::kEmptiedVotes, "emptied-votes"},
     {PlantedBug::kSameOrigin, "same-origin"},
     {PlantedBug::kRolledBackVotes, "rolled-back-votes"},
+    {PlantedBug::kElectionStartsOver, "election-starts-over"},
+    {PlantedBug::kReadStartsOver, "read-starts-over"},
+    {PlantedBug::kControlBehindBulk, "control-behind-bulk"},
+    {PlantedBug::kStateTakesLog, "state-takes-log"},
+    {PlantedBug::kRestoredNeverStarts, "restored-never-starts"},
 };
 
 }  // namespace base

@@ -19,7 +19,7 @@ kv_backup_dep = declare_dependency(link_with: kv_backup_lib, dependencies: [kv_c
 
 sources = files(
   'hash_check.cc', 'lanes.cc', 'local_client.cc', 'machine.cc', 'machine_auth.cc', 'member_token.cc', 'node.cc', 'node_auth.cc', 'node_cluster.cc', 'node_health.cc',
-  'node_leases.cc', 'node_maintenance.cc', 'operation_times.cc', 'timers.cc')
+  'node_forwarding.cc', 'node_leases.cc', 'node_maintenance.cc', 'operation_times.cc', 'server/membership_watch.cc', 'timers.cc')
 kv_node_lib = static_library('kvstore_node', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/node_pch.h',
   override_options: hot, dependencies: [base_dep, kv_core_dep])
@@ -47,7 +47,7 @@ sources = files(
   'history_compactor.cc', 'kine.cc', 'prefixed_client.cc', 'remote_client.cc',
   'server/auth_service.cc', 'server/cluster_service.cc', 'server/election_service.cc', 'server/etcd_service.cc',
   'server/gate.cc', 'server/grpc_metrics.cc', 'server/health_checks.cc', 'server/health_service.cc', 'server/http_paths.cc', 'server/json_codec.cc',
-  'server/json_gateway.cc', 'server/jwt.cc', 'server/leader_calls.cc', 'server/lock_service.cc', 'server/maintenance_service.cc', 'server/membership_watch.cc',
+  'server/json_gateway.cc', 'server/jwt.cc', 'server/leader_calls.cc', 'server/lock_service.cc', 'server/maintenance_service.cc',
   'server/range_stream.cc', 'server/store_metrics.cc', 'server/waiting.cc', 'server/watch_service.cc')
 kv_server_lib = static_library('kvstore_server', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'server/pch/server_pch.h',

@@ -16,6 +16,7 @@ namespace pb = etcdserverpb;
 
 namespace {
 constexpr base::Millis kLeaseTick{100};
+constexpr base::Millis kIdleTick{500};
 // A slice of compaction: small enough that no request waits for it noticeably.
 constexpr int kScrubBudget = 256;
 constexpr base::Millis kScrubPause{2};
@@ -98,7 +99,15 @@ Node::Node(std::unique_ptr<Timers> timers, Machine& machine, Replica& replica, O
     used_bytes_ = machine_.database().approximate_size();
     lease_term_ = replica_.term();
     if (replica_.is_leader()) machine_.lessor().promote(machine_.now_ms());
-    tick_->every(kLeaseTick, [this] { tick(); });
+    replica_.on_leader_change([this, alive = alive_](raft::NodeId, raft::Term) {
+        if (!*alive) return;
+        watch_leader();
+        plan_tick();
+    });
+    replica_.on_call([this, alive = alive_](std::string_view request, Done<std::string> respond) {
+        if (*alive) serve_forwarded(request, std::move(respond));
+    });
+    plan_tick();
     machine_.hub().wants_pump = [this] { pump(); };
     scrub();
 }
@@ -311,6 +320,23 @@ void Node::pump() {
         if (!*alive) return;
         pumping_ = false;
         if (machine_.hub().pump()) pump();
+    });
+}
+
+void Node::plan_tick() {
+    const std::int64_t now = machine_.now_ms();
+    const bool is_awaited = replica_.leader() == raft::kNobody || !ask_again_.empty() ||
+                            !ending_.empty() || machine_.hub().behind() > 0 ||
+                            machine_.lessor().has_work_by(now + kIdleTick.count());
+    const base::Millis delay = is_awaited ? kLeaseTick : kIdleTick;
+    if (tick_due_ms_ <= now + delay.count()) return;
+    tick_due_ms_ = now + delay.count();
+    tick_->after(delay, [this] {
+        // Heartbeats leave from the same loop.
+        const std::int64_t late = machine_.now_ms() - std::exchange(tick_due_ms_, INT64_MAX);
+        if (late > options_.heartbeat_ms && replica_.is_leader()) ++counters_.heartbeats_late;
+        tick();
+        plan_tick();
     });
 }
 

@@ -57,8 +57,7 @@ class Node {
         // Lower times to live are raised to this: a lease must outlast an election (etcd: 1.5
         // election timeouts).
         std::int64_t min_lease_ttl_seconds = 2;
-        // For what only a leader knows or does: leases' times, membership. Null: such calls fail on
-        // followers.
+        // Forwards to a leader of a release that takes no calls on its peer port. May be null.
         AskLeader ask_leader;
     };
 
@@ -138,8 +137,8 @@ class Node {
                         Done<coxswainpb::MembersChangeResponse> done);
     void member_list(bool linearizable, Done<etcdserverpb::MemberListResponse> done);
 
-    // Whether it serves (kvstore/node_health.cc). True once no leader has been known for an
-    // election timeout: then whoever asks may be told so at once. From any thread.
+    // Whether it serves (kvstore/node_health.cc). True once no leader has been known for
+    // Replica::handover_timeout(): then whoever asks may be told so at once. From any thread.
     bool lacks_leader() const { return lacks_leader_; }
     // OK once a leader has confirmed a read, also on a learner; an error as soon as lacks_leader().
     void probe(base::UniqueFunction<void(base::Status)> done);
@@ -195,6 +194,14 @@ class Node {
     bool leads_with_leases() const { return machine_.lessor().primary(); }
     // The member that leads, when it is another one.
     std::optional<Member> leader_member() const;
+    template <class T, class Request>
+    void ask_leader(const char* path, const Request& request, Done<T> done);
+    void forward(const std::string& path, std::string message, Done<std::string> done);
+    void serve_forwarded(std::string_view request, Done<std::string> respond);
+    void keep_alive(etcdserverpb::LeaseKeepAliveRequest request,
+                    Done<etcdserverpb::LeaseKeepAliveResponse> done) {
+        lease_keep_alive(request.id(), std::move(done));
+    }
     template <class T>
     void change_members(const std::vector<MembershipChange>& changes, Done<T> done);
     void revoke_expired();
@@ -219,6 +226,8 @@ class Node {
     void defragment_slice(const std::string& begin);
     void auto_compact();
     void tick();
+    // Ticks are rare while nothing waits for one.
+    void plan_tick();
     void scrub();
 
     std::unique_ptr<Timers> timers_;
@@ -234,8 +243,8 @@ class Node {
     std::vector<base::UniqueFunction<void()>> wait_for_alarm_;
     using Probe = std::shared_ptr<base::UniqueFunction<void(base::Status)>>;
     std::vector<Probe> probes_;
-    std::int64_t leader_seen_ms_ = 0;
-    std::int64_t ticked_ms_ = 0;
+    std::optional<std::int64_t> leader_lost_ms_;
+    std::int64_t tick_due_ms_ = INT64_MAX;
     std::atomic<bool> lacks_leader_ = false;
     bool leaving_ = false;
     std::vector<Done<etcdserverpb::DefragmentResponse>> defragmenting_;

@@ -57,19 +57,16 @@ void Node::read_store(std::optional<Lane> lane, Read read, Done<T> done) {
 
 // Passes a call on to the leader, as this member's own, and reads its answer.
 template <class T, class Request>
-void ask_leader(const Node::Options& options, const std::optional<Member>& leader, const char* path,
-                const Request& request, Done<T> done) {
-    if (!leader) return done(errors::no_leader());
-    if (!options.ask_leader) return done(errors::not_leader());
-    options.ask_leader(*leader, path, request.SerializeAsString(), {},
-                       [d = std::move(done)](base::Result<std::string> bytes) mutable {
-                           T response;
-                           if (!bytes) return d(bytes.error());
-                           if (!response.ParseFromString(*bytes))
-                               return d(base::internal_error(
-                                   "cannot decode the leader's response to a forwarded request"));
-                           d(std::move(response));
-                       });
+void Node::ask_leader(const char* path, const Request& request, Done<T> done) {
+    forward(path, request.SerializeAsString(),
+            [d = std::move(done)](base::Result<std::string> bytes) mutable {
+                T response;
+                if (!bytes) return d(bytes.error());
+                if (!response.ParseFromString(*bytes))
+                    return d(base::internal_error(
+                        "cannot decode the leader's response to a forwarded request"));
+                d(std::move(response));
+            });
 }
 
 }  // namespace kvstore

@@ -92,8 +92,7 @@ void Node::member_add(pb::MemberAddRequest request, Done<pb::MemberAddResponse> 
     const std::vector<std::string> urls(request.peerurls().begin(), request.peerurls().end());
     if (auto bad = check_peer_urls(members, raft::kNobody, urls); !bad) return done(bad.error());
     if (!replica_.is_leader())
-        return ask_leader<pb::MemberAddResponse>(
-            options_, leader_member(), "/etcdserverpb.Cluster/MemberAdd", request, std::move(done));
+        return ask_leader("/etcdserverpb.Cluster/MemberAdd", request, std::move(done));
     auto checked = request.islearner() ? check_add_learner(members, options_.max_learners)
                                        : check_add_voter(members);
     if (!checked) return done(checked.error());
@@ -118,9 +117,7 @@ void Node::member_add(pb::MemberAddRequest request, Done<pb::MemberAddResponse> 
 
 void Node::member_remove(pb::MemberRemoveRequest request, Done<pb::MemberRemoveResponse> done) {
     if (!replica_.is_leader())
-        return ask_leader<pb::MemberRemoveResponse>(options_, leader_member(),
-                                                    "/etcdserverpb.Cluster/MemberRemove", request,
-                                                    std::move(done));
+        return ask_leader("/etcdserverpb.Cluster/MemberRemove", request, std::move(done));
     MembershipChange change;
     change.kind = MembershipChange::Kind::kRemove;
     change.member.id = raft::NodeId(request.id());
@@ -135,9 +132,7 @@ void Node::member_update(pb::MemberUpdateRequest request, Done<pb::MemberUpdateR
     const std::vector<std::string> urls(request.peerurls().begin(), request.peerurls().end());
     if (auto bad = check_peer_urls(members, id, urls); !bad) return done(bad.error());
     if (!replica_.is_leader())
-        return ask_leader<pb::MemberUpdateResponse>(options_, leader_member(),
-                                                    "/etcdserverpb.Cluster/MemberUpdate", request,
-                                                    std::move(done));
+        return ask_leader("/etcdserverpb.Cluster/MemberUpdate", request, std::move(done));
     MembershipChange change;
     for (const auto& member : members)
         if (member.id == id) change.member = member;
@@ -148,9 +143,7 @@ void Node::member_update(pb::MemberUpdateRequest request, Done<pb::MemberUpdateR
 
 void Node::member_promote(pb::MemberPromoteRequest request, Done<pb::MemberPromoteResponse> done) {
     if (!replica_.is_leader())
-        return ask_leader<pb::MemberPromoteResponse>(options_, leader_member(),
-                                                     "/etcdserverpb.Cluster/MemberPromote", request,
-                                                     std::move(done));
+        return ask_leader("/etcdserverpb.Cluster/MemberPromote", request, std::move(done));
     MembershipChange change;
     change.kind = MembershipChange::Kind::kPromote;
     change.member.id = raft::NodeId(request.id());
@@ -162,8 +155,7 @@ void Node::member_promote(pb::MemberPromoteRequest request, Done<pb::MemberPromo
 void Node::members_change(coxswainpb::MembersChangeRequest request,
                           Done<coxswainpb::MembersChangeResponse> done) {
     if (!replica_.is_leader())
-        return ask_leader<coxswainpb::MembersChangeResponse>(
-            options_, leader_member(), "/coxswainpb.Members/Change", request, std::move(done));
+        return ask_leader("/coxswainpb.Members/Change", request, std::move(done));
     std::vector<MembershipChange> changes;
     const auto add = [&changes](MembershipChange::Kind kind, std::uint64_t id) {
         MembershipChange change;

@@ -17,15 +17,15 @@ void Node::probe(base::UniqueFunction<void(base::Status)> done) {
     });
 }
 
-// At each tick.
+// At each tick, and when the leader changes.
 void Node::watch_leader() {
     const std::int64_t now = machine_.now_ms();
-    if (ticked_ms_ == 0 || replica_.leader() != raft::kNobody) leader_seen_ms_ = now;
-    lacks_leader_ = now - leader_seen_ms_ >= options_.election_ms;
-    // Heartbeats leave from the same loop.
-    const std::int64_t late = now - ticked_ms_ - 2 * options_.heartbeat_ms;
-    if (ticked_ms_ != 0 && late > 0 && replica_.is_leader()) ++counters_.heartbeats_late;
-    ticked_ms_ = now;
+    if (replica_.leader() != raft::kNobody)
+        leader_lost_ms_.reset();
+    else if (!leader_lost_ms_)
+        leader_lost_ms_ = now;
+    lacks_leader_ =
+        leader_lost_ms_ && now - *leader_lost_ms_ >= replica_.handover_timeout().count();
     if (!lacks_leader_) return;
     for (const Probe& waiting : std::exchange(probes_, {}))
         if (*waiting) std::exchange(*waiting, nullptr)(errors::no_leader());

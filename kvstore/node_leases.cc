@@ -21,8 +21,6 @@ constexpr std::size_t kCheckpointsPerTick = 1000;
 // A checkpoint may come between a clearing and the renewal, but the next one only an interval
 // later.
 constexpr int kClearings = 3;
-// For a leader that answers, as for any other request.
-constexpr std::int64_t kPatienceMs = 7000;
 }  // namespace
 
 void Node::lease_grant(pb::LeaseGrantRequest request, Done<pb::LeaseGrantResponse> done,
@@ -50,11 +48,10 @@ void Node::lease_keep_alive(std::int64_t id, Done<pb::LeaseKeepAliveResponse> do
         if (leads_with_leases()) return renew_lease(id, kClearings, std::move(d));
         pb::LeaseKeepAliveRequest request;
         request.set_id(id);
-        ask_leader<pb::LeaseKeepAliveResponse>(
-            options_, leader_member(), "/etcdserverpb.Lease/LeaseKeepAlive", request, std::move(d));
+        ask_leader("/etcdserverpb.Lease/LeaseKeepAlive", request, std::move(d));
     };
-    until_answered<pb::LeaseKeepAliveResponse>(ask, machine_.now_ms() + kPatienceMs,
-                                               std::move(done));
+    until_answered<pb::LeaseKeepAliveResponse>(
+        ask, machine_.now_ms() + replica_.request_timeout().count(), std::move(done));
 }
 
 template <class T>
@@ -69,6 +66,7 @@ void Node::until_answered(std::function<void(Done<T>)> ask, std::int64_t until, 
         ask_again_.push_back([this, ask = std::move(ask), until, d = std::move(d)]() mutable {
             until_answered<T>(std::move(ask), until, std::move(d));
         });
+        plan_tick();
     };
     ask(std::move(answered));
 }
@@ -98,7 +96,7 @@ void Node::renew_lease(std::int64_t id, int attempts, Done<pb::LeaseKeepAliveRes
         if (!ttl && machine_.store().lease_exists(id)) {
             // Its keys are still there, and another leader would give it all of its time again.
             ending_.emplace_back(id, std::move(d));
-            return;
+            return plan_tick();
         }
         if (ttl) ++counters_.leases_renewed;
         d(renewed(id, ttl.value_or(0)));
@@ -138,12 +136,10 @@ void Node::lease_time_to_live(pb::LeaseTimeToLiveRequest request,
     }
     auto ask = [this, request](Done<pb::LeaseTimeToLiveResponse> d) {
         if (leads_with_leases()) return tell_time_to_live(request, std::move(d));
-        ask_leader<pb::LeaseTimeToLiveResponse>(options_, leader_member(),
-                                                "/etcdserverpb.Lease/LeaseTimeToLive", request,
-                                                std::move(d));
+        ask_leader("/etcdserverpb.Lease/LeaseTimeToLive", request, std::move(d));
     };
-    until_answered<pb::LeaseTimeToLiveResponse>(ask, machine_.now_ms() + kPatienceMs,
-                                                std::move(done));
+    until_answered<pb::LeaseTimeToLiveResponse>(
+        ask, machine_.now_ms() + replica_.request_timeout().count(), std::move(done));
 }
 
 void Node::tell_time_to_live(const pb::LeaseTimeToLiveRequest& request,

@@ -1,6 +1,6 @@
 # raft/core is pure: base and the standard library only.
 sources = files(
-  'core/config.cc', 'core/core.cc', 'core/election.cc', 'core/lease.cc', 'core/log.cc', 'core/membership.cc', 'core/message.cc', 'core/priority.cc', 'core/space.cc',
+  'core/config.cc', 'core/core.cc', 'core/election.cc', 'core/lease.cc', 'core/log.cc', 'core/membership.cc', 'core/message.cc', 'core/priority.cc', 'core/space.cc', 'core/state.cc',
   'core/origin.cc', 'core/read.cc', 'core/replication.cc')
 raft_core_lib = static_library('raft_core', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   include_directories: inc_root, override_options: hot, dependencies: [base_dep])
@@ -25,7 +25,7 @@ raft_transport_dep = declare_dependency(link_with: raft_transport_lib, dependenc
 
 if is_installed
   install_headers(
-    'core/config.h', 'core/core.h', 'core/log.h', 'core/message.h', 'core/progress.h', 'core/types.h',
+    'core/config.h', 'core/core.h', 'core/log.h', 'core/message.h', 'core/progress.h', 'core/timeouts.h', 'core/types.h',
     'transport/peers.h', 'transport/tcp_peers.h',
     'wal/disk.h', 'wal/posix_disk.h', 'wal/record.h', 'wal/vote_file.h', 'wal/wal.h',
     preserve_path: true, subdir: 'coxswain/raft')

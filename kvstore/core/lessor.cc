@@ -160,6 +160,11 @@ std::vector<Lessor::Checkpoint> Lessor::take_checkpoints(std::int64_t now_ms, st
     return out;
 }
 
+bool Lessor::has_work_by(std::int64_t time_ms) const {
+    return primary_ && (!deferred_.empty() || next_deadline().value_or(kNever) <= time_ms ||
+                        (!checkpoints_.empty() && checkpoints_.begin()->first <= time_ms));
+}
+
 std::optional<std::int64_t> Lessor::next_deadline() const {
     if (order_.empty()) return std::nullopt;
     return order_.begin()->first;

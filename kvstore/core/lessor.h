@@ -68,6 +68,8 @@ class Lessor {
     std::vector<Checkpoint> take_checkpoints(std::int64_t now_ms, std::size_t limit);
     // When the next one runs out; nothing when none can.
     std::optional<std::int64_t> next_deadline() const;
+    // Whether an expiry or a checkpoint is due at that time.
+    bool has_work_by(std::int64_t time_ms) const;
 
     static constexpr std::int64_t kRetryMs = 3000;
 

@@ -23,6 +23,7 @@ class Clock {
     // nothing.
     virtual base::Millis now() const = 0;
     // Calls `f` every `period` until the clock's owner cancels it. One periodic call a replica.
+    // `f` may itself cancel it and begin another.
     virtual void every(base::Millis period, base::UniqueFunction<void()> f) = 0;
     virtual void cancel() = 0;
     // Calls `f` after the current turn of the loop: what arrives meanwhile is batched.

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/planted.h"
 #include "kvstore/replica/member_codec.h"
 #include "kvstore/replica/replica_impl.h"
 #include "raft/wal/recovery.h"
@@ -15,6 +16,18 @@ namespace kvstore {
 using raft::Index;
 using raft::Position;
 using raft::Term;
+
+namespace {
+
+const raft::Config& newest_config(const raft::RecoveredLog& log) {
+    return log.configs.empty() ? log.base_config : log.configs.back().second;
+}
+
+bool has_other_voters(const raft::Config& config, raft::NodeId self) {
+    return config.voters() > (config.is_voter(self) ? 1U : 0U);
+}
+
+}  // namespace
 
 base::Status Replica::Impl::open() {
     raft::WalRecovered recovered;
@@ -71,7 +84,6 @@ base::Status Replica::Impl::open() {
     });
     env.peers->start(this);
     update_peers();
-    env.clock->every(options.tick, [this] { on_tick(); });
     return {};
 }
 
@@ -94,12 +106,18 @@ void Replica::Impl::bootstrap(raft::WalRecovered* recovered) {
 base::Status Replica::Impl::reconcile(raft::WalRecovered* recovered) {
     const Position applied = machine.applied();
     const raft::RecoveredLog& log = recovered->log;
-    if (applied.index < log.base.index)
-        return rebuild_log(
-            recovered,
-            fmt::format(
-                "the database ends at entry {}, but the Raft log begins after {}: data was lost",
-                applied.index, log.base.index));
+    if (applied.index < log.base.index) {
+        const std::string damage = fmt::format(
+            "the database ends at entry {}, but the Raft log begins after {}: data was lost",
+            applied.index, log.base.index);
+        if (options.takes_all) return base::data_loss(damage);
+        if (recovered->damaged_in || base::planted(base::PlantedBug::kStateTakesLog))
+            return rebuild_log(recovered, damage);
+        if (!has_other_voters(newest_config(log), options.id)) return raft::unrepairable(damage);
+        LOG_ERROR("replica", "{}; this member keeps its vote, and fetches the leader's database",
+                  damage);
+        return {};
+    }
     Term logged = log.base.term;
     for (const Position& run : log.term_starts)
         if (run.index <= applied.index) logged = run.term;
@@ -113,7 +131,7 @@ base::Status Replica::Impl::reconcile(raft::WalRecovered* recovered) {
         // replaced later.
         return rebuild_log(recovered, recovered->damage);
     } else if (applied.index > log.last) {
-        restart_log(recovered, log.configs.empty() ? log.base_config : log.configs.back().second);
+        restart_log(recovered, newest_config(log));
     } else {
         return base::data_loss(fmt::format("entry {} was applied with term {} but logged with {}",
                                            applied.index, applied.term, logged));
@@ -124,16 +142,14 @@ base::Status Replica::Impl::reconcile(raft::WalRecovered* recovered) {
 // The log behind the state is lost: it begins anew where the state ends, and what the other members
 // have beyond comes from them.
 base::Status Replica::Impl::rebuild_log(raft::WalRecovered* recovered, const std::string& damage) {
-    raft::Config config = recovered->log.configs.empty() ? recovered->log.base_config
-                                                         : recovered->log.configs.back().second;
+    raft::Config config = newest_config(recovered->log);
     // With no state the newest membership known is as good as any: it only says whom to talk to.
     if (machine.applied().index > Index(0)) {
         const auto kept = raft::decode_config_entry(machine.kept_membership());
         if (!kept) return base::data_loss(damage);
         config = kept->config;
     }
-    const std::size_t others = config.voters() - (config.is_voter(options.id) ? 1 : 0);
-    if (others == 0) return raft::unrepairable(damage);
+    if (!has_other_voters(config, options.id)) return raft::unrepairable(damage);
     LOG_ERROR("replica", "{}; fetching the missing entries from the other members", damage);
     if (!recovered->damaged_in) {
         recovered->damaged_in = recovered->hard.term;
@@ -158,6 +174,7 @@ void Replica::Impl::restart_log(raft::WalRecovered* recovered, raft::Config conf
 void Replica::Impl::ready() {
     if (--opening_writes > 0) return;
     started = true;
+    ticked_at = wakes_at = now();
     pump();
 }
 

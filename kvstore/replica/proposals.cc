@@ -135,7 +135,7 @@ std::vector<Proposals::Callback> Proposals::take_sent() {
 
 std::vector<Proposals::Callback> Proposals::take_expired(base::Millis now) {
     std::vector<Callback> out;
-    // All have the same patience, so they expire in order.
+    // In order: one with an earlier deadline waits for those before it.
     for (std::size_t i = 0; i < pending_.size() && pending_[i].deadline <= now; ++i)
         if (pending_[i].live) out.push_back(take_at(i));
     trim();

@@ -1,6 +1,9 @@
 #include "kvstore/replica/reads.h"
 
+#include <algorithm>
 #include <iterator>
+
+#include "base/planted.h"
 
 namespace kvstore {
 
@@ -9,44 +12,20 @@ void Reads::add(base::Millis deadline, Callback done) {
     unasked_.push_back({deadline, std::move(done)});
 }
 
-std::uint64_t Reads::next_context(base::Millis now) {
-    if (unasked_.empty()) return 0;
-    Asked& asked = asked_[++last_context_];
-    asked.at = now;
-    asked.reads.swap(unasked_);
+std::uint64_t Reads::next_context(base::Millis now, base::Millis patience) {
+    if (base::planted(base::PlantedBug::kReadStartsOver)) patience = base::Millis(250);
+    if (unasked_.empty() && (asked_.empty() || asked_at_ > now - patience)) return 0;
+    asked_at_ = now;
+    ++last_context_;
+    if (!unasked_.empty()) asked_[last_context_].swap(unasked_);
     return last_context_;
 }
 
-void Reads::put_back(std::deque<Waiting> reads) {
-    unasked_.insert(unasked_.begin(), std::make_move_iterator(reads.begin()),
-                    std::make_move_iterator(reads.end()));
-}
-
-void Reads::unask(std::uint64_t context) {
-    const auto it = asked_.find(context);
-    if (it == asked_.end()) return;
-    put_back(std::move(it->second.reads));
-    asked_.erase(it);
-}
-
-void Reads::unask_before(base::Millis before) {
-    for (auto it = asked_.begin(); it != asked_.end();) {
-        if (it->second.at < before) {
-            put_back(std::move(it->second.reads));
-            it = asked_.erase(it);
-        } else {
-            ++it;
-        }
-    }
-}
-
 void Reads::answered(std::uint64_t context, raft::Index index) {
-    const auto it = asked_.find(context);
-    if (it == asked_.end()) return;
-    auto& list = confirmed_[index];
-    list.insert(list.end(), std::make_move_iterator(it->second.reads.begin()),
-                std::make_move_iterator(it->second.reads.end()));
-    asked_.erase(it);
+    if (context > last_context_) return;  // of an earlier process
+    if (context < last_context_ && base::planted(base::PlantedBug::kReadStartsOver)) return;
+    for (; !asked_.empty() && asked_.begin()->first <= context; asked_.erase(asked_.begin()))
+        std::ranges::move(asked_.begin()->second, std::back_inserter(confirmed_[index]));
 }
 
 std::vector<Reads::Callback> Reads::take_ready(raft::Index applied) {
@@ -75,10 +54,13 @@ void Reads::expire(std::deque<Waiting>* reads, base::Millis now, std::vector<Cal
 std::vector<Reads::Callback> Reads::take_expired(base::Millis now) {
     std::vector<Callback> out;
     expire(&unasked_, now, &out);
-    for (auto& [context, asked] : asked_)
-        expire(&asked.reads, now, &out);
-    for (auto& [index, reads] : confirmed_)
-        expire(&reads, now, &out);
+    const auto expire_all = [&](auto& batches) {
+        for (auto& [key, reads] : batches)
+            expire(&reads, now, &out);
+        std::erase_if(batches, [](const auto& batch) { return batch.second.empty(); });
+    };
+    expire_all(asked_);
+    expire_all(confirmed_);
     live_ -= out.size();
     return out;
 }

@@ -1,6 +1,7 @@
 #pragma once
 // Reads: linearizable reads that wait, first for the leader's word on the index (asked for in
-// batches, again when no answer comes), then until that index is applied. Pure bookkeeping.
+// batches, again when no answer comes), then until that index is applied. An answer also serves all
+// earlier batches, because they began before it was requested. Pure bookkeeping.
 
 #include <deque>
 #include <map>
@@ -19,14 +20,12 @@ class Reads {
 
     void add(base::Millis deadline, Callback done);
     std::size_t size() const { return live_; }
-    bool has_unasked() const { return !unasked_.empty(); }
 
-    // Puts everything that was not asked for yet under one context; 0 when there is nothing.
-    std::uint64_t next_context(base::Millis now);
-    // The context was not taken after all.
-    void unask(std::uint64_t context);
-    // No answer for what was asked before `before`: ask again.
-    void unask_before(base::Millis before);
+    // The context to request an index for, if there are new reads, or if the latest request has
+    // had no answer for `patience`. Otherwise 0.
+    std::uint64_t next_context(base::Millis now, base::Millis patience);
+    // The latest request will not be answered.
+    void ask_again() { asked_at_ = base::Millis::min(); }
     void answered(std::uint64_t context, raft::Index index);
 
     // What may be served at `applied`.
@@ -39,17 +38,13 @@ class Reads {
         base::Millis deadline{0};
         Callback done;
     };
-    struct Asked {
-        base::Millis at{0};
-        std::deque<Waiting> reads;
-    };
     static void expire(std::deque<Waiting>* reads, base::Millis now, std::vector<Callback>* out);
-    void put_back(std::deque<Waiting> reads);
 
     std::uint64_t last_context_;
     std::size_t live_ = 0;
     std::deque<Waiting> unasked_;
-    std::map<std::uint64_t, Asked> asked_;
+    std::map<std::uint64_t, std::deque<Waiting>> asked_;
+    base::Millis asked_at_{0};
     std::map<raft::Index, std::deque<Waiting>> confirmed_;
 };
 

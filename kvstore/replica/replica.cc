@@ -22,10 +22,7 @@ using raft::Term;
 namespace {
 
 constexpr std::size_t kMaxProposalBytes = 8U << 20U;
-constexpr base::Millis kReadRetry{250};
-constexpr base::Millis kHousekeeping{1000};
-constexpr base::Millis kLookForSpace{100};
-constexpr base::Millis kForeignWarningInterval{30'000};
+constexpr base::Millis kPeerWarningInterval{30'000};
 
 // Request numbers that no earlier run of this member has used.
 std::uint64_t first_number(std::uint64_t seed) {
@@ -61,12 +58,13 @@ void Replica::Impl::later(base::UniqueFunction<void()> f) {
 // ------------------------------------------------------------------ the pump
 
 void Replica::Impl::pump() {
-    if (pumping || installing || !started || stopping) return;
+    if (pumping || !started || stopping) return;
     pumping = true;
     while (!installing && !stopping && core->has_effects())
         carry_out(core->take());
     pumping = false;
-    announce_role();
+    if (!stopping) plan_wake_up();
+    if (!installing) announce_role();
 }
 
 void Replica::Impl::carry_out(raft::Effects effects) {
@@ -118,6 +116,7 @@ void Replica::Impl::write(raft::Effects* effects) {
 }
 
 void Replica::Impl::written(std::uint64_t ticket) {
+    advance(now());
     core->storage_done(ticket);
     pump();
 }
@@ -127,58 +126,12 @@ void Replica::Impl::tell_time() {
     if (options.lease_reads) core->set_clock(static_cast<std::uint64_t>(now().count()));
 }
 
-void Replica::Impl::on_tick() {
-    if (!started || stopping) return;
-    ++ticks;
-    tell_time();
-    core->set_low_space(storage_full || scarce);
-    core->tick();
-    const base::Millis t = now();
-    expire(t);
-    // Anything that could not be sent waits for a leader.
-    std::vector<std::uint64_t> waiting;
-    for (const auto& [sequence, change] : changes)
-        if (change.waiting) waiting.push_back(sequence);
-    for (const std::uint64_t sequence : waiting)
-        try_change(sequence);
-    if (reads.size() > 0) reads.unask_before(t - kReadRetry);
-    flush();
-    if (ticks % ticks_of(kLookForSpace) == 0) look_for_space();
-    if (ticks % ticks_of(kHousekeeping) == 0) {
-        maybe_compact();
-        if (peers_update_at != base::Millis{0} && t - peers_update_at > kHousekeeping) {
-            peers_update_at = base::Millis{0};
-            update_peers();
-        }
-    }
-    pump();
-}
-
-void Replica::Impl::expire(base::Millis t) {
-    const base::Error error =
-        core->leader() == raft::kNobody ? errors::timeout_leader_failed() : errors::timeout();
-    for (auto& done : proposals.take_expired(t))
-        done(error);
-    if (reads.size() > 0)
-        for (auto& done : reads.take_expired(t))
-            done(error);
-    for (auto& done : take_changes([t](const PendingChange& c) { return c.deadline <= t; }))
-        done(error);
-    std::vector<DoneCallback> late_transfers;
-    std::erase_if(transfers, [&](PendingTransfer& transfer) {
-        if (transfer.deadline > t) return false;
-        late_transfers.push_back(std::move(transfer.done));
-        return true;
-    });
-    for (auto& done : late_transfers)
-        done(error);
-}
-
 void Replica::Impl::schedule_flush() {
     if (flush_scheduled) return;
     flush_scheduled = true;
     later([this] {
         flush_scheduled = false;
+        advance(now());
         flush();
         pump();
     });
@@ -203,9 +156,10 @@ void Replica::Impl::flush_proposals() {
 }
 
 void Replica::Impl::flush_reads() {
-    const std::uint64_t context = reads.next_context(now());
+    const std::uint64_t context =
+        reads.next_context(now(), options.tick * core->timeouts().read_retry());
     if (context != 0) tell_time();
-    if (context != 0 && core->read_index(context) != Reject::kNone) reads.unask(context);
+    if (context != 0 && core->read_index(context) != Reject::kNone) reads.ask_again();
 }
 
 void Replica::Impl::status_changed() {
@@ -220,11 +174,12 @@ void Replica::Impl::status_changed() {
                  leader == options.id ? " (this member)" : "");
         if (base::planted(base::PlantedBug::kProposalTwice)) proposals.lost_before(term);
         // What was asked of an earlier leader will not be answered.
-        reads.unask_before(base::Millis::max());
+        reads.ask_again();
         schedule_flush();
     } else {
         LOG_INFO("replica", "no leader at term {}", term);
     }
+    fail_calls(errors::leader_changed(), [](const PendingCall& c) { return c.is_repeatable; });
     std::vector<DoneCallback> moved;
     std::erase_if(transfers, [&](PendingTransfer& t) {
         const bool done = t.target == raft::kNobody ? leader != raft::kNobody && leader != t.from
@@ -273,12 +228,24 @@ void Replica::Impl::update_peers() {
 void Replica::Impl::on_message(raft::Message message) {
     // A snapshot counts only at the end of its own stream.
     if (!started || stopping || message.type == raft::MessageType::kSnapshot) return;
+    if (message.type == raft::MessageType::kCall) return serve_call(message);
+    if (message.type == raft::MessageType::kCallResponse) return finish_call(message);
+    advance(now());
     tell_time();
     const NodeId from = message.from;
+    const raft::MessageType type = message.type;
+    const std::uint64_t malformed = core->counters().malformed;
     const std::uint64_t foreign = core->counters().foreign;
     core->step(std::move(message));
-    if (core->counters().foreign != foreign && now() >= next_foreign_warning) {
-        next_foreign_warning = now() + kForeignWarningInterval;
+    if (core->counters().malformed != malformed && now() >= next_peer_warning) {
+        next_peer_warning = now() + kPeerWarningInterval;
+        LOG_WARN("replica",
+                 "ignoring a message of type {} from member {:x}: it is invalid, or contradicts "
+                 "this member's Raft log",
+                 raft::message_type_name(type), from);
+    }
+    if (core->counters().foreign != foreign && now() >= next_peer_warning) {
+        next_peer_warning = now() + kPeerWarningInterval;
         LOG_WARN("replica",
                  "ignoring member {:x}: it has this cluster's ID, but its Raft log has another "
                  "origin, so the cluster was founded twice",
@@ -289,7 +256,9 @@ void Replica::Impl::on_message(raft::Message message) {
 
 void Replica::Impl::on_unreachable(NodeId peer) {
     if (!started || stopping) return;
+    advance(now());
     core->unreachable(peer);
+    fail_calls(errors::timeout_leader_failed(), [&](const PendingCall& c) { return c.to == peer; });
     pump();
 }
 
@@ -306,7 +275,7 @@ void Replica::Impl::propose(std::string payload, bool alone, ProposeCallback don
     if (proposals.size() >= options.max_pending_requests ||
         proposals.bytes() + payload.size() > options.max_pending_bytes)
         return refuse(errors::too_many_requests());
-    proposals.add(std::move(payload), alone, now() + options.request_timeout, std::move(done));
+    proposals.add(std::move(payload), alone, request_deadline(), std::move(done));
     schedule_flush();
 }
 
@@ -316,7 +285,7 @@ void Replica::Impl::read_index(ReadCallback done) {
     };
     if (stopping) return refuse(errors::stopped());
     if (reads.size() >= options.max_pending_requests) return refuse(errors::too_many_requests());
-    reads.add(now() + options.request_timeout, std::move(done));
+    reads.add(request_deadline(), std::move(done));
     schedule_flush();
 }
 
@@ -333,7 +302,8 @@ void Replica::Impl::transfer_leadership(NodeId target, DoneCallback done) {
     const NodeId from = core->leader();
     if (const Reject reject = core->transfer(target); reject != Reject::kNone)
         return answer(errors::of(reject));
-    transfers.push_back({from, target, std::move(done), now() + 4 * options.election_min});
+    transfers.push_back(
+        {from, target, std::move(done), now() + 4 * options.election_min + failover_delay()});
     later([this] { pump(); });
 }
 
@@ -345,7 +315,7 @@ void Replica::Impl::change_membership(const std::vector<MembershipChange>& list,
         pending.changes.push_back(
             {static_cast<raft::ChangeKind>(change.kind), to_peer(change.member)});
     pending.done = std::move(done);
-    pending.deadline = now() + options.request_timeout;
+    pending.deadline = request_deadline();
     const std::uint64_t sequence = ++last_change;
     changes.emplace(sequence, std::move(pending));
     later([this, sequence] {
@@ -412,6 +382,7 @@ void Replica::Impl::fail_all(const base::Error& error) {
         done(error);
     for (auto& done : reads.take_all())
         done(error);
+    fail_calls(error, [](const PendingCall&) { return true; });
     auto all_changes = std::exchange(changes, {});
     for (auto& [sequence, change] : all_changes)
         change.done(error);

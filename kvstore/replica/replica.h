@@ -17,6 +17,7 @@
 #include "base/result.h"
 #include "kvstore/replica/environment.h"
 #include "kvstore/replica/state_machine.h"
+#include "raft/core/timeouts.h"
 #include "raft/core/types.h"
 
 namespace raft {
@@ -45,6 +46,7 @@ struct ReplicaCounters {
     std::uint64_t applied_aside = 0;
     std::uint64_t waits_for_room = 0;   // before entries were applied
     std::uint64_t installs_waited = 0;  // for an entry that was being applied aside
+    std::uint64_t states_restored = 0;  // snapshots installed beside an intact log
 };
 
 struct MembershipChange {
@@ -71,9 +73,9 @@ struct ReplicaOptions {
     base::Millis tick{20};
     base::Millis heartbeat{100};
     base::Millis election_min{500};  // randomized up to twice this
-    base::Millis request_timeout{7000};
+    base::Millis request_timeout = raft::kDefaultDeadlines.request;
     // A leader whose disk has not finished a write for so long steps down.
-    base::Millis disk_stall{5000};
+    base::Millis disk_stall = raft::kDefaultDeadlines.disk_stall;
     // A leader that others have kept up with hands over to the one of the highest priority.
     std::uint32_t leader_priority = 0;
     // A leader answers linearizable reads alone while its lease holds; it needs clocks that run
@@ -103,6 +105,7 @@ class Replica {
     using ReadCallback = base::UniqueFunction<void(base::Result<raft::Index>)>;
     using DoneCallback = base::UniqueFunction<void(base::Status)>;
     using MembersCallback = base::UniqueFunction<void(base::Result<std::vector<Member>>)>;
+    using CallCallback = base::UniqueFunction<void(base::Result<std::string>)>;
 
     // Recovers the log, feeds the state machine what is committed after its applied(), and takes
     // part. All of `environment` and `machine` outlive the replica. DataLoss: the log is damaged
@@ -124,6 +127,18 @@ class Replica {
     // Linearizable reads: `done` runs once this member's state includes everything that was
     // acknowledged anywhere before the call. On any member. Batched.
     void read_index(ReadCallback done);
+
+    // Sends a small request to the on_call() handler of the leader, which runs it at most once.
+    // Requires leader_takes_calls(). Unavailable if the connection breaks, or, if `is_repeatable`,
+    // as soon as the leader changes.
+    void call_leader(std::string request, bool is_repeatable, CallCallback done);
+    // Whether another member leads, is connected, and runs a release that takes calls.
+    bool leader_takes_calls() const;
+    void on_call(std::function<void(std::string_view request, CallCallback respond)> handler);
+
+    // How long a request may take, and a change of leader. Both grow with the measured latency.
+    base::Millis request_timeout() const;
+    base::Millis handover_timeout() const;
 
     raft::NodeId id() const;
     std::uint64_t cluster_id() const;

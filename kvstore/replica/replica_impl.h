@@ -1,7 +1,8 @@
 #pragma once
 // The inside of a replica. opening.cc: from disk to a running core. replica.cc: the pump that
-// carries out the core's effects, timers, the public methods. apply.cc: committed entries, waiters.
-// snapshots.cc: streams in and out, compaction. Nothing outside kvstore/replica includes this.
+// carries out the core's effects, the public methods. apply.cc: committed entries, waiters.
+// snapshots.cc: streams in and out, compaction. ticks.cc: time. calls.cc: requests to the leader.
+// Nothing outside kvstore/replica includes this.
 
 #include <algorithm>
 #include <functional>
@@ -33,6 +34,12 @@ struct Replica::Impl final : raft::PeerHandler {
         DoneCallback done;
         base::Millis deadline{0};
     };
+    struct PendingCall {
+        raft::NodeId to;
+        bool is_repeatable = false;
+        base::Millis deadline{0};
+        CallCallback done;
+    };
     struct Incoming {
         raft::Message head;
         std::unique_ptr<SnapshotWriter> writer;
@@ -54,9 +61,7 @@ struct Replica::Impl final : raft::PeerHandler {
     void carry_out(raft::Effects effects);
     void write(raft::Effects* effects);
     void written(std::uint64_t ticket);
-    void on_tick();
     void tell_time();
-    void expire(base::Millis now);
     void schedule_flush();
     void flush();
     void flush_proposals();
@@ -70,6 +75,23 @@ struct Replica::Impl final : raft::PeerHandler {
         return static_cast<std::uint32_t>(std::max<std::int64_t>(1, span / options.tick));
     }
     void later(base::UniqueFunction<void()> f);
+
+    // --- time (ticks.cc)
+    // Delivers the ticks that are due at `time`. Call it before an input, and pump() afterwards.
+    void advance(base::Millis time);
+    void plan_wake_up();
+    void expire(base::Millis time);
+    void measure_links();
+    void housekeeping();
+    base::Millis failover_delay() const { return options.tick * core->timeouts().failover_delay(); }
+    base::Millis request_deadline() const {
+        return now() + options.request_timeout + failover_delay();
+    }
+
+    // --- requests to the leader (calls.cc)
+    void serve_call(const raft::Message& request);
+    void finish_call(const raft::Message& response);
+    void fail_calls(const base::Error& error, const std::function<bool(const PendingCall&)>& chosen);
 
     // --- requests (replica.cc)
     void propose(std::string payload, bool alone, ProposeCallback done);
@@ -102,6 +124,9 @@ struct Replica::Impl final : raft::PeerHandler {
     void send_snapshot(raft::NodeId to);
     void install(raft::Effects effects);
     void installed(raft::Effects effects);
+    bool restores_state(const raft::Message& head) const;
+    void restore_state();
+    void replace_state(raft::Position position);
     void look_for_space();
     void maybe_compact();
     // The log is compacted when it is longer.
@@ -131,6 +156,9 @@ struct Replica::Impl final : raft::PeerHandler {
     std::map<std::uint64_t, PendingChange> changes;
     std::uint64_t last_change;  // sequences and contexts
     std::vector<PendingTransfer> transfers;
+    std::map<std::uint64_t, PendingCall> calls;  // by context
+    std::map<raft::NodeId, raft::SeenRequests> seen_calls;
+    std::function<void(std::string_view, CallCallback)> call_handler;
 
     ReplicaCounters counters;
     int opening_writes = 1;
@@ -146,6 +174,8 @@ struct Replica::Impl final : raft::PeerHandler {
     raft::Term applied_term;
     raft::Term snapshot_term;  // of the last snapshot installed since the start
     std::uint64_t ticks = 0;
+    base::Millis ticked_at{0};
+    base::Millis wakes_at{0};
     raft::NodeId known_leader;
     raft::Term known_term;
     std::pair<bool, raft::Term> announced{false, raft::Term(0)};
@@ -167,7 +197,7 @@ struct Replica::Impl final : raft::PeerHandler {
     std::vector<std::function<void(base::Status)>> storage_observers;
     std::vector<std::function<void()>> divergence_observers;
     bool diverged = false;
-    base::Millis next_foreign_warning{0};
+    base::Millis next_peer_warning{0};
     bool storage_full = false;  // the log cannot be written
     bool scarce = false;        // the state machine has no space but for what frees some
 };

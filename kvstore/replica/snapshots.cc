@@ -59,7 +59,9 @@ void Replica::Impl::send_snapshot(raft::NodeId to) {
 
 base::Status Replica::Impl::on_snapshot_begin(const raft::Message& head) {
     if (!started || stopping || installing) return errors::stopped();
-    if (head.term < core->term() || head.index <= core->log().commit()) {
+    const bool is_useful = core->lacks_state() ? head.index >= core->log().base().index
+                                               : head.index > core->log().commit();
+    if (head.term < core->term() || !is_useful) {
         // The leader does not know how far this member is: the core tells it.
         core->step(head);
         pump();
@@ -89,12 +91,34 @@ base::Status Replica::Impl::on_snapshot_end(raft::NodeId from) {
     }
     core->step(incoming->head);
     pump();
+    if (!installing && restores_state(incoming->head)) restore_state();
     if (!installing) incoming.reset();  // not needed after all
     return {};
 }
 
 void Replica::Impl::on_snapshot_aborted(raft::NodeId from) {
     if (incoming && incoming->head.from == from && !installing) incoming.reset();
+}
+
+bool Replica::Impl::restores_state(const raft::Message& head) const {
+    return core->lacks_state() && head.from == core->leader() &&
+           head.index <= core->log().commit() && core->log().matches({head.index, head.log_term});
+}
+
+// The log stays. It must be durable first, or a crash could leave one that contradicts the state.
+void Replica::Impl::restore_state() {
+    installing = true;
+    wal->append(std::nullopt, {}, raft::Index(0), [this] {
+        if (stopping) return;
+        const Position position{incoming->head.index, incoming->head.log_term};
+        replace_state(position);
+        core->state_restored(position.index);
+        installing = false;
+        ++counters.states_restored;
+        LOG_INFO("replica", "repair complete: this member has a database again");
+        serve_reads();
+        pump();
+    });
 }
 
 // The log says first what is about to happen; then the state machine is replaced; then the log
@@ -110,17 +134,7 @@ void Replica::Impl::install(raft::Effects effects) {
     wal->write_intent(position, config, [this, shared] { installed(std::move(*shared)); });
 }
 
-void Replica::Impl::installed(raft::Effects effects) {
-    if (stopping) return;
-    if (aside) {
-        auto shared = std::make_shared<raft::Effects>(std::move(effects));
-        ++counters.installs_waited;
-        after_aside = [this, shared] { installed(std::move(*shared)); };
-        return;
-    }
-    to_apply.clear();
-    core->hold_committed(false);
-    const Position position = effects.install->position;
+void Replica::Impl::replace_state(Position position) {
     const base::Status status = incoming->writer->finish();
     CHECK(status.has_value(), "cannot install a complete snapshot: {}",
           status ? "" : status.error().to_string());
@@ -134,6 +148,20 @@ void Replica::Impl::installed(raft::Effects effects) {
     for (auto& done : take_changes([](const PendingChange& c) { return !c.waiting; }))
         done(errors::timeout_leader_failed());
     applied_term = std::max(applied_term, position.term);
+}
+
+void Replica::Impl::installed(raft::Effects effects) {
+    if (stopping) return;
+    if (aside) {
+        auto shared = std::make_shared<raft::Effects>(std::move(effects));
+        ++counters.installs_waited;
+        after_aside = [this, shared] { installed(std::move(*shared)); };
+        return;
+    }
+    to_apply.clear();
+    core->hold_committed(false);
+    const Position position = effects.install->position;
+    replace_state(position);
     wal->reset(position, effects.install->config, nullptr);
     effects.install.reset();
     installing = false;

@@ -9,9 +9,6 @@ namespace {
 constexpr base::Millis kAddressRetry{20};
 constexpr int kAddressRetries = 100;
 constexpr std::size_t kMostWaitingForAddress = 1000;
-// For the leader's answer.
-constexpr base::Millis kAttempt{1000};
-constexpr base::Millis kOnlyAttempt{5000};
 
 }  // namespace
 
@@ -52,8 +49,9 @@ void LeaderCalls::send(const Member& leader, Call call) {
     net::Headers metadata;
     if (!call.token.empty()) metadata.add("token", call.token);
     const bool is_repeated = call.path.starts_with("/etcdserverpb.Lease/");  // by the node
-    channel->call_async(std::move(call.path), call.message, is_repeated ? kAttempt : kOnlyAttempt,
-                        metadata, std::move(call.done));
+    const auto timeout = is_repeated ? 2 * replica_.handover_timeout() : replica_.request_timeout();
+    channel->call_async(std::move(call.path), call.message, timeout, metadata,
+                        std::move(call.done));
 }
 
 void LeaderCalls::stop_waiting() {

@@ -1,6 +1,6 @@
 #pragma once
-// LeaderCalls: what only the leader can answer, a follower passes on to its client port. Store
-// loop.
+// LeaderCalls: what only the leader can answer, a follower passes on to its client port, if the
+// leader runs a release that takes no calls on its peer port. Store loop.
 
 #include <map>
 #include <optional>

@@ -1,6 +1,8 @@
 #include "kvstore/server/membership_watch.h"
 
 #include "base/log.h"
+#include "base/planted.h"
+#include "raft/core/core.h"
 
 namespace kvstore {
 namespace {
@@ -18,9 +20,16 @@ std::optional<Member> own_member(const Replica& replica) {
     return std::nullopt;
 }
 
-MembershipWatch::MembershipWatch(base::Loop& loop, Replica& replica, Options options)
-    : replica_(replica), options_(std::move(options)), timer_(loop) {
-    timer_.every(kCheckEvery, [this] { check(); });
+MembershipWatch::MembershipWatch(Timers& timers, Replica& replica, Options options)
+    : replica_(replica), options_(std::move(options)), timer_(timers.make_timer()) {
+    replica_.on_members_change([this, alive = std::weak_ptr(publishing_)](const auto&) {
+        if (!alive.expired() && is_published_ && checks_out_ == 0) watch();
+    });
+    watch();
+}
+
+void MembershipWatch::watch() {
+    timer_->after(kCheckEvery, [this] { check(); });
 }
 
 void MembershipWatch::check() {
@@ -28,16 +37,21 @@ void MembershipWatch::check() {
     if (own) publish(*own);
     was_member_ = was_member_ || own;
     checks_out_ = own || !was_member_ || replica_.is_leader() ? 0 : checks_out_ + 1;
-    if (checks_out_ != kChecksToLeave) return;
+    if (own && is_published_) return;
+    if (checks_out_ != kChecksToLeave) return watch();
     LOG_ERROR("store", "this member was removed from the cluster and is shutting down");
-    timer_.cancel();
     options_.on_removed();
 }
 
 void MembershipWatch::publish(Member own) {
     if (is_published_ || *publishing_ || replica_.leader() == raft::kNobody) return;
-    is_published_ = own.client_urls == std::vector{options_.client_url};
-    if (is_published_) return;
+    // A restored membership has the URLs already. An update that is not committed may be undone.
+    const raft::Log& log = replica_.core().log();
+    const bool is_current = own.client_urls == std::vector{options_.client_url} &&
+                            (log.config().find(own.id)->started ||
+                             base::planted(base::PlantedBug::kRestoredNeverStarts));
+    is_published_ = is_current && log.config_index() <= log.commit();
+    if (is_current) return;
     *publishing_ = true;
     MembershipChange change;
     change.kind = MembershipChange::Kind::kUpdate;
@@ -46,7 +60,9 @@ void MembershipWatch::publish(Member own) {
     change.member.client_urls = {options_.client_url};
     replica_.change_membership(
         std::move(change),
-        [publishing = publishing_](base::Result<std::vector<Member>>) { *publishing = false; });
+        [weak = std::weak_ptr(publishing_)](base::Result<std::vector<Member>>) {
+            if (const auto publishing = weak.lock()) *publishing = false;
+        });
 }
 
 }  // namespace kvstore

@@ -1,13 +1,13 @@
 #pragma once
-// MembershipWatch: gets this member's client URL into the log, and notices when the member has been
-// removed. Store loop.
+// MembershipWatch: gets this member's client URL into the log, and that it has run
+// (raft::Peer::started). It also notices when the member has been removed. Store loop.
 
 #include <functional>
 #include <optional>
 #include <string>
 
-#include "base/loop.h"
 #include "kvstore/replica/replica.h"
+#include "kvstore/timers.h"
 
 namespace kvstore {
 
@@ -22,16 +22,17 @@ class MembershipWatch {
         std::function<void()> on_removed;  // called once
     };
     // `replica` outlives it.
-    MembershipWatch(base::Loop& loop, Replica& replica, Options options);
+    MembershipWatch(Timers& timers, Replica& replica, Options options);
 
   private:
+    void watch();
     void check();
     void publish(Member own);
 
     Replica& replica_;
     const Options options_;
-    base::Timer timer_;
-    // Shared with the change that is under way, which may end after this.
+    std::unique_ptr<Timers::Timer> timer_;
+    // Callbacks, which may run after this is gone, hold it weakly.
     std::shared_ptr<bool> publishing_ = std::make_shared<bool>(false);
     bool is_published_ = false;
     bool was_member_ = false;

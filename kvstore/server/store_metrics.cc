@@ -9,6 +9,7 @@
 #include "base/metrics.h"
 #include "kvstore/node.h"
 #include "kvstore/operation_times.h"
+#include "raft/core/core.h"
 
 namespace kvstore {
 
@@ -21,6 +22,19 @@ base::Gauge& gauge(const char* name, const char* help, base::Labels labels = {})
 }
 base::Counter& counter(const char* name, const char* help, base::Labels labels = {}) {
     return base::metrics().counter(name, help, std::move(labels));
+}
+base::Gauge& repairing(const char* part) {
+    return gauge("coxswain_raft_repairing",
+                 "Whether this member has lost this part of its data, and waits for the leader's.",
+                 {{"part", part}});
+}
+base::Counter& ignored_messages(const char* reason) {
+    return counter("coxswain_raft_ignored_messages_total",
+                   "Number of messages from other members that were ignored.", {{"reason", reason}});
+}
+base::Counter& resignations(const char* reason) {
+    return counter("coxswain_raft_resignations_total",
+                   "Number of times that this member gave up the leadership.", {{"reason", reason}});
 }
 
 }  // namespace
@@ -52,6 +66,12 @@ struct StoreMetrics::Values {
     base::Counter& heartbeats_late =
         counter("etcd_server_heartbeat_send_failures_total",
                 "Number of times that this member, as leader, sent its heartbeats late.");
+    base::Gauge& repairs_log = repairing("log");
+    base::Gauge& repairs_database = repairing("database");
+    base::Counter& malformed = ignored_messages("invalid");
+    base::Counter& foreign = ignored_messages("other_origin");
+    base::Counter& quorum_lost = resignations("quorum_lost");
+    base::Counter& disk_stalls = resignations("disk_stalled");
     base::Gauge& quota = gauge("etcd_server_quota_backend_bytes", "Database size quota in bytes.");
     base::Gauge& size = gauge("etcd_mvcc_db_total_size_in_bytes",
                               "Size of the database in bytes, in files and in memory.");
@@ -136,6 +156,13 @@ void StoreMetrics::refresh() {
     v.renewed.advance_to(node_.counters().leases_renewed);
     v.reads_slow.advance_to(node_.counters().reads_slow);
     v.heartbeats_late.advance_to(node_.counters().heartbeats_late);
+    const raft::Core& core = replica.core();
+    v.repairs_log.set(core.repairing() ? 1 : 0);
+    v.repairs_database.set(core.lacks_state() ? 1 : 0);
+    v.malformed.advance_to(core.counters().malformed);
+    v.foreign.advance_to(core.counters().foreign);
+    v.quorum_lost.advance_to(core.counters().quorum_lost);
+    v.disk_stalls.advance_to(core.counters().disk_stalls);
     v.quota.set(node_.quota_bytes());
     const std::int64_t size = node_.machine().database().approximate_size();
     v.size.set(size);

@@ -19,6 +19,7 @@ constexpr std::uint64_t kNotYet = ~std::uint64_t{0};
 Core::Core(CoreOptions options, Recovered recovered, EntrySource& source)
     : options_(options),
       random_(options.seed),
+      timeouts_(options.election_ticks),
       log_(std::move(recovered.log), source),
       hard_(recovered.hard),
       written_hard_(recovered.hard),
@@ -26,7 +27,7 @@ Core::Core(CoreOptions options, Recovered recovered, EntrySource& source)
       applied_(recovered.applied) {
     CHECK(options_.id != kNobody);
     CHECK(options_.heartbeat_ticks > 0 && options_.election_ticks > options_.heartbeat_ticks);
-    CHECK(recovered.applied >= log_.base().index && recovered.applied <= log_.last_index());
+    CHECK(recovered.applied <= log_.last_index());
     log_.commit_to(std::max(std::min(recovered.commit, log_.last_index()), recovered.applied));
     if (hard_.term < log_.last_term()) hard_ = {log_.last_term(), kNobody};
     recover_origin(recovered.origin);
@@ -78,6 +79,13 @@ void Core::tick() {
     } else {
         tick_follower();
     }
+}
+
+std::uint32_t Core::idle_ticks() const {
+    if (is_leader() && lead_.progress.size() == 1) return options_.election_ticks;
+    if (is_leader()) return options_.heartbeat_ticks - lead_.heartbeat_elapsed;
+    // Half, so that a process that was paused reads its messages before it gives up on the leader.
+    return std::max(1U, (election_timeout_ - std::min(election_elapsed_, election_timeout_)) / 2);
 }
 
 bool Core::is_malformed(const Message& m) const {
@@ -151,6 +159,9 @@ void Core::step_current_term(Message& m) {
             return handle_timeout_now(m);
         case MessageType::kSnapshot:
             return handle_snapshot(m);
+        case MessageType::kCall:
+        case MessageType::kCallResponse:
+            break;
     }
     malformed();
 }
@@ -167,16 +178,19 @@ void Core::storage_done(std::uint64_t ticket) {
     while (!writes_.empty() && writes_.front().ticket <= ticket) {
         PendingWrite write = std::move(writes_.front());
         writes_.pop_front();
+        timeouts_.note_write(now_ - write.started_at);
+        lead_.disk_elapsed = 0;
         for (Message& m : write.messages)
             messages_.push_back(std::move(m));
         if (write.has_entries) entries_written(write);
         const bool own_vote = write.hard && write.hard->vote == options_.id &&
-                              write.hard->term == hard_.term && role_ == Role::kCandidate;
+                              write.hard->term == hard_.term && votes_;
         if (own_vote) {
-            votes_[options_.id] = true;
+            (*votes_)[options_.id] = true;
             count_votes();
         }
     }
+    if (lacks_state()) log_.evict(applied_, options_.cache_bytes);
     if (role_ == Role::kLeader) {
         const auto self = lead_.progress.find(options_.id);
         if (self != lead_.progress.end() && log_.stable() > self->second.match) {
@@ -230,13 +244,18 @@ void Core::compact(Index index) {
 // its term, and up to the next unwritten membership. Everywhere else a crash could leave a log that
 // contradicts the state.
 Index Core::apply_limit() const {
-    if (hold_committed_) return emitted_;
+    if (hold_committed_ || lacks_state()) return emitted_;
     const Index durable = std::min(log_.commit(), log_.stable());
     if (role_ != Role::kLeader || log_.stable() < lead_.term_start) return durable;
     Index limit = log_.commit();
     if (const auto config = log_.next_config_after(log_.stable()))
         limit = std::min(limit, *config - 1);
     return std::max(limit, durable);
+}
+
+bool Core::is_writing_vote() const {
+    return hard_ != written_hard_ ||
+           std::ranges::any_of(writes_, [](const PendingWrite& w) { return w.hard.has_value(); });
 }
 
 bool Core::has_effects() const {
@@ -259,18 +278,14 @@ Effects Core::take() {
     out.rejected = std::exchange(rejected_, {});
     out.snapshots = std::exchange(snapshots_, {});
 
-    // Nothing may be said in a term that a crash could make us forget.
-    const bool term_written =
-        base::planted(base::PlantedBug::kVoteNotSynced) ||
-        (hard_ == written_hard_ && std::none_of(writes_.begin(), writes_.end(),
-                                                [](const PendingWrite& w) { return w.hard; }));
+    // Nothing may be said in a term that a crash could make us forget, except a request for votes:
+    // see request_votes().
     std::vector<Message> after = std::exchange(held_, {});
-    if (term_written) {
+    if (!is_writing_vote() || base::planted(base::PlantedBug::kVoteNotSynced)) {
         out.messages = std::exchange(messages_, {});
     } else {
-        after.insert(after.end(), std::make_move_iterator(messages_.begin()),
-                     std::make_move_iterator(messages_.end()));
-        messages_.clear();
+        for (Message& m : std::exchange(messages_, {}))
+            (m.type == MessageType::kVote ? out.messages : after).push_back(std::move(m));
     }
 
     if (hard_ != written_hard_ || !entries_.empty() || install_) {

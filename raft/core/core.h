@@ -28,6 +28,7 @@
 #include "raft/core/log.h"
 #include "raft/core/message.h"
 #include "raft/core/progress.h"
+#include "raft/core/timeouts.h"
 #include "raft/core/types.h"
 
 namespace raft {
@@ -67,7 +68,7 @@ struct Recovered {
     HardState hard;
     RecoveredLog log;
     Index commit;   // known to be committed; at least log.base
-    Index applied;  // the state machine's; between log.base and the log's end
+    Index applied;  // the state machine's; up to the log's end. See Core::lacks_state()
     // The log lost entries that this member may have acknowledged in terms up to this one: see
     // Core::repairing().
     std::optional<Term> damaged_in = std::nullopt;
@@ -141,6 +142,17 @@ struct Counters {
     std::uint64_t foreign = 0;        // messages dropped for their origin
 };
 
+// The network may repeat a message; a repeated request must not be taken twice.
+class SeenRequests {
+  public:
+    // False: seen before.
+    bool add(std::uint64_t context);
+
+  private:
+    std::set<std::uint64_t> set_;
+    std::deque<std::uint64_t> order_;
+};
+
 class Core {
   public:
     // `source` outlives the core.
@@ -153,6 +165,8 @@ class Core {
     // process or the machine sleeps. Earlier values than before are ignored.
     void set_clock(std::uint64_t ms);
     void tick();
+    // The longest round trip to another voter, as the transport measures it.
+    void set_round_trip(std::uint64_t ticks) { timeouts_.note_round_trip(ticks); }
     void step(Message message);
     // The write with this ticket, and all before it, are durable.
     void storage_done(std::uint64_t ticket);
@@ -178,12 +192,18 @@ class Core {
     void unreachable(NodeId peer);
     // The stream asked for by Effects::snapshots ended.
     void snapshot_finished(NodeId peer, Position position, bool ok);
+    // Ends lacks_state(): the state machine holds a snapshot at `index`, which is committed and
+    // durable in this log.
+    void state_restored(Index index);
     // Drops the log up to `index`, which is applied and durable.
     void compact(Index index);
 
     // --- outputs
     bool has_effects() const;
     Effects take();
+    // Until the next input, the driver may collect this many ticks and deliver them together. At
+    // least 1.
+    std::uint32_t idle_ticks() const;
 
     // --- state, for the driver and for tests
     NodeId id() const { return options_.id; }
@@ -204,6 +224,9 @@ class Core {
     // has seen it acknowledge runs on a disk that was rolled back.
     // After Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018).
     bool repairing() const { return damaged_in_.has_value(); }
+    // The state machine ends before the log begins. The log is intact, so the member votes and
+    // acknowledges entries, but it applies none until it has a snapshot (raft/core/state.cc).
+    bool lacks_state() const { return applied_ < log_.base().index; }
     // A member that starts without its data may found the cluster again, and write other entries
     // with the same indexes and terms. So the first leader of a log puts a random origin into entry
     // 2, every message carries it, and beyond entry 1 logs of different origins never match. Once
@@ -213,6 +236,7 @@ class Core {
     bool dispensable() const { return low_space_ && now_ < dispensable_until_; }
     // The leader's first entry of its own term.
     Index term_start() const { return lead_.term_start; }
+    const Timeouts& timeouts() const { return timeouts_; }
     const Counters& counters() const { return counters_; }
     const std::map<NodeId, Progress>& progress() const { return lead_.progress; }
     // Up to here effects have told the driver to apply.
@@ -236,23 +260,13 @@ class Core {
         std::uint64_t sequence = 0;
     };
 
-    // The network may repeat a message; a repeated request must not be taken twice.
-    class SeenRequests {
-      public:
-        // False: seen before.
-        bool add(std::uint64_t context);
-
-      private:
-        std::set<std::uint64_t> set_;
-        std::deque<std::uint64_t> order_;
-    };
-
     // What only a leader has, for one term: it begins and ends as a whole.
     struct Leadership {
         std::map<NodeId, Progress> progress;
         Index term_start;
         std::uint32_t heartbeat_elapsed = 0;
         std::uint32_t quorum_elapsed = 0;
+        std::uint32_t disk_elapsed = 0;  // since a write ended, while others commit without it
         std::deque<std::pair<Index, std::size_t>> uncommitted;  // own entries and their cost
         std::size_t uncommitted_bytes = 0;
         std::map<NodeId, SeenRequests> seen;
@@ -282,6 +296,7 @@ class Core {
     void malformed() { ++counters_.malformed; }
     void begin_repair(Term heard_of);
     void maybe_repaired();
+    bool is_writing_vote() const;
     void entries_written(const PendingWrite& write);
     Index apply_limit() const;
     void append_own(EntryType type, Payload payload);
@@ -289,6 +304,7 @@ class Core {
     // election.cc
     void tick_follower();
     void reset_election_timer(std::uint32_t low, std::uint32_t high);
+    void retry_election(std::uint32_t low_heartbeats, std::uint32_t high_heartbeats);
     void become_follower(Term term, NodeId leader);
     void follow(NodeId leader);
     bool may_campaign() const;
@@ -301,6 +317,7 @@ class Core {
     void handle_vote_response(const Message& m);
     void handle_timeout_now(const Message& m);
     void count_votes();
+    void count_pre_votes();
     bool heard_from_leader() const;
     void request_votes(MessageType type, Term term, bool force);
 
@@ -368,6 +385,9 @@ class Core {
     void note_dispensable();
     void check_space();
 
+    // state.cc
+    void supply_state(NodeId to, Progress& p);
+
     // membership.cc
     void handle_propose(const Message& m);
     void handle_propose_config(const Message& m);
@@ -387,6 +407,7 @@ class Core {
 
     CoreOptions options_;
     base::Random random_;
+    Timeouts timeouts_;
     Log log_;
     HardState hard_;
     Role role_ = Role::kFollower;
@@ -403,7 +424,9 @@ class Core {
     bool damaged_ = false;      // just now
     bool repaired_ = false;     // likewise
     bool leader_lost_ = false;  // its connection broke: its lease no longer counts
-    std::map<NodeId, bool> votes_;
+    std::map<NodeId, bool> pre_votes_;
+    // For this member in this term. They count until the term has a leader, however late they come.
+    std::optional<std::map<NodeId, bool>> votes_;
 
     Origin origin_;
     Origin stored_origin_;

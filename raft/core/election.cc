@@ -7,17 +7,41 @@
 #include "raft/core/core.h"
 
 namespace raft {
+namespace {
+
+// True if a quorum has granted, false if none can any more, and nothing while that is open.
+std::optional<bool> outcome_of(const std::map<NodeId, bool>& votes, const Config& config) {
+    const auto voted = [&](NodeId id, bool grant) {
+        const auto it = votes.find(id);
+        return it != votes.end() && it->second == grant;
+    };
+    if (config.majority([&](NodeId id) { return voted(id, true); })) return true;
+    if (!config.majority([&](NodeId id) { return !voted(id, false); })) return false;
+    return std::nullopt;
+}
+
+}  // namespace
 
 void Core::reset_election_timer(std::uint32_t low, std::uint32_t high) {
     election_elapsed_ = 0;
     election_timeout_ = static_cast<std::uint32_t>(random_.between(low, high));
 }
 
+// Soon, but not before the responses can be back.
+void Core::retry_election(std::uint32_t low_heartbeats, std::uint32_t high_heartbeats) {
+    reset_election_timer(timeouts_.round_trip() + low_heartbeats * options_.heartbeat_ticks,
+                         timeouts_.round_trip() + high_heartbeats * options_.heartbeat_ticks);
+}
+
 void Core::tick_follower() {
+    // An election does not time out while it waits for this member's own disk.
+    if (leader_ == kNobody && is_writing_vote() &&
+        !base::planted(base::PlantedBug::kElectionStartsOver))
+        return;
     if (++election_elapsed_ < election_timeout_ || promised()) return;
     if (!may_campaign()) {
         leader_ = kNobody;
-        return reset_election_timer(options_.election_ticks, 2 * options_.election_ticks);
+        return reset_election_timer(timeouts_.silence(), 2 * timeouts_.silence());
     }
     campaign(true, false);
 }
@@ -36,18 +60,19 @@ bool Core::may_campaign() const {
 // to depose it.
 bool Core::heard_from_leader() const {
     if (role_ == Role::kLeader) return true;
-    return leader_ != kNobody && !leader_lost_ && election_elapsed_ + 1 < options_.election_ticks;
+    return leader_ != kNobody && !leader_lost_ && election_elapsed_ + 1 < timeouts_.silence();
 }
 
 void Core::become_follower(Term term, NodeId leader) {
     CHECK(term >= hard_.term);
+    if (term > hard_.term || leader != kNobody) votes_.reset();
+    if (leader != kNobody) timeouts_.note_leader();
     if (term > hard_.term) hard_ = {term, kNobody};
     lead_ = {};
     role_ = Role::kFollower;
     leader_ = leader;
     leader_lost_ = false;
-    votes_.clear();
-    reset_election_timer(options_.election_ticks, 2 * options_.election_ticks);
+    reset_election_timer(timeouts_.silence(), 2 * timeouts_.silence());
 }
 
 // A message from the leader of the current term.
@@ -55,6 +80,9 @@ void Core::follow(NodeId leader) {
     if (role_ != Role::kFollower || leader_ != leader) return become_follower(hard_.term, leader);
     election_elapsed_ = 0;
     leader_lost_ = false;
+    // The round trip has changed, or unreachable() was a false alarm.
+    if (election_timeout_ < timeouts_.silence() || election_timeout_ > 2 * timeouts_.silence())
+        reset_election_timer(timeouts_.silence(), 2 * timeouts_.silence());
 }
 
 void Core::request_votes(MessageType type, Term term, bool force) {
@@ -65,9 +93,10 @@ void Core::request_votes(MessageType type, Term term, bool force) {
         m.index = log_.last_index();
         m.log_term = log_.last_term();
         m.force = force;
-        // A vote for oneself must be durable before anybody hears of it; a pre-vote promises
-        // nothing.
-        if (type == MessageType::kVote) {
+        // The voters write while the candidate does, which leads only once its own vote is durable.
+        // If it crashes before that and stands in the same term again, it may get these votes, so
+        // the log that they are granted for must be durable.
+        if (type == MessageType::kVote && (!writes_.empty() || !entries_.empty() || install_)) {
             send_after_write(std::move(m));
         } else {
             send(std::move(m));
@@ -79,15 +108,16 @@ void Core::campaign(bool pre_vote, bool force) {
     if (!may_campaign() || (promised() && !force)) return;
     ++counters_.campaigns;
     if (!pre_vote) return become_candidate(force);
+    if (role_ != Role::kPreCandidate) pre_votes_ = {{options_.id, true}};
+    std::erase_if(pre_votes_, [](const auto& vote) { return !vote.second; });
+    if (base::planted(base::PlantedBug::kElectionStartsOver)) votes_.reset();
     role_ = Role::kPreCandidate;
     leader_ = kNobody;
     leader_lost_ = false;
-    votes_.clear();
-    votes_[options_.id] = true;
     // Short: two that collide try again soon, at different moments.
-    reset_election_timer(options_.heartbeat_ticks, 3 * options_.heartbeat_ticks);
+    retry_election(1, 3);
     request_votes(MessageType::kPreVote, hard_.term + 1, false);
-    count_votes();
+    count_pre_votes();
 }
 
 void Core::become_candidate(bool force) {
@@ -95,32 +125,35 @@ void Core::become_candidate(bool force) {
     leader_ = kNobody;
     leader_lost_ = false;
     hard_ = {hard_.term + 1, options_.id};
-    votes_.clear();  // the own one counts when it is durable
-    reset_election_timer(options_.election_ticks / 2, options_.election_ticks);
+    votes_.emplace();  // the own one counts when it is durable
+    if (!base::planted(base::PlantedBug::kElectionStartsOver)) timeouts_.note_candidacy();
+    reset_election_timer(timeouts_.candidacy() / 2, timeouts_.candidacy());
     request_votes(MessageType::kVote, hard_.term, force);
 }
 
+void Core::count_pre_votes() {
+    const auto won = outcome_of(pre_votes_, config());
+    if (!won) return;
+    if (*won) return become_candidate(false);
+    become_follower(hard_.term, kNobody);
+    retry_election(1, 3);
+}
+
 void Core::count_votes() {
-    const auto voted = [this](NodeId id, bool grant) {
-        const auto it = votes_.find(id);
-        return it != votes_.end() && it->second == grant;
-    };
-    if (config().majority([&](NodeId id) { return voted(id, true); })) {
-        if (role_ == Role::kPreCandidate) return become_candidate(false);
-        return become_leader();
-    }
-    if (!config().majority([&](NodeId id) { return !voted(id, false); })) {
-        become_follower(hard_.term, kNobody);
-        reset_election_timer(options_.heartbeat_ticks, 3 * options_.heartbeat_ticks);
-    }
+    const auto won = outcome_of(*votes_, config());
+    if (!won || !votes_->contains(options_.id)) return;
+    votes_.reset();
+    if (*won) return become_leader();
+    become_follower(hard_.term, kNobody);
+    retry_election(1, 3);
 }
 
 void Core::become_leader() {
-    CHECK(role_ == Role::kCandidate && hard_.vote == options_.id);
+    CHECK(leader_ == kNobody && hard_.vote == options_.id);
     ++counters_.elections_won;
     role_ = Role::kLeader;
     leader_ = options_.id;
-    votes_.clear();
+    timeouts_.note_leader();
     lead_ = {};
     lead_.term_start = log_.last_index() + 1;
     begin_priority();
@@ -180,7 +213,7 @@ bool Core::yields_to(const Message& m) {
     const bool equal = m.index == log_.last_index() && m.log_term == log_.last_term();
     if (equal && m.from < options_.id && random_.chance(3, 4)) return false;
     become_follower(hard_.term, kNobody);
-    reset_election_timer(2 * options_.heartbeat_ticks, 4 * options_.heartbeat_ticks);
+    retry_election(2, 4);
     return true;
 }
 
@@ -191,6 +224,8 @@ void Core::handle_vote_request(const Message& m) {
     bool grant = free_vote && !repairing() && (m.force || !promised()) &&
                  (log_.is_up_to_date({m.index, m.log_term}) ||
                   base::planted(base::PlantedBug::kVoteForOldLog));
+    // The election that this vote is for is still open.
+    if (pre && hard_.vote != kNobody && is_writing_vote()) grant = false;
     if (pre && grant && role_ == Role::kPreCandidate) grant = yields_to(m);
     Message answer = make(pre ? MessageType::kPreVoteResponse : MessageType::kVoteResponse, m.from);
     answer.reject = !grant;
@@ -205,12 +240,15 @@ void Core::handle_vote_request(const Message& m) {
 }
 
 void Core::handle_vote_response(const Message& m) {
-    const bool pre = m.type == MessageType::kPreVoteResponse;
-    if (pre ? role_ != Role::kPreCandidate : role_ != Role::kCandidate) return;
+    if (m.type == MessageType::kVoteResponse) {
+        if (!votes_) return;
+        (*votes_)[m.from] = !m.reject;
+        return count_votes();
+    }
     // A granted pre-vote is about the term we would campaign in.
-    if (pre && !m.reject && m.term != hard_.term + 1) return;
-    votes_[m.from] = !m.reject;
-    count_votes();
+    if (role_ != Role::kPreCandidate || (!m.reject && m.term != hard_.term + 1)) return;
+    pre_votes_[m.from] = !m.reject;
+    count_pre_votes();
 }
 
 void Core::handle_timeout_now(const Message& m) {

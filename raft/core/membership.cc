@@ -25,7 +25,7 @@ Reject Core::propose(Payload payload, std::uint64_t context) {
     return Reject::kNone;
 }
 
-bool Core::SeenRequests::add(std::uint64_t context) {
+bool SeenRequests::add(std::uint64_t context) {
     constexpr std::size_t kMaxSeen = 8192;
     if (!set_.insert(context).second) return false;
     order_.push_back(context);
@@ -79,11 +79,11 @@ void Core::handle_propose_config(const Message& m) {
     if (reason != Reject::kNone) reply_reject(m, reason);
 }
 
-// Ourselves, or heard from lately, and able to choose a leader.
+// Ourselves, or heard from lately, and able to lead.
 bool Core::is_alive(NodeId id) const {
     const auto it = lead_.progress.find(id);
     return id == options_.id || (it != lead_.progress.end() && it->second.alive() &&
-                                 !it->second.repairing.value_or(false));
+                                 !it->second.repairing.value_or(false) && !it->second.lacks_state);
 }
 
 Reject Core::may_change(const std::vector<ConfigChange>& changes, const Config& after) const {
@@ -209,7 +209,7 @@ NodeId Core::best_successor() const {
         if (!config().stays_voter(peer.id) || peer.id == options_.id) continue;
         const Progress& p = lead_.progress.at(peer.id);
         if (!p.alive()) continue;
-        const std::pair rank(!p.low_space.value_or(false), p.match);
+        const std::pair rank(!p.low_space.value_or(false) && !p.lacks_state, p.match);
         if (best == kNobody || rank > best_rank) {
             best = peer.id;
             best_rank = rank;

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "base/planted.h"
+
 namespace raft {
 
 std::string_view role_name(Role role) {
@@ -54,8 +56,17 @@ std::string_view message_type_name(MessageType type) {
             return "TimeoutNow";
         case MessageType::kSnapshot:
             return "Snapshot";
+        case MessageType::kCall:
+            return "Call";
+        case MessageType::kCallResponse:
+            return "CallResponse";
     }
     return "?";
+}
+
+bool may_overtake(MessageType type) {
+    return type != MessageType::kAppend && type != MessageType::kPropose &&
+           !base::planted(base::PlantedBug::kControlBehindBulk);
 }
 
 std::size_t Message::cost() const {
@@ -77,6 +88,7 @@ std::string to_string(const Message& m) {
     if (m.context != 0) add(fmt::format(" context {}", m.context));
     if (m.lease) add(" lease");
     if (m.low_space) add(" low-space");
+    if (m.lacks_state) add(" lacks-state");
     if (m.priority != 0) add(fmt::format(" priority {}", m.priority));
     if (m.hint_node != kNobody) add(fmt::format(" node {}", m.hint_node));
     if (m.reason != Reject::kNone) add(fmt::format(" reason {}", static_cast<int>(m.reason)));

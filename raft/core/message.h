@@ -26,7 +26,7 @@ enum class MessageType : std::uint8_t {
     kHeartbeat,
     // context, echoed: confirms the leader for reads up to it. lease: the sender helps nobody to
     // depose the leader for a while. priority: the sender's. reject: it has no vote for now
-    // (Core::repairing). low_space: the sender is.
+    // (Core::repairing). low_space: the sender is. lacks_state: see Core::lacks_state.
     kHeartbeatResponse,
     kCommit,  // commit and index/log_term as in kHeartbeat; needs no answer
     // Requests of followers to the leader.
@@ -39,14 +39,22 @@ enum class MessageType : std::uint8_t {
     kTimeoutNow,         // campaign at once
     // A complete snapshot has arrived on its own stream: index/log_term, payload: a ConfigEntry.
     kSnapshot,
+    // A request to the leader's service and its response, which the driver handles, not the core:
+    // context, payload. reject: hint is an error's code, and payload its text. Only for peers with
+    // LinkState::takes_calls.
+    kCall,
+    kCallResponse,
 };
-inline constexpr MessageType kLastMessageType = MessageType::kSnapshot;
+inline constexpr MessageType kLastMessageType = MessageType::kCallResponse;
 std::string_view message_type_name(MessageType type);
 // Whether the message tells its receiver that the sender leads.
 constexpr bool is_from_leader(MessageType type) {
     return type == MessageType::kAppend || type == MessageType::kHeartbeat ||
            type == MessageType::kCommit || type == MessageType::kSnapshot;
 }
+
+// Whether the message is small and valid in any order, so that it need not wait behind entries.
+bool may_overtake(MessageType type);
 
 struct Message {
     MessageType type = MessageType::kHeartbeat;
@@ -69,6 +77,7 @@ struct Message {
     std::vector<Entry> entries;
     Payload payload;
     Origin origin;  // of the sender's log
+    bool lacks_state = false;
 
     // About what it takes in memory and on the wire, in bytes.
     std::size_t cost() const;

@@ -30,7 +30,8 @@ NodeId Core::preferred_leader() const {
         if (peer.learner || peer.id == options_.id) continue;
         const Progress& p = lead_.progress.at(peer.id);
         const bool follows =
-            p.state == Progress::State::kReplicate && p.match >= lead_.commit_before;
+            p.state == Progress::State::kReplicate && p.match >= lead_.commit_before &&
+            !p.lacks_state;
         if (!p.alive() || !follows || p.low_space.value_or(false) || p.priority <= highest)
             continue;
         highest = p.priority;

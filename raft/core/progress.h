@@ -57,6 +57,10 @@ struct Progress {
     bool leaving = false;           // removed by an entry that is not committed yet
     std::optional<bool> repairing;  // it has no vote for now; unknown until it has said so
     std::optional<bool> low_space;  // likewise unknown at first
+    bool lacks_state = false;       // see Core::lacks_state
+    std::uint64_t state_due = 0;    // the tick from which it may be sent a snapshot for that
+    bool receives_state = false;
+    std::uint64_t heard_at = 0;  // the tick of its last response
     std::uint64_t read_ack = 0;
     std::uint64_t lease_ack = 0;  // the newest round that came back with a promise
     std::uint32_t priority = 0;

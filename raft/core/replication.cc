@@ -17,12 +17,12 @@ auto Core::quorum_value(F f) const {
 // ------------------------------------------------------------------ the leader's time
 
 void Core::tick_leader() {
-    if (++lead_.quorum_elapsed >= options_.election_ticks) {
+    if (++lead_.quorum_elapsed >= timeouts_.silence()) {
         lead_.quorum_elapsed = 0;
         check_quorum();
         if (role_ != Role::kLeader) return;
     }
-    if (lead_.transferee != kNobody && ++lead_.transfer_elapsed >= options_.election_ticks)
+    if (lead_.transferee != kNobody && ++lead_.transfer_elapsed >= timeouts_.handover())
         lead_.transferee = kNobody;
     check_disk();
     if (role_ != Role::kLeader) return;
@@ -39,6 +39,11 @@ void Core::tick_leader() {
 }
 
 void Core::check_quorum() {
+    // A new term would begin the transfer again, and it would never end.
+    for (auto& [id, p] : lead_.progress)
+        if ((p.state == Progress::State::kSnapshot || p.receives_state) &&
+            now_ - p.heard_at < timeouts_.snapshot_silence())
+            p.active = true;
     const bool majority = config().majority(
         [this](NodeId id) { return id == options_.id || lead_.progress.at(id).active; });
     for (auto& [id, p] : lead_.progress) {
@@ -50,9 +55,10 @@ void Core::check_quorum() {
     become_follower(hard_.term, kNobody);
 }
 
+// Another leader would do better only if the others commit without this disk.
 void Core::check_disk() {
-    if (options_.disk_stall_ticks == 0 || writes_.empty() || config().voters() == 1) return;
-    if (now_ - writes_.front().started_at < options_.disk_stall_ticks) return;
+    if (options_.disk_stall_ticks == 0 || log_.commit() <= log_.stable()) return;
+    if (++lead_.disk_elapsed < options_.disk_stall_ticks) return;
     ++counters_.disk_stalls;
     // Others need not wait to find out.
     const NodeId successor = best_successor();
@@ -75,9 +81,9 @@ void Core::send_append(NodeId to, Progress& p, bool even_if_empty) {
 // False: nothing (more) can be sent now.
 bool Core::send_one_append(NodeId to, Progress& p, bool even_if_empty) {
     // An empty one is no burden to a member that has not acknowledged a whole window, and if some
-    // of that was lost it says so.
-    const bool throttled = p.state == Progress::State::kReplicate && p.window.full();
-    if (throttled ? !even_if_empty : p.paused()) return false;
+    // of that was lost it says so. Likewise for a probe, which may still be on a thin link.
+    const bool throttled = p.paused();
+    if (p.state == Progress::State::kSnapshot) return false;
     const bool has_entries = p.next <= log_.last_index() && !throttled;
     if (!has_entries && !even_if_empty) return false;
     const auto previous = log_.term(p.next - 1);
@@ -107,7 +113,7 @@ bool Core::send_one_append(NodeId to, Progress& p, bool even_if_empty) {
 }
 
 void Core::send_snapshot(NodeId to, Progress& p) {
-    if (!p.alive()) {
+    if (!p.alive() || lacks_state()) {
         // Nobody has answered: streaming to a dead member would only pin resources.
         p.probe_sent = true;
         return;
@@ -119,8 +125,11 @@ void Core::send_snapshot(NodeId to, Progress& p) {
 
 void Core::snapshot_finished(NodeId peer, Position position, bool ok) {
     const auto it = lead_.progress.find(peer);
-    if (it == lead_.progress.end() || it->second.state != Progress::State::kSnapshot) return;
+    if (it == lead_.progress.end()) return;
     Progress& p = it->second;
+    p.receives_state = false;
+    p.state_due = now_ + timeouts_.handover();
+    if (p.state != Progress::State::kSnapshot) return;
     p.become_probe(ok ? std::max(position.index, p.match) + 1 : p.match + 1);
     // The next heartbeat's answer goes on: by then the snapshot is installed, or the failed stream
     // is not repeated too fast.
@@ -254,6 +263,7 @@ void Core::handle_heartbeat(const Message& m) {
     answer.context = m.context;
     answer.priority = options_.priority;
     answer.low_space = low_space_;
+    answer.lacks_state = lacks_state();
     if (m.low_space) note_dispensable();
     answer.reject = repairing();
     promise(&answer);
@@ -300,6 +310,7 @@ void Core::handle_append_response(const Message& m) {
     if (it == lead_.progress.end()) return;
     Progress& p = it->second;
     p.active = true;
+    p.heard_at = now_;
     if (m.reject) return handle_append_reject(m.from, p, m);
     if (m.index > log_.last_index()) return malformed();
     if (m.index < p.match && p.state == Progress::State::kReplicate) return;
@@ -346,7 +357,8 @@ void Core::handle_heartbeat_response(const Message& m) {
     if (it == lead_.progress.end()) return;
     Progress& p = it->second;
     p.active = true;
-    p.probe_sent = false;
+    p.heard_at = now_;
+    p.lacks_state = m.lacks_state;
     p.priority = m.priority;
     p.low_space = m.low_space;
     p.repairing = m.reject;
@@ -363,6 +375,7 @@ void Core::handle_heartbeat_response(const Message& m) {
     // follower say so.
     if (p.match < log_.last_index() || p.state == Progress::State::kProbe)
         send_append(m.from, p, true);
+    supply_state(m.from, p);
 }
 
 // ------------------------------------------------------------------ reads (thesis §6.4)

@@ -22,7 +22,7 @@ bool Core::quorum_has_space() const {
 }
 
 void Core::note_dispensable() {
-    dispensable_until_ = now_ + kDispensableFor * options_.election_ticks;
+    dispensable_until_ = now_ + kDispensableFor * timeouts_.handover();
 }
 
 void Core::check_space() {
@@ -30,7 +30,7 @@ void Core::check_space() {
     note_dispensable();
     // A transfer blocks proposals, so one that has failed is not repeated at once.
     if (lead_.transferee != kNobody || now_ < lead_.next_hand_over) return;
-    lead_.next_hand_over = now_ + kHandOverRetry * options_.election_ticks;
+    lead_.next_hand_over = now_ + kHandOverRetry * timeouts_.handover();
     ++counters_.space_transfers;
     start_transfer(kNobody);
 }

@@ -6,7 +6,6 @@
 
 namespace raft {
 namespace {
-constexpr base::Millis kHelloPatience{5000};
 constexpr std::size_t kMaxHello = 1024;
 constexpr std::size_t kMaxAnswers = 1U << 20U;
 }  // namespace
@@ -18,7 +17,7 @@ Inbound::Inbound(std::shared_ptr<Impl> owner) : owner_(std::move(owner)), patien
 void Inbound::start(std::shared_ptr<net::Transport> transport) {
     transport_ = std::move(transport);
     remote_ = transport_->remote_address();
-    patience_.after(kHelloPatience, [this] {
+    patience_.after(owner_->options.stall, [this] {
         if (!greeted_) end("timed out waiting for the handshake");
     });
     auto keep = transport_;
@@ -29,6 +28,7 @@ void Inbound::forget() {
     auto self = shared_from_this();
     patience_.cancel();
     owner_->inbound.erase(self);
+    std::erase_if(owner_->express_from, [&](const auto& entry) { return entry.second == self; });
     const auto it = owner_->talking.find(from_);
     const bool was_talking = it != owner_->talking.end() && it->second == self;
     if (was_talking) owner_->talking.erase(it);
@@ -103,7 +103,8 @@ base::Status Inbound::on_hello(std::string_view body) {
     // What it is about to tell us may be that it leads; what we then send it must not get lost.
     const auto link = owner_->links.find(from_);
     if (link != owner_->links.end()) link->second->hurry();
-    auto old = std::exchange(owner_->talking[from_], shared_from_this());
+    auto old = std::exchange((hello->express ? owner_->express_from : owner_->talking)[from_],
+                             shared_from_this());
     if (old) {
         old->close();
         owner_->inbound.erase(old);
@@ -213,7 +214,7 @@ void Inbound::answer_snapshot(const base::Status& status) {
 
 void Inbound::answer_ping() {
     if (!transport_ || out_.size() > kMaxAnswers) return;
-    append_frame(&out_, FrameKind::kPong, {});
+    append_frame(&out_, FrameKind::kPong, kProtocolVersion);
     transport_->want_flush();
 }
 

@@ -10,19 +10,26 @@ namespace raft {
 namespace {
 constexpr base::Millis kFirstBackoff{50};
 constexpr base::Millis kMaxBackoff{1000};
-constexpr base::Millis kConnectTimeout{3000};
 constexpr base::Millis kMaxRefusedBackoff{5000};
-constexpr std::chrono::seconds kMaxStall{5};
 constexpr int kMostUnanswered = 4;
 // A peer that does not want us says so at once.
 constexpr int kLooksUntilItWorks = 2;
+// An express connection carries only copies, so its loss is less urgent.
+constexpr int kExpressPingFactor = 10;
+// The shortest of them counts, because a ping also waits for a backlog or a busy peer.
+constexpr std::size_t kRoundTripSamples = 3;
+// About TCP's initial window: more takes another round trip.
+constexpr std::uint64_t kBacklogBytes = 16 << 10;
+// Linux's shortest retransmission timeout, and a little more.
+constexpr base::Millis kRetransmission{250};
 }  // namespace
 
 using Link = TcpPeers::Impl::Link;
 
-Link::Link(std::shared_ptr<Impl> owner, NodeId peer)
+Link::Link(std::shared_ptr<Impl> owner, NodeId peer, bool is_express)
     : owner_(std::move(owner)),
       peer_(peer),
+      is_express_(is_express),
       timer_(owner_->loop),
       sent_bytes_(base::metrics().counter("etcd_network_peer_sent_bytes_total",
                                           "Bytes sent to other members.",
@@ -44,7 +51,7 @@ void Link::dial() {
     auto tls = owner_->client_context(secure);
     if (secure && !tls)
         return down("the peer URL uses https, but this member has no peer certificate");
-    attempt_ = net::connect(owner_->loop, *endpoint, std::move(tls), kConnectTimeout,
+    attempt_ = net::connect(owner_->loop, *endpoint, std::move(tls), owner_->options.dial,
                             [weak = weak_from_this()](auto transport) {
                                 if (auto self = weak.lock()) self->dialed(std::move(transport));
                             });
@@ -58,12 +65,13 @@ void Link::dialed(base::Result<std::shared_ptr<net::Transport>> transport) {
     hello_due_ = true;
     ping_due_ = pings_ = false;
     unanswered_ = looks_ = 0;
-    arrived_ = 0;
-    pinged_ = {};
+    arrived_ = delivered_ = 0;
+    pinged_ = std::chrono::steady_clock::now();  // the Hello is answered like a ping
     refused_ = true;  // until it proves that it works
     reader_ = {};
     transport_->want_flush();
-    timer_.every(owner_->options.ping, [this] { look(); });
+    timer_.every(owner_->options.ping * (is_express_ ? kExpressPingFactor : 1),
+                 [this] { look(); });
 }
 
 // Whether the peer is still there: one that is cut off goes without a word.
@@ -74,12 +82,12 @@ void Link::look() {
     const std::uint64_t waiting = transport_->bytes_on_their_way();
     const std::uint64_t arrived = transport_->bytes_out() - waiting;
     const bool moves = waiting > 0 && arrived > std::exchange(arrived_, arrived);
-    if (moves) return;
+    if (moves && waiting > kBacklogBytes) return;
     const auto since = transport_->stalled_since();
-    if (since && std::chrono::steady_clock::now() - *since > kMaxStall)
+    if (!moves && since && std::chrono::steady_clock::now() - *since > owner_->options.stall)
         return transport_->end(base::unavailable("the peer is not reading from the connection"));
     if (!pings_) return;
-    if (unanswered_++ == kMostUnanswered)
+    if (!moves && unanswered_++ == kMostUnanswered)
         return transport_->end(base::unavailable("the peer is not responding"));
     ping_due_ = true;
     transport_->want_flush();
@@ -90,18 +98,36 @@ void Link::works() {
     backoff_ = base::Millis{0};
 }
 
+LinkState Link::state() const {
+    if (!transport_ || recent_round_trips_.empty()) return {};
+    return {std::ranges::min(recent_round_trips_), express_ != nullptr};
+}
+
+bool Link::has_moving_backlog() {
+    const auto now = std::chrono::steady_clock::now();
+    const std::uint64_t total = transport_->bytes_out() + transport_->unsent_bytes() + queue_bytes_;
+    const std::uint64_t before = delivered_;
+    // Most calls need no system call.
+    if (total - delivered_ > kBacklogBytes)
+        delivered_ = transport_->bytes_out() - transport_->bytes_on_their_way();
+    const bool has_backlog = total - delivered_ > kBacklogBytes;
+    if (!has_backlog || delivered_ != before) moved_at_ = now;
+    return has_backlog && now - moved_at_ < kRetransmission + 3 * state().round_trip;
+}
+
 void Link::drop_queue() {
+    if (express_) std::exchange(express_, nullptr)->close();
     dropped_.add(queue_.size());
     queue_.clear();
     queue_bytes_ = 0;
 }
 
 void Link::down(const std::string& why) {
-    if (!logged_) LOG_INFO("peers", "cannot connect to peer {:x}: {}", peer_, why);
+    if (!logged_ && !is_express_) LOG_INFO("peers", "cannot connect to peer {:x}: {}", peer_, why);
     logged_ = true;
     transport_.reset();
     drop_queue();
-    owner_->report_unreachable(peer_);
+    if (!is_express_) owner_->report_unreachable(peer_);
     backoff_ = backoff_ == base::Millis{0}
                    ? kFirstBackoff
                    : std::min(2 * backoff_, refused_ ? kMaxRefusedBackoff : kMaxBackoff);
@@ -128,6 +154,8 @@ void Link::close() {
 void Link::send(Message message) {
     const bool waiting = transport_ == nullptr && attempt_ == nullptr;
     if (waiting) return dropped_.add();  // reported already
+    if (express_ && express_->up() && may_overtake(message.type) && has_moving_backlog())
+        express_->send(message);
     queue_bytes_ += message.cost();
     const bool may_wait = message.type == MessageType::kCommit;
     queue_.push_back(std::move(message));
@@ -139,7 +167,7 @@ void Link::send(Message message) {
         dropped_.add();
         dropped = true;
     }
-    if (dropped) owner_->report_unreachable(peer_);
+    if (dropped && !is_express_) owner_->report_unreachable(peer_);
     if (!transport_) return;
     if (!may_wait) return transport_->want_flush();
     // What is committed is about to be applied: answers to clients go first.
@@ -150,7 +178,7 @@ void Link::send(Message message) {
 }
 
 void Link::fill(std::string* out) {
-    if (hello_due_) append_frame(out, FrameKind::kHello, owner_->hello(peer_, 0));
+    if (hello_due_) append_frame(out, FrameKind::kHello, owner_->hello(peer_, 0, is_express_));
     hello_due_ = false;
     if (std::exchange(ping_due_, false)) {
         append_frame(out, FrameKind::kPing, {});
@@ -166,18 +194,28 @@ void Link::fill(std::string* out) {
     sent_bytes_.add(out->size() - start);
 }
 
+void Link::on_pong(std::string_view version) {
+    pings_ = true;
+    unanswered_ = 0;
+    works();
+    if (is_express_ || !transport_) return;
+    if (const auto began = std::exchange(pinged_, {}); began != base::SteadyTime()) {
+        const auto took = std::chrono::steady_clock::now() - began;
+        round_trips_.observe(std::chrono::duration<double>(took).count());
+        recent_round_trips_.push_back(std::chrono::duration_cast<base::Millis>(took));
+        if (recent_round_trips_.size() > kRoundTripSamples) recent_round_trips_.pop_front();
+    }
+    if (express_ || version.empty()) return;
+    express_ = std::make_shared<Link>(owner_, peer_, true);
+    express_->start();
+}
+
 // A member that does not know us yet answers on our own connection.
 void Link::on_data(std::string_view bytes) {
     const base::Status status =
         reader_.feed(bytes, kMaxFrame, [this](FrameKind kind, std::string_view body) {
             if (kind == FrameKind::kPong) {
-                pings_ = true;
-                if (const auto began = std::exchange(pinged_, {}); began != base::SteadyTime())
-                    round_trips_.observe(
-                        std::chrono::duration<double>(std::chrono::steady_clock::now() - began)
-                            .count());
-                unanswered_ = 0;
-                works();
+                on_pong(body);
                 return base::Status();
             }
             auto message = kind == FrameKind::kMessage ? decode_message(body) : std::nullopt;

@@ -3,6 +3,7 @@
 // ever changed. Production: raft/transport/tcp_peers.h; tests: the simulator's network. Everything
 // is used and calls back on the store loop.
 
+#include <chrono>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,6 +19,11 @@ struct PeerAddress {
     NodeId id;
     std::vector<std::string> urls;  // tried in turn
     friend bool operator==(const PeerAddress&, const PeerAddress&) = default;
+};
+
+struct LinkState {
+    std::chrono::milliseconds round_trip{0};  // without queueing; 0 if unknown
+    bool takes_calls = false;                 // the peer understands MessageType::kCall
 };
 
 // The receiving end.
@@ -53,6 +59,8 @@ class Peers {
     // To message.to. Never blocks; what a bounded queue cannot take is dropped, with an
     // on_unreachable() later.
     virtual void send(Message message) = 0;
+    // What is known about the connection to `peer`, while there is one.
+    virtual LinkState link(NodeId /*peer*/) const { return {}; }
     // Streams a snapshot on a connection of its own, or more than one where they break. `done` once
     // the receiver has all of it, or with what went wrong. At most one a peer.
     virtual void send_snapshot(Message head, ChunkSource chunks,

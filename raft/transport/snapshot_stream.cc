@@ -7,7 +7,6 @@
 
 namespace raft {
 namespace {
-constexpr base::Millis kConnectTimeout{5000};
 constexpr base::Millis kRetry{500};
 constexpr std::size_t kMostKept = 16U << 20U;
 }  // namespace
@@ -44,7 +43,7 @@ void SnapshotSender::dial() {
     reader_ = FrameReader();
     head_due_ = true;
     welcome_ = end_sent_ = false;
-    attempt_ = net::connect(owner_->loop, *endpoint, std::move(tls), kConnectTimeout,
+    attempt_ = net::connect(owner_->loop, *endpoint, std::move(tls), owner_->options.dial,
                             [self = shared_from_this()](auto transport) {
                                 self->attempt_.reset();
                                 if (!transport) return self->broken(transport.error().message);

@@ -45,7 +45,7 @@ struct TcpPeers::Impl : std::enable_shared_from_this<TcpPeers::Impl> {
     std::shared_ptr<net::TlsContext> client_context(bool secure);
     void report_unreachable(NodeId peer);
     base::Result<net::Endpoint> endpoint(NodeId peer, std::size_t attempt, bool* secure) const;
-    std::string hello(NodeId to, std::uint64_t stream) const;
+    std::string hello(NodeId to, std::uint64_t stream, bool express = false) const;
     // Says why a connection from there was closed, but the same not all the time.
     void log_refusal(const std::string& remote, std::string_view why);
     // The snapshot of `from` that is being received will not be complete.
@@ -64,6 +64,7 @@ struct TcpPeers::Impl : std::enable_shared_from_this<TcpPeers::Impl> {
     std::set<std::shared_ptr<Inbound>> inbound;
     // The connection on which each member talks to us.
     std::map<NodeId, std::shared_ptr<Inbound>> talking;
+    std::map<NodeId, std::shared_ptr<Inbound>> express_from;
     std::map<NodeId, std::shared_ptr<SnapshotSender>> snapshots;
     // A snapshot on its way from a member: with or, for a while, without a connection.
     struct Receiving {
@@ -80,13 +81,14 @@ struct TcpPeers::Impl : std::enable_shared_from_this<TcpPeers::Impl> {
 class TcpPeers::Impl::Link final : public net::TransportOwner,
                                    public std::enable_shared_from_this<Link> {
   public:
-    Link(std::shared_ptr<Impl> owner, NodeId peer);
+    Link(std::shared_ptr<Impl> owner, NodeId peer, bool is_express = false);
     void start() { dial(); }
     // The peer is there: it is dialed now, however long we wanted to wait.
     void hurry();
     void close();
     void send(Message message);
     bool up() const { return transport_ != nullptr; }
+    LinkState state() const;
 
     void on_open() override {}
     void on_data(std::string_view bytes) override;
@@ -101,9 +103,13 @@ class TcpPeers::Impl::Link final : public net::TransportOwner,
     void drop_queue();
     void look();
     void works();
+    void on_pong(std::string_view version);
+    bool has_moving_backlog();
 
     std::shared_ptr<Impl> owner_;
     NodeId peer_;
+    const bool is_express_;
+    std::shared_ptr<Link> express_;  // while this one is up, if the peer takes it
     std::shared_ptr<net::Transport> transport_;
     std::shared_ptr<net::ConnectAttempt> attempt_;
     base::Timer timer_;
@@ -115,6 +121,9 @@ class TcpPeers::Impl::Link final : public net::TransportOwner,
     int unanswered_ = 0;
     int looks_ = 0;              // at this connection
     std::uint64_t arrived_ = 0;  // bytes, when it was last looked at
+    std::uint64_t delivered_ = 0;  // the same, for has_moving_backlog()
+    base::SteadyTime moved_at_{};  // when the backlog began, or last moved
+    std::deque<base::Millis> recent_round_trips_;
     bool refused_ = false;
     bool logged_ = false;
     std::deque<Message> queue_;

@@ -80,6 +80,7 @@ void TcpPeers::Impl::stop() {
     for (auto& [id, link] : std::exchange(links, {}))
         link->close();
     talking.clear();
+    express_from.clear();
     receiving.clear();
     for (const auto& connection : std::exchange(inbound, {}))
         connection->close();
@@ -124,8 +125,8 @@ base::Result<net::Endpoint> TcpPeers::Impl::endpoint(NodeId peer, std::size_t at
     return net::Endpoint::parse(it->second.urls[attempt % it->second.urls.size()], secure);
 }
 
-std::string TcpPeers::Impl::hello(NodeId to, std::uint64_t stream) const {
-    return encode_hello({options.cluster_id, options.id, to, stream, true});
+std::string TcpPeers::Impl::hello(NodeId to, std::uint64_t stream, bool express) const {
+    return encode_hello({options.cluster_id, options.id, to, stream, true, express});
 }
 
 // ------------------------------------------------------------------ the public face
@@ -199,6 +200,11 @@ void TcpPeers::send_snapshot(Message head, ChunkSource chunks,
     auto old = std::exchange(slot, sender);
     if (old) old->finish(base::cancelled("superseded by another snapshot"));
     sender->start();
+}
+
+LinkState TcpPeers::link(NodeId peer) const {
+    const auto it = impl_->links.find(peer);
+    return it == impl_->links.end() ? LinkState() : it->second->state();
 }
 
 bool TcpPeers::connected(NodeId peer) const {

@@ -3,6 +3,10 @@
 // each other one and sends its messages on that connection; snapshots go on connections of their
 // own, so that they never stand in a heartbeat's way. Frames: raft/transport/wire.h.
 //
+// While a connection has a backlog, a copy of each message that may_overtake() goes on a second,
+// express connection. That stops if the backlog does not move: heartbeats must not keep a leader
+// in office whose entries do not arrive, as behind an MTU black hole.
+//
 // A snapshot stream whose connection breaks goes on where it was, on a new one, while both
 // processes live: the receiver tells how many chunks it has, and the sender keeps those that it was
 // not told of, at most 16 MiB.
@@ -25,6 +29,7 @@
 
 #include "base/loop.h"
 #include "net/tls.h"
+#include "raft/core/timeouts.h"
 #include "raft/transport/peers.h"
 
 namespace raft {
@@ -38,9 +43,12 @@ struct TcpPeersOptions {
     std::optional<net::ClientTls> client_tls;
     std::size_t max_queue_messages = 4096;
     std::size_t max_queue_bytes = 64U << 20U;
-    base::Millis ping{1000};              // a link on which four in a row are not answered is dead
-    base::Millis snapshot_stall{15'000};  // a connection on which a stream stands still is broken
-    base::Millis snapshot_patience{60'000};  // a stream that does not go on for so long is over
+    // See Deadlines. A link on which four pings in a row are not answered is dead.
+    base::Millis ping = kDefaultDeadlines.ping;
+    base::Millis snapshot_stall = kDefaultDeadlines.snapshot_stall;
+    base::Millis snapshot_patience = kDefaultDeadlines.snapshot;
+    base::Millis dial = kDefaultDeadlines.dial;
+    base::Millis stall = kDefaultDeadlines.stall;
 };
 
 class TcpPeers final : public Peers {
@@ -56,6 +64,7 @@ class TcpPeers final : public Peers {
     void stop() override;
     void set_peers(std::vector<PeerAddress> peers) override;
     void send(Message message) override;
+    LinkState link(NodeId peer) const override;
     void send_snapshot(Message head, ChunkSource chunks,
                        base::UniqueFunction<void(base::Status)> done) override;
 

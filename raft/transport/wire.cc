@@ -110,7 +110,7 @@ bool set_field(const Field& f, Message* m) {
     const bool fixed =
         f.number == 2 || f.number == 3 || f.number == 9 || f.number == 10 || f.number == 20;
     const bool bytes = f.number == 14 || f.number == 15;
-    if (f.number > 20) return true;  // a newer member's
+    if (f.number > 21) return true;  // a newer member's
     if (f.wire != (fixed ? kFixed64 : bytes ? kBytes : kVarint)) return false;
     const std::uint64_t v = f.number_value;
     switch (f.number) {
@@ -176,6 +176,9 @@ bool set_field(const Field& f, Message* m) {
         case 20:
             m->origin = Origin(v);
             break;
+        case 21:
+            m->lacks_state = v != 0;
+            break;
         default:
             break;
     }
@@ -215,6 +218,7 @@ void append_message(std::string* out, const Message& m) {
     put_varint(out, 18, m.has_run ? 1 : 0);
     put_varint(out, 19, m.low_space ? 1 : 0);
     put_fixed(out, 20, m.origin.value());
+    put_varint(out, 21, m.lacks_state ? 1 : 0);
 }
 
 std::string encode_message(const Message& message) {
@@ -288,6 +292,7 @@ std::string encode_hello(const Hello& hello) {
     put_fixed(&out, 3, hello.to.value());
     put_fixed(&out, 4, hello.stream);
     put_fixed(&out, 5, hello.pings ? 1 : 0);
+    put_fixed(&out, 6, hello.express ? 1 : 0);
     return out;
 }
 
@@ -296,7 +301,7 @@ std::optional<Hello> decode_hello(std::string_view in) {
     while (!in.empty()) {
         Field f;
         if (!take_field(&in, &f)) return std::nullopt;
-        if (f.number < 6 && f.wire != kFixed64) return std::nullopt;
+        if (f.number < 7 && f.wire != kFixed64) return std::nullopt;
         switch (f.number) {
             case 1:
                 out.cluster_id = f.number_value;
@@ -312,6 +317,9 @@ std::optional<Hello> decode_hello(std::string_view in) {
                 break;
             case 5:
                 out.pings = f.number_value != 0;
+                break;
+            case 6:
+                out.express = f.number_value != 0;
                 break;
             default:
                 break;

@@ -27,12 +27,14 @@ enum class FrameKind : std::uint8_t {
     kSnapshotEnd = 5,    // all sent
     kSnapshotDone = 6,   // the receiver's answer; empty, or an error text
     kSnapshotTaken = 7,  // u64: so many chunks the receiver has; the answer to the head, too
-    // Empty: whoever made the connection asks whether it still leads somewhere, and the answer. The
+    // Whoever made the connection asks whether it still leads somewhere, and the answer. The
     // first answer comes unasked, to a Hello that says that it will be understood; without it
     // nothing is asked, for the other side may be older than these two.
     kPing = 8,
     kPong = 9,
 };
+// The body of a kPong. A peer whose kPong is empty knows neither Hello::express nor calls.
+inline constexpr std::string_view kProtocolVersion = "2";
 inline constexpr std::size_t kFrameHeader = 9;
 // Larger than any append (an entry is at most 8 MiB) and any snapshot chunk.
 inline constexpr std::size_t kMaxFrame = 64U << 20U;
@@ -56,6 +58,7 @@ struct Hello {
     NodeId to;
     std::uint64_t stream = 0;  // the snapshot stream that the connection carries; 0: none
     bool pings = false;        // it knows kPing and kPong
+    bool express = false;      // the second connection of a link; it replaces no first one
 };
 std::string encode_hello(const Hello& hello);
 std::optional<Hello> decode_hello(std::string_view body);

@@ -81,6 +81,7 @@ void Cluster::one_request(Host& host) {
 std::string Cluster::value_of(std::uint64_t write) {
     std::string out = fmt::format("w{};", write);
     if (world_.random.chance(1, 8)) out.append(value_bytes_, 'x');
+    out.append(std::exchange(next_value_bytes_, 0), 'x');
     return out;
 }
 
@@ -109,6 +110,10 @@ bool Cluster::answered(Host& host, const CallPtr& call, const base::Error* error
         World::cover("requests failed");
         // It will never happen: it is not a part of the history.
         if (is_refusal(*error)) call->operations.clear();
+        if (steady_since_ && !call->operations.empty() &&
+            call->operations.front().invoked_us >= *steady_since_ && !host.removed)
+            fail(fmt::format("member {} fails a request beside a quorum: {}", host.id(),
+                             error->message));
         return false;
     }
     World::cover("requests answered");

@@ -9,14 +9,15 @@
 
 namespace sim {
 
-Cluster::Cluster(World& world, std::size_t members)
+Cluster::Cluster(World& world, std::size_t members, bool is_slow)
     : world_(world),
       net_(world),
       journal_([this](std::string why) { fail(std::move(why)); },
                [this](const kvstore::Command& command, const Reference::Answer& answer) {
                    first_applied(command, answer);
                }),
-      watchers_(*this) {
+      watchers_(*this),
+      is_slow_(is_slow) {
     net_.run_at = [this](raft::NodeId id, base::UniqueFunction<void()> f) {
         const auto it = hosts_.find(id);
         if (it != hosts_.end()) it->second->run(std::move(f));
@@ -25,18 +26,22 @@ Cluster::Cluster(World& world, std::size_t members)
     max_load_ = 1 + world_.random.below(8);
     lease_reads_ = world_.random.chance(1, 3);
     // One entry a message, or as many as there are.
-    message_bytes_ = world_.random.chance(1, 3) ? 1 : 1 << 20;
-    value_bytes_ = world_.random.chance(1, 3) ? 4000 : 400;
-    with_damage_ = members >= 3 && world_.random.chance(1, 3);
+    message_bytes_ = !is_slow && world_.random.chance(1, 3) ? 1 : 1 << 20;
+    value_bytes_ = !is_slow && world_.random.chance(1, 3) ? 4000 : 400;
+    with_damage_ = !is_slow && members >= 3 && world_.random.chance(1, 3);
     net_.damages_snapshots = with_damage_;
     size_ = members;
-    const bool grows = members >= 3 && world_.random.chance(1, with_damage_ ? 2 : 6);
+    const bool grows = !is_slow && members >= 3 && world_.random.chance(1, with_damage_ ? 2 : 6);
     for (std::size_t i = 0; i < (grows ? 1 : members); ++i) {
         const raft::NodeId id(++last_id_);
         initial_.push_back({id, fmt::format("m{}", last_id_), {}, {}, false});
     }
     for (const kvstore::Member& member : initial_)
         add_host(member.id, initial_);
+    if (grows || !world_.random.chance(1, 4)) return;
+    World::cover("clusters that began with a restore");
+    for (auto& [id, host] : hosts_)
+        host->restore();
 }
 
 Cluster::~Cluster() {
@@ -51,11 +56,7 @@ Host& Cluster::add_host(raft::NodeId id, std::vector<kvstore::Member> initial) {
     auto host =
         std::make_unique<Host>(world_, net_, journal_,
                                Host::Options{id, std::move(initial), world_.random.below(10),
-                                             lease_reads_, message_bytes_});
-    host->find_host = [this](raft::NodeId other) -> Host* {
-        const auto it = hosts_.find(other);
-        return it == hosts_.end() ? nullptr : it->second.get();
-    };
+                                             lease_reads_, message_bytes_, is_slow_});
     host->on_end = [this](Host& h) {
         watchers_.process_gone(h);
         collect(h);
@@ -82,7 +83,11 @@ void Cluster::start(Host& host) {
 void Cluster::crash(Host& host, bool power) {
     if (!host.up()) return;
     World::cover(power ? "power failures" : "crashes");
+    const raft::Log& log = host.replica().core().log();
+    const bool has_all_voters = log.config_at(log.stable()).voters() == size_;
     host.crash(power);
+    if (power && with_damage_ && has_all_voters && !host.was_damaged && !host.has_saved_disk())
+        host.save_disk();
 }
 
 void Cluster::collect(Host& host) {
@@ -106,6 +111,7 @@ void Cluster::collect(Host& host) {
     World::cover("proposals sent again", r.proposals_repeated);
     World::cover("states ahead of their log", r.states_ahead_of_log);
     World::cover("members repaired", c.repairs);
+    World::cover("databases restored beside an intact log", r.states_restored);
     World::cover("log compactions", r.compactions);
     World::cover("entries applied aside", r.applied_aside);
     World::cover("waits for room in the database", r.waits_for_room);
@@ -150,7 +156,10 @@ std::optional<std::string> Cluster::run(Micros duration) {
     client_loop();
     lease_loop();
     watchers_.begin(1 + world_.random.below(4));
-    if (initial_.size() < size_)
+    heals_at_ = duration;
+    if (is_slow_)
+        run_slowly();
+    else if (initial_.size() < size_)
         grow();
     else
         fault_loop();
@@ -172,6 +181,16 @@ std::optional<std::string> Cluster::run(Micros duration) {
     return failure_;
 }
 
+void Cluster::heal_disk(Host& host) {
+    host.disk().set_speed(100, 2000);
+    host.disk().set_full(false);
+    host.fs().full = false;
+    host.fs().writes_left = 0;
+    host.fs().fail_sync = false;
+    host.fs().cancel_freeze();
+    host.start_may_fail = false;
+}
+
 // Liveness: everything heals, nothing new breaks; all must agree soon.
 void Cluster::heal() {
     world_.trace("heal");
@@ -180,15 +199,10 @@ void Cluster::heal() {
     net_.heal();
     net_.set_chances(0, 0, 200, 2000);
     net_.damages_snapshots = false;
+    net_.rate = 0;
     // Members that were removed without our hearing of it stay down.
     for (auto& [id, host] : hosts_) {
-        host->disk().set_speed(100, 2000);
-        host->disk().set_full(false);
-        host->fs().full = false;
-        host->fs().writes_left = 0;
-        host->fs().fail_sync = false;
-        host->fs().cancel_freeze();
-        host->start_may_fail = false;
+        heal_disk(*host);
         start(*host);
     }
     // A minority stays broken: it must not keep the others from anything.
@@ -215,7 +229,8 @@ std::string Cluster::describe() {
         out += fmt::format("; {}: {} term {} leader {} applied {} commit {} last {} members {}{}",
                            id, raft::role_name(r.role()), r.term(), r.leader(), r.applied_index(),
                            r.committed_index(), r.core().log().last_index(), r.members().size(),
-                           r.core().repairing() ? " repairing" : "");
+                           r.core().repairing() ? " repairing"
+                           : r.core().lacks_state() ? " lacks state" : "");
     }
     return out + watchers_.describe();
 }
@@ -234,6 +249,8 @@ bool Cluster::converged() {
         Host& host = *hosts_.at(member.id);
         if (host.removed) continue;
         if (!host.serves() || host.applied() != lead->applied() || host.dying()) return false;
+        // Without that, it would vote with an empty disk.
+        if (!lead->replica().core().config().find(member.id)->started) return false;
     }
     if (answered_ > lead->applied().index) {
         fail("an acknowledged write is lost");

@@ -10,7 +10,8 @@
 // answered before it began; and once more, by the checker of test/support on the history. Watches:
 // ordered, unique, atomic, reliable, resumable, with the right previous values (watchers.h).
 // Leases: none ends before its time (lease_clients.cc), all that nobody renews end. In the end all
-// members hold the same, byte for byte.
+// members hold the same, byte for byte. Progress: while slowness lasts, a connected quorum elects a
+// leader, keeps it, and serves every request (progress.cc).
 
 #include <map>
 #include <memory>
@@ -31,7 +32,8 @@ namespace sim {
 
 class Cluster {
   public:
-    Cluster(World& world, std::size_t members);
+    // `is_slow`: instead of random faults, it has slow disks and links that do not heal.
+    Cluster(World& world, std::size_t members, bool is_slow);
     ~Cluster();
 
     // Faults and load for `duration`, then healing: everything must converge. The error, if any.
@@ -67,6 +69,7 @@ class Cluster {
     bool run_until(Micros end);
     void fail(std::string why);
     void heal();
+    static void heal_disk(Host& host);
     bool converged();
     bool same_bytes();
     std::string describe();
@@ -124,8 +127,14 @@ class Cluster {
     void transfer();
     void damage();
     void empty(Host& host);
+    void corrupt_databases();
     bool may_damage(const Host& host) const;
     bool all_know(const Host& host) const;
+
+    // progress.cc
+    void run_slowly();
+    void await_service(Micros limit);
+    void check_steady_service(bool with_large_values);
 
     // judge.cc
     void judge();
@@ -142,6 +151,10 @@ class Cluster {
     std::size_t size_ = 0;  // more than initial_: the cluster grows to it
     std::uint64_t last_id_ = 0;
     bool faults_ = true;
+    Micros heals_at_ = 0;
+    const bool is_slow_;
+    std::optional<Micros> steady_since_;  // no request that began later may time out
+    std::size_t next_value_bytes_ = 0;
     std::size_t max_load_ = 1;
     std::size_t value_bytes_ = 0;
     std::optional<std::string> failure_;

@@ -81,6 +81,7 @@ void Cluster::one_fault() {
             return storms_.begin();
         default:
             if (random.chance(1, 4)) return transfer();
+            if (with_damage_ && random.chance(1, 4)) return corrupt_databases();
             return with_damage_ ? damage() : change_members();
     }
 }
@@ -202,6 +203,26 @@ void Cluster::empty(Host& host) {
     World::cover("machines emptied");
     host.was_damaged = host.damaged = true;
     host.lose_disk();
+}
+
+// Every member but one loses its database. That one must be able to catch up from their logs.
+void Cluster::corrupt_databases() {
+    const Host* spared = pick(true);
+    if (spared == nullptr) return;
+    const raft::Log& log = spared->replica().core().log();
+    for (const auto& [id, host] : hosts_)
+        if (!host->serves() || host->damaged || host->fs().rotten() ||
+            host->replica().core().log().base().index > std::min(log.commit(), log.stable()) ||
+            host->replica().core().config().voters() != size_)
+            return;
+    World::cover("databases corrupt on a quorum");
+    for (auto& [id, host] : hosts_) {
+        if (host.get() == spared) continue;
+        crash(*host, false);
+        world_.trace(fmt::format("the database of {} is corrupt", id));
+        host->was_damaged = host->damaged = true;
+        host->fs().rot("/db", [](const std::string& name) { return name.ends_with("/CURRENT"); });
+    }
 }
 
 // What was durable goes bad.

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
-#include "kvstore/errors.h"
 #include "kvstore/replica/member_codec.h"
 #include "raft/core/core.h"
+#include "raft/wal/wal.h"
 
 namespace sim {
 
@@ -166,8 +166,10 @@ kvstore::ReplicaOptions Host::replica_options() {
     options.lease_reads = options_.lease_reads;
     options.max_message_bytes = options_.message_bytes;
     options.leader_priority = static_cast<std::uint32_t>(id().value() % 3);
-    options.tick = base::Millis(50);
     options.seed = world_.random.next();
+    options.wal_segment_bytes = 256 << 10;
+    if (options_.has_defaults) return options;
+    options.tick = base::Millis(50);
     options.wal_segment_bytes = 4096;
     options.compact_log_bytes = 12288;
     options.keep_entries = options_.keep_entries;
@@ -176,17 +178,33 @@ kvstore::ReplicaOptions Host::replica_options() {
     return options;
 }
 
-// As a server does with its addresses: from then on everybody knows that it has run.
-void Host::publish() {
-    run_after(100 * kMilli, [this] {
-        const raft::Peer* self = replica_->core().config().find(id());
-        if (self != nullptr && self->started) return;
-        if (self == nullptr || replica_->leader() == raft::kNobody) return publish();
-        kvstore::MembershipChange change;
-        change.member = kvstore::to_member(*self);
-        replica_->change_membership(
-            change, [this](const base::Result<std::vector<kvstore::Member>>&) { publish(); });
-    });
+// As kvstore/backup/restore.cc, whose members already have their client URLs.
+void Host::restore() {
+    constexpr raft::Position kStart{raft::Index(1), raft::Term(1)};
+    std::vector<kvstore::Member> members = std::exchange(options_.initial_members, {});
+    for (kvstore::Member& member : members)
+        member.client_urls = {member.name};
+    const raft::Config config = kvstore::to_config(members);
+    env_ = std::make_shared<SimEnv>(world_, fs_, [](base::UniqueFunction<void()>) {});
+    machine_ = open_machine().value();
+    machine_->keep_membership(encode(raft::ConfigEntry{{}, config}));
+    machine_->end_of_batch(kStart);
+    CHECK(machine_->database().sync().has_value());
+    end_process();
+    World scratch(1);
+    SimDisk disk(scratch);
+    raft::WalRecovered recovered;
+    const auto wal = raft::Wal::open(disk, {7, id(), 4096}, &recovered, nullptr).value();
+    wal->reset(kStart, config, nullptr);
+    while (scratch.step()) {
+    }
+    disk_.files() = disk.files();
+}
+
+void Host::roll_back_disk() {
+    auto [log, database] = *std::exchange(saved_, std::nullopt);
+    disk_.files() = std::move(log);
+    fs_.roll_back(std::move(database));
 }
 
 void Host::lose_disk() {
@@ -266,11 +284,6 @@ base::Status Host::start() {
         kvstore::Node::Options options;
         options.min_lease_ttl_seconds = 1;
         options.lease_checkpoint_seconds = 1;
-        options.ask_leader = [this](const kvstore::Member& leader, const std::string& path,
-                                    std::string message, const std::string&,
-                                    kvstore::Done<std::string> done) {
-            ask_leader(leader, path, std::move(message), std::move(done));
-        };
         node_ = std::make_unique<kvstore::Node>(std::make_unique<SimTimers>(*this), *machine_,
                                                 *replica_, std::move(options));
         kvstore::WatchHub& hub = node_->hub();
@@ -279,7 +292,9 @@ base::Status Host::start() {
             World::cover("changes handed to watchers in slices");
             pump();
         };
-        publish();
+        SimTimers timers(*this);
+        const std::string name = fmt::format("m{}", id());
+        membership_.emplace(timers, *replica_, kvstore::MembershipWatch::Options{name, name, [] {}});
         watch_history();
     };
     call(begin);
@@ -316,6 +331,7 @@ void Host::end_process() {
     replica_.reset();
     if (hash_check_) World::cover("hash checks agreed", hash_check_->agreed());
     hash_check_.reset();
+    membership_.reset();
     node_.reset();
     journalled_.reset();
     machine_.reset();
@@ -331,38 +347,6 @@ void Host::fail_power_after(std::uint64_t changes) {
         disk_.freeze();
         if (endpoint_) endpoint_->silence();
         must_end_ = true;
-    });
-}
-
-// A member asks the leader's services, over a network that works or does not.
-void Host::ask_leader(const kvstore::Member& leader, const std::string& path, std::string message,
-                      kvstore::Done<std::string> done) {
-    Host* other = find_host ? find_host(leader.id) : nullptr;
-    const bool reached = other != nullptr && other->up() && net_.passes(id(), leader.id) &&
-                         net_.passes(leader.id, id());
-    if (!reached) {
-        run_after(10 * kMilli,
-                  [d = std::move(done)]() mutable { d(kvstore::errors::no_leader()); });
-        return;
-    }
-    auto held = std::make_shared<kvstore::Done<std::string>>(std::move(done));
-    const auto answer = [this, held, process = process_](base::Result<std::string> bytes) {
-        if (process == process_)
-            run_after(net_.delay(),
-                      [held, b = std::move(bytes)]() mutable { (*held)(std::move(b)); });
-    };
-    if (path != "/etcdserverpb.Lease/LeaseKeepAlive") return answer(kvstore::errors::not_leader());
-    etcdserverpb::LeaseKeepAliveRequest request;
-    CHECK(request.ParseFromString(message));
-    other->run_after(net_.delay(), [other, answer, lease = request.id()] {
-        if (!other->node().replica().is_leader()) return answer(kvstore::errors::not_leader());
-        other->node().lease_keep_alive(
-            lease, [answer](base::Result<etcdserverpb::LeaseKeepAliveResponse> response) {
-                if (response)
-                    answer(response->SerializeAsString());
-                else
-                    answer(response.error());
-            });
     });
 }
 

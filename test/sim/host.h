@@ -13,6 +13,7 @@
 #include "kvstore/hash_check.h"
 #include "kvstore/node.h"
 #include "kvstore/replica/replica.h"
+#include "kvstore/server/membership_watch.h"
 #include "test/sim/journal.h"
 #include "test/sim/sim_disk.h"
 #include "test/sim/sim_env.h"
@@ -37,6 +38,7 @@ class Host {
         std::uint64_t keep_entries = 0;
         bool lease_reads = false;
         std::size_t message_bytes = 1 << 20;
+        bool has_defaults = false;  // the timeouts and the log retention of a real member
     };
     Host(World& world, SimNet& net, Journal& journal, Options options);
     ~Host();
@@ -53,6 +55,12 @@ class Host {
     // Ends it, with or without the power of its machine.
     void crash(bool power);
 
+    // Before its first start: its disk is as after the restore of an empty snapshot.
+    void restore();
+    // Just after a power failure: takes a snapshot of its disk, or returns to that.
+    void save_disk() { saved_ = {disk_.files(), fs_.save()}; }
+    void roll_back_disk();
+    bool has_saved_disk() const { return saved_.has_value(); }
     // Of a host that is down: it loses its disk, and keeps its flags.
     void lose_disk();
     // It has founded a cluster of its own on an empty disk, and has not followed a leader of the
@@ -86,8 +94,6 @@ class Host {
     bool removed = false;      // from the cluster: stays down
     bool damaged = false;      // and not yet repaired
     bool was_damaged = false;  // ever, by us
-    // Asked when a lease must be renewed at the leader.
-    std::function<Host*(raft::NodeId)> find_host;
     // Called before the process is gone.
     std::function<void(Host&)> on_end;
     bool start_may_fail = false;  // its disk is full, or fails
@@ -97,12 +103,9 @@ class Host {
     struct SimTimers;
     kvstore::ReplicaOptions replica_options();
     base::Result<std::unique_ptr<kvstore::Machine>> open_machine();
-    void publish();
     void watch_history();
     void call(base::UniqueFunction<void()>& f);
     void end_process();
-    void ask_leader(const kvstore::Member& leader, const std::string& path, std::string message,
-                    kvstore::Done<std::string> done);
 
     World& world_;
     SimNet& net_;
@@ -110,6 +113,7 @@ class Host {
     Options options_;
     SimDisk disk_;
     SimFs fs_;
+    std::optional<std::pair<std::map<std::string, std::string>, SimFs::View>> saved_;
     bool astray_ = false;
     bool must_discard_ = false;  // as kvstore/admin/data_directory.h has it
     bool has_discarded_ = false;
@@ -129,6 +133,7 @@ class Host {
     std::unique_ptr<kvstore::Replica> replica_;
     std::unique_ptr<kvstore::Node> node_;
     std::unique_ptr<kvstore::HashCheck> hash_check_;
+    std::optional<kvstore::MembershipWatch> membership_;
 };
 
 }  // namespace sim

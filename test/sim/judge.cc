@@ -12,8 +12,8 @@ void Cluster::judge() {
         if (!host->serves()) continue;
         const raft::Core& core = host->replica().core();
         // What was emptied has a new log until somebody tells it that it has run before.
-        host->damaged =
-            core.repairing() || (host->was_damaged && core.log().last_index() <= raft::Index(1));
+        host->damaged = core.repairing() || core.lacks_state() ||
+                        (host->was_damaged && core.log().last_index() <= raft::Index(1));
         if (core.repairing() && !host->was_damaged) {
             // Others may hear that it runs before the log's origin is committed here.
             if (core.log().commit() > raft::Index(1))

@@ -154,7 +154,7 @@ Outcome run(std::uint64_t seed, bool verbose) {
     static constexpr std::size_t kSizes[] = {3, 3, 3, 5, 1, 2};
     Outcome out;
     {
-        sim::Cluster cluster(world, kSizes[world.random.below(6)]);
+        sim::Cluster cluster(world, kSizes[world.random.below(6)], /*is_slow=*/seed % 8 == 0);
         out.failure = cluster.run(8 * sim::kSecond);
     }
     out.hash = world.trace_hash();
@@ -166,6 +166,12 @@ constexpr const char* kMustHappen[] = {"crashes",
                                        "power failures",
                                        "power failures everywhere",
                                        "machines emptied",
+                                       "disks rolled back",
+                                       "databases corrupt on a quorum",
+                                       "databases restored beside an intact log",
+                                       "clusters that began with a restore",
+                                       "clusters that stay slow",
+                                       "leaders whose name does not resolve",
                                        "clusters grown from one member",
                                        "founders that discarded a second cluster",
                                        "hash checks agreed",

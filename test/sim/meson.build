@@ -1,6 +1,6 @@
 # The deterministic simulator: the whole store of each member on simulated clock, disks and network.
 sources = files(
-  'clients.cc', 'cluster.cc', 'faults.cc', 'host.cc', 'journal.cc', 'judge.cc', 'lease_clients.cc', 'main.cc', 'reference.cc', 'sim_disk.cc', 'sim_env.cc',
+  'clients.cc', 'cluster.cc', 'faults.cc', 'host.cc', 'journal.cc', 'judge.cc', 'lease_clients.cc', 'main.cc', 'progress.cc', 'reference.cc', 'sim_disk.cc', 'sim_env.cc',
   'sim_fs.cc', 'sim_net.cc', 'storms.cc', 'watchers.cc', 'world.cc')
 sim_exe = executable('sim', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   cpp_pch: 'pch/sim_pch.h',

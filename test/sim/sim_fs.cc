@@ -97,6 +97,11 @@ SimFs::View SimFs::copy(const View& view, std::map<const File*, FilePtr>* copies
     return out;
 }
 
+SimFs::View SimFs::save() const {
+    std::map<const File*, FilePtr> copies;
+    return copy(lasting_, &copies);
+}
+
 void SimFs::freeze_after(std::uint64_t changes, std::function<void()> frozen) {
     if (image_) return;
     freeze_in_ = changes;

@@ -30,6 +30,11 @@ class SimFs {
     };
     using FilePtr = std::shared_ptr<File>;
 
+    struct View {
+        std::map<std::string, FilePtr> files;
+        std::set<std::string> directories;
+    };
+
     explicit SimFs(World& world) : world_(world) {}
 
     // The names of now.
@@ -52,6 +57,10 @@ class SimFs {
     // The process is gone, the machine goes on: what was written stays.
     void process_ended() { thaw(); }
 
+    // A copy of everything, and the return to it. Both follow a power failure.
+    View save() const;
+    void roll_back(View saved) { now_ = lasting_ = std::move(saved); }
+
     void freeze_after(std::uint64_t changes, std::function<void()> frozen);
     void cancel_freeze() { freeze_in_.reset(); }
     bool frozen() const { return image_.has_value(); }
@@ -70,10 +79,6 @@ class SimFs {
     std::uint64_t writes_left = 0;
 
   private:
-    struct View {
-        std::map<std::string, FilePtr> files;
-        std::set<std::string> directories;
-    };
     struct Change {
         enum class Kind { kCreate, kRemove, kRename, kMakeDirectory } kind;
         std::string path;

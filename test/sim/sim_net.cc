@@ -47,8 +47,19 @@ void SimNet::Endpoint::send(raft::Message message) {
     const bool doubled = random.below(100) < net_.doubled_;
     if (doubled) World::cover("messages doubled");
     for (int i = 0; i < (doubled ? 2 : 1); ++i)
-        net_.world_.after(net_.delay(),
+        net_.world_.after(net_.transit(message, bytes.size()),
                           [&net = net_, bytes, from = id_, to] { net.deliver(bytes, from, to); });
+}
+
+raft::LinkState SimNet::Endpoint::link(raft::NodeId /*peer*/) const {
+    return {base::Millis(2 * net_.low_ / kMilli), true};
+}
+
+Micros SimNet::transit(const raft::Message& message, std::size_t bytes) {
+    if (rate == 0 || raft::may_overtake(message.type)) return delay();
+    Micros& arrival = last_arrival_[{message.from, message.to}];
+    arrival = std::max(arrival, world_.now() + delay()) + bytes * kSecond / rate;
+    return arrival - world_.now();
 }
 
 void SimNet::lose_connection(raft::NodeId from, raft::NodeId to) {

@@ -29,6 +29,7 @@ class SimNet {
         void stop() override;
         void set_peers(std::vector<raft::PeerAddress> peers) override;
         void send(raft::Message message) override;
+        raft::LinkState link(raft::NodeId peer) const override;
         void send_snapshot(raft::Message head, raft::ChunkSource chunks,
                            base::UniqueFunction<void(base::Status)> done) override;
 
@@ -60,6 +61,9 @@ class SimNet {
         low_ = low;
         high_ = high;
     }
+    // Each direction of each link carries so many bytes a second, in order, and as TcpPeers does:
+    // only what raft::may_overtake() passes a backlog. 0: no limit, and any order.
+    std::uint64_t rate = 0;
     // How the owner lets an event happen at a member (it may be paused).
     std::function<void(raft::NodeId, base::UniqueFunction<void()>)> run_at;
 
@@ -78,6 +82,7 @@ class SimNet {
   private:
     struct Stream;
     using StreamPtr = std::shared_ptr<Stream>;
+    Micros transit(const raft::Message& message, std::size_t bytes);
     void deliver(std::string bytes, raft::NodeId from, raft::NodeId to);
     void step_stream(const StreamPtr& stream);
     void offer_chunk(const StreamPtr& stream, base::Result<std::string> chunk);
@@ -87,6 +92,7 @@ class SimNet {
     std::map<raft::NodeId, Endpoint*> ends_;
     std::set<std::pair<raft::NodeId, raft::NodeId>> blocked_;
     std::vector<StreamPtr> streams_;  // in the order of their making
+    std::map<std::pair<raft::NodeId, raft::NodeId>, Micros> last_arrival_;
     std::uint64_t loss_ = 0;
     std::uint64_t doubled_ = 0;
     Micros low_ = 200;

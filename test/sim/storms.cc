@@ -103,9 +103,17 @@ void Storms::begin_emptied() {
         if (!peer.learner && peer.id != leader->id()) followers.push_back(peer.id);
     if (followers.size() != 2) return;
     second_ = followers[cluster_.world_.random.below(2)];
-    const Host& second = *cluster_.hosts_.at(second_);
+    Host& second = *cluster_.hosts_.at(second_);
     if (!cluster_.may_damage(second) || !cluster_.all_know(second)) return;
-    cluster_.world_.trace("storm over a member that loses everything");
+    // The leader must have the time to notice it.
+    rolls_back_ = cluster_.with_damage_ && cluster_.world_.now() + 2 * kRest < cluster_.heals_at_;
+    if (rolls_back_) {
+        for (auto& [id, host] : cluster_.hosts_)
+            Cluster::heal_disk(*host);
+        cluster_.crash(second, true);
+        cluster_.start(second);
+    }
+    cluster_.world_.trace("storm over a member that loses data");
     stage_ = Stage::kThirdBehind;
     until_ = cluster_.world_.now() + kBehind;
     first_ = leader->id();
@@ -115,15 +123,33 @@ void Storms::begin_emptied() {
 }
 
 void Storms::empty_one() {
-    stage_ = Stage::kEmptiedAsked;
-    until_ = cluster_.world_.now() + kRest;
     Host& second = *cluster_.hosts_.at(second_);
     if (!cluster_.may_damage(second)) return end();
-    cluster_.crash(*cluster_.hosts_.at(first_), true);
+    if (rolls_back_ && second.has_saved_disk()) return roll_back_one();
+    lose_leader();
     cluster_.crash(second, true);
     cluster_.empty(second);
-    cluster_.net_.heal();
     cluster_.start(second);
+}
+
+void Storms::roll_back_one() {
+    Host& second = *cluster_.hosts_.at(second_);
+    if (!second.up() || !cluster_.hosts_.at(first_)->up()) return end();
+    stage_ = Stage::kRolledBack;
+    until_ = cluster_.world_.now() + kRest;
+    World::cover("disks rolled back");
+    cluster_.world_.trace(fmt::format("the disk of {} is rolled back", second_));
+    second.was_damaged = true;
+    cluster_.crash(second, true);
+    second.roll_back_disk();
+    cluster_.start(second);
+}
+
+void Storms::lose_leader() {
+    stage_ = Stage::kEmptiedAsked;
+    until_ = cluster_.world_.now() + kRest;
+    cluster_.crash(*cluster_.hosts_.at(first_), true);
+    cluster_.net_.heal();
 }
 
 void Storms::sent(const raft::Message& m) {
@@ -165,6 +191,7 @@ void Storms::elected(const Host& host) {
 
 void Storms::step() {
     if (!active()) return;
+    if (cluster_.world_.now() > until_ && stage_ == Stage::kRolledBack) return lose_leader();
     if (cluster_.world_.now() > until_) return stage_ == Stage::kThirdBehind ? empty_one() : end();
     if (stage_ != Stage::kSecondLeaderAlone) return;
     Host& second = *cluster_.hosts_.at(second_);

@@ -170,6 +170,14 @@ struct StoreRole::Impl {
             host_options.replica.initial_members = initial_members(config);
         host_options.replica.heartbeat = base::Millis(config.store.settings.heartbeat_ms);
         host_options.replica.election_min = base::Millis(config.store.settings.election_ms);
+        const raft::Deadlines deadlines = raft::deadlines_for(host_options.replica.election_min);
+        host_options.replica.request_timeout = deadlines.request;
+        host_options.replica.disk_stall = deadlines.disk_stall;
+        host_options.peers.ping = deadlines.ping;
+        host_options.peers.dial = deadlines.dial;
+        host_options.peers.stall = deadlines.stall;
+        host_options.peers.snapshot_stall = deadlines.snapshot_stall;
+        host_options.peers.snapshot_patience = deadlines.snapshot;
         host_options.replica.leader_priority = config.store.leader_priority;
         host_options.replica.lease_reads = config.store.read_mode == "lease";
         host_options.log_directory = config.store.data_dir + "/log";
@@ -268,7 +276,7 @@ struct StoreRole::Impl {
                 listen_on("--listen-metrics-urls", url, std::move(tls), std::move(monitoring)));
         }
         membership.emplace(
-            loop, host->replica(),
+            *kvstore::timers_of(loop), host->replica(),
             kvstore::MembershipWatch::Options{config.name, client_url(config), [this] {
                                                   if (on_removed) on_removed();
                                               }});

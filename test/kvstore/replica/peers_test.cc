@@ -83,10 +83,11 @@ class Proxy {
     // Connections that there are stay, and nothing comes through any more: nobody is told.
     void forget_connections() { forgotten_ = connections_.load(); }
     int connections() const { return connections_; }
+    std::atomic<bool> holds_first{false};  // the first connection is not read
 
   private:
-    // One connection at a time: the snapshot's.
     void serve() {
+        std::vector<std::jthread> relays;
         while (!stopping_) {
             Socket from = acceptor_.accept();
             if (stopping_) return;
@@ -95,14 +96,16 @@ class Proxy {
             boost::system::error_code ec;
             to.connect({boost::asio::ip::make_address("127.0.0.1"), to_}, ec);
             if (ec) continue;
-            relay(from, to, at < cuts_.size() ? cuts_[at] : SIZE_MAX);
+            relays.emplace_back(&Proxy::relay, this, std::move(from), std::move(to),
+                                at < cuts_.size() ? cuts_[at] : SIZE_MAX, connections_.load());
         }
     }
-    void relay(Socket& from, Socket& to, std::size_t bytes) {
-        const int number = connections_;
+    void relay(Socket from, Socket to, std::size_t bytes, int number) {
         const auto pass = [this, number](Socket& a, Socket& b, std::size_t most) {
             Proxy::pass(a, b, most, [this, number] {
                 std::this_thread::sleep_for(pause_);
+                while (number == 1 && holds_first)
+                    std::this_thread::sleep_for(std::chrono::milliseconds(1));
                 return number <= forgotten_;
             });
         };
@@ -291,7 +294,7 @@ TEST_F(PeersTest, ALinkThatIsDeadWithoutAWordIsDialedAnew) {
     });
     wait_until([&] { return other->connected(NodeId(1)); });
     loop_.run_and_wait([&] { other->send(message(1)); });
-    wait_until([&] { return receiver_.messages.size() == 1; });
+    wait_until([&] { return receiver_.messages.size() == 1 && between.connections() >= 2; });
     const int before = between.connections();
     between.forget_connections();
     wait_until([&] { return between.connections() > before && other->connected(NodeId(1)); });
@@ -334,8 +337,43 @@ TEST_F(PeersTest, ASlowLineIsNotTakenForADeadOne) {
     loop_.run_and_wait([&] { other->send(large); });
     wait_until([&] { return receiver_.messages.size() == 1; });
     EXPECT_EQ(ours.unreachable, before);
-    EXPECT_EQ(between.connections(), 1);
+    EXPECT_EQ(between.connections(), 2);  // with the express one
     loop_.run_and_wait([&] { other.reset(); });
+}
+
+TEST_F(PeersTest, HeartbeatsOvertakeABacklogOnlyWhileItMoves) {
+    Proxy between(peers_->port());
+    between.slow_down(std::chrono::milliseconds(2));
+    Receiver ours;
+    std::unique_ptr<TcpPeers> other;
+    loop_.run_and_wait([&] {
+        other = listen(2, 0);
+        other->start(&ours);
+        other->set_peers({{NodeId(1), {fmt::format("http://127.0.0.1:{}", between.port())}}});
+    });
+    wait_until([&] { return between.connections() == 2; });
+    const Message heartbeat{.from = NodeId(2), .to = NodeId(1)};
+    Message large = heartbeat;
+    large.type = MessageType::kPropose;
+    large.payload = std::make_shared<const std::string>(8 << 20, 'x');
+    loop_.run_and_wait([&] { other->send(large); });
+    wait_until([&] {
+        other->send(heartbeat);
+        return !receiver_.messages.empty();
+    });
+    between.holds_first = true;
+    loop_.run_and_wait([&] { EXPECT_EQ(receiver_.messages[0].type, MessageType::kHeartbeat); });
+    int unheard = 0;
+    wait_until([&] {
+        other->send(heartbeat);
+        unheard = std::exchange(receiver_.messages, {}).empty() ? unheard + 1 : 0;
+        return unheard == 50;
+    });
+    between.holds_first = false;
+    loop_.run_and_wait([&] {
+        EXPECT_EQ(ours.unreachable, 0);
+        other.reset();
+    });
 }
 
 TEST_F(PeersTest, AStreamWhoseSenderDoesNotComeBackIsAborted) {

@@ -164,6 +164,8 @@ TEST_F(StreamsTest, ALeaderThatIsElectedAgainStreamsOneSnapshotAnew) {
     const Term first = replica_->term();
     ASSERT_EQ(peers_.streams.size(), 1U);
     pass(base::Millis(3000), false);
+    ASSERT_TRUE(replica_->is_leader());  // the receiver may be syncing the snapshot
+    pass(base::Millis(3000), false);
     ASSERT_FALSE(replica_->is_leader());
     pass(base::Millis(3000), true);
     ASSERT_TRUE(replica_->is_leader());
