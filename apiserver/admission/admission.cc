@@ -176,8 +176,8 @@ const api::ResourceInfo* Admission::find_kind(std::string_view api_version,
     return definitions == nullptr ? nullptr : definitions->find_kind(api_version, kind);
 }
 
-bool Admission::asks_others() const {
-    return webhooks_->are_there();
+bool Admission::asks_others(const AdmittedWrite& write) const {
+    return webhooks_->may_see(write);
 }
 
 StaticManifests::Objects Admission::static_objects() const {
@@ -294,9 +294,20 @@ base::Task<void> Admission::run_mutating(const api::ResourceInfo& resource,
     co_return co_await checks.run(check);
 }
 
-base::Task<Reserved> Admission::reserve(const AdmittedWrite& write, const WriteContext& context) {
+bool Admission::may_defer_claims(const AdmittedWrite& write) {
+    if (write.object->GetDescriptor() != core::Service::descriptor()) return false;
+    const auto& quotas = *api::find_kind("v1", "ResourceQuota");
+    bool has_quota = false;
+    const auto note = [&](const CachedPtr&) { return has_quota = true; };
+    registry_.caches().of(quotas).for_each(quotas.storage_key(write.namespace_name, ""), note);
+    return !has_quota && !asks_others(write);
+}
+
+base::Task<Reserved> Admission::reserve(const AdmittedWrite& write, const WriteContext& context,
+                                        DeferredClaims* deferred) {
     if (write.object->GetDescriptor() == core::Service::descriptor() && write.subresource.empty())
-        co_return co_await allocate_service(registry_, write.object, write.old, context.dry_run);
+        co_return co_await allocate_service(registry_, write.object, write.old, context.dry_run,
+                                            deferred);
     co_return Reserved();
 }
 

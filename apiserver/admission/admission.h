@@ -27,6 +27,15 @@ class Webhooks;
 // Keys of the store that are there for one object only, such as a service's address.
 using Reserved = std::set<std::string>;
 
+// Reservations that the cache shows to be free, and that the object's own transaction makes.
+struct DeferredClaims {
+    bool takes_ports = true;
+    bool has_ip = false;
+    bool has_ports = false;
+    Reserved keys;
+    etcdserverpb::TxnRequest txn;  // their conditions and puts
+};
+
 class Admission {
   public:
     explicit Admission(Registry& registry);
@@ -51,16 +60,20 @@ class Admission {
     base::Status choose(const std::vector<std::string>& enabled,
                         const std::vector<std::string>& disabled);
 
-    // Whether others are asked about writes: each is to be shown once, as it is, and not first as
-    // it would be on an old cache.
-    bool asks_others() const;
+    // Whether others are asked about this write: it is to be shown once, as it is, and not first
+    // as it would be on an old cache.
+    bool asks_others(const AdmittedWrite& write) const;
     // `write`: of the stored `resource`, as its client sent it but for defaults. May change the
     // object. Forbidden, NotFound, … with the plug-in's reason.
     base::Task<void> admit(const api::ResourceInfo& resource, AdmittedWrite write,
                            const WriteContext& context);
     // Gives the prepared object what only one may have. That is given back, by release(), when the
-    // object is not stored.
-    base::Task<Reserved> reserve(const AdmittedWrite& write, const WriteContext& context);
+    // object is not stored. What it leaves to `deferred`, which may be null, is not in the result.
+    base::Task<Reserved> reserve(const AdmittedWrite& write, const WriteContext& context,
+                                 DeferredClaims* deferred);
+    // Whether the new object has reservations, and confirm() has no effects, so that it can run
+    // again if a deferred one turns out to be taken.
+    bool may_defer_claims(const AdmittedWrite& write);
     // Shows the valid object, which does not change any more, to those who may refuse it.
     base::Task<void> confirm(const api::ResourceInfo& resource, AdmittedWrite write,
                              const WriteContext& context);
@@ -143,7 +156,7 @@ base::Status check_limits(CacheSet& caches, const api::ResourceInfo& resource,
 // node ports are keys below /registry/ranges/. `service` gets what it does not have; `old` is what
 // it replaces, or null. A dry run looks, and reserves nothing.
 base::Task<Reserved> allocate_service(Registry& registry, std::shared_ptr<api::Message> service,
-                                      api::ObjectPtr old, bool dry_run);
+                                      api::ObjectPtr old, bool dry_run, DeferredClaims* deferred);
 // What a stored object holds; nothing but for services.
 Reserved reserved_by(const api::Message& object);
 

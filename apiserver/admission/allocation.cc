@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/proto/core_v1_service.pb.h"
+#include "api/proto/networking_v1.pb.h"
 #include "api/status.h"
 #include "apiserver/admission/node_ports.h"
 #include "apiserver/admission/service_index.h"
@@ -36,14 +37,38 @@ base::Task<bool> is_used_by_another(Registry& registry, std::string key, std::st
     co_return false;
 }
 
+// False if the key has to be reserved at once.
+bool defer(Registry& registry, const std::string& key, const std::string& value,
+           DeferredClaims* claims) {
+    // A transaction takes only so many operations.
+    constexpr std::size_t kMaxClaims = 100;
+    if (claims == nullptr || claims->keys.size() == kMaxClaims) return false;
+    if (key.starts_with(kNodePortPrefix)) {
+        if (!claims->takes_ports) return false;
+        if (!std::exchange(claims->has_ports, true))
+            kvstore::require_revision(kBitmapKey, 0, &claims->txn);
+    } else {
+        const auto& known = registry.caches().of(api::resource_of<api::networking::IPAddress>());
+        // Only one, because a watch cannot resume between two IPAddresses of one revision.
+        if (known.find(key) || std::exchange(claims->has_ip, true)) return false;
+    }
+    claims->keys.insert(key);
+    kvstore::require_revision(key, 0, &claims->txn);
+    auto* put = claims->txn.add_success()->mutable_request_put();
+    put->set_key(key);
+    put->set_value(value);
+    return true;
+}
+
 }  // namespace
 
 base::Task<bool> reserve(Registry& registry, std::string key, std::string value,
                          Allocation* allocation) {
     // The same port may be there with two protocols.
-    if (allocation->before.contains(key) || allocation->taken.contains(key)) co_return true;
+    if (allocation->has(key)) co_return true;
     CO_TRY(const bool is_used, co_await is_used_by_another(registry, key, allocation->service));
     if (is_used) co_return false;
+    if (defer(registry, key, value, allocation->deferred)) co_return true;
     CO_TRY(const auto claim, co_await claim_in_bitmap(registry.store(), key, allocation->dry_run));
     if (claim == BitmapClaim::kTaken) co_return false;
     // The bit has to be released even if the write below fails.
@@ -113,8 +138,9 @@ base::Task<void> allocate(Registry& registry, core::Service* service, api::Objec
 }  // namespace
 
 base::Task<Reserved> allocate_service(Registry& registry, std::shared_ptr<api::Message> object,
-                                      api::ObjectPtr old, bool dry_run) {
+                                      api::ObjectPtr old, bool dry_run, DeferredClaims* deferred) {
     Allocation allocation;
+    allocation.deferred = deferred;
     const auto& m = api::meta_of(*object);
     allocation.service = api::resource_of<core::Service>().storage_key(m.namespace_(), m.name());
     allocation.dry_run = dry_run;

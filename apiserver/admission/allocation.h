@@ -26,6 +26,12 @@ struct Allocation {
     bool dry_run = false;  // looks, and reserves nothing
     Reserved before;       // what it had already
     Reserved taken;
+    DeferredClaims* deferred = nullptr;
+
+    bool has(const std::string& key) const {
+        return before.contains(key) || taken.contains(key) ||
+               (deferred != nullptr && deferred->keys.contains(key));
+    }
 };
 
 // Whether `key` was free, or the service has it.

@@ -12,7 +12,6 @@
 namespace apiserver {
 namespace {
 
-constexpr const char* kBitmapKey = "/registry/ranges/servicenodeports";
 constexpr const char* kContended = "the node port bitmap is changing too often; try again";
 
 // -1 unless the text is a number from 0 to 65535.

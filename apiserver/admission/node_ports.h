@@ -19,6 +19,8 @@ struct PortRange {
     bool contains(int port) const { return port >= first && port <= last; }
 };
 
+inline constexpr const char* kBitmapKey = "/registry/ranges/servicenodeports";
+
 enum class BitmapClaim {
     kNotShared,  // no kube-apiserver is running, or the port is outside its range
     kClaimed,

@@ -211,8 +211,9 @@ Registry::Transform refunded(QuotaAmounts amounts) {
 }
 
 base::Task<void> update_usage(Admitting write, Quota quota, Registry::Transform change,
-                              bool dry_run) {
+                              bool dry_run, std::string absent_key = {}) {
     WriteContext own = WriteContext::own();
+    own.absent_key = std::move(absent_key);
     own.dry_run = dry_run;
     const auto done = co_await write.registry.update(
         api::resource_of<core::ResourceQuota>(), write.write.namespace_name,
@@ -222,11 +223,19 @@ base::Task<void> update_usage(Admitting write, Quota quota, Registry::Transform 
     co_return base::Status();
 }
 
-// Charges every quota, or none.
+// The key of a create that fails if its name is taken, or "". The registry retries a generated name
+// with another suffix.
+std::string key_to_create(const Admitting& write) {
+    if (write.write.old || write.write.has_generated_name) return {};
+    return write.resource.storage_key(write.write.namespace_name, write.write.name);
+}
+
+// Charges every quota, or none. AlreadyExists if the object's name is taken.
 base::Task<void> charge_all(Admitting write, std::vector<Charge> all, bool dry_run) {
     for (std::size_t i = 0; i < all.size(); ++i) {
         auto charge = charged(write.resource, write.write.name, all[i].amounts);
-        const auto done = co_await update_usage(write, all[i].quota, std::move(charge), dry_run);
+        const auto done = co_await update_usage(write, all[i].quota, std::move(charge), dry_run,
+                                                i == 0 ? key_to_create(write) : "");
         if (done) continue;
         for (std::size_t earlier = 0; earlier < i && !dry_run; ++earlier) {
             auto refund = refunded(all[earlier].amounts);
@@ -238,16 +247,12 @@ base::Task<void> charge_all(Admitting write, std::vector<Charge> all, bool dry_r
     co_return base::Status();
 }
 
-// A create that is going to fail with AlreadyExists fails before it is charged. The registry
-// retries a generated name with another suffix.
+// A taken name is reported before a lack of quota.
 base::Task<void> check_name_is_free(Admitting write) {
-    if (write.write.old || write.write.has_generated_name) co_return base::Status();
-    CO_TRY_VOID(co_await write.caches().wait_fresh());
-    const std::string key =
-        write.resource.storage_key(write.write.namespace_name, write.write.name);
-    const ObjectCache& cache = write.caches().of(write.resource);
-    const CachedPtr found = cache.find(key);
-    if (!found || !cache.check_loaded()) co_return base::Status();
+    const std::string key = key_to_create(write);
+    if (key.empty()) co_return base::Status();
+    CO_TRY(const CachedPtr found, co_await write.registry.read_store(write.resource, key));
+    if (!found) co_return base::Status();
     co_return name_is_taken(*write.write.asked, api::meta_of(write.subject()), found->object());
 }
 
@@ -263,11 +268,17 @@ base::Task<void> charge_quotas(Admitting write) {
             CO_TRY_VOID(check_limited(write, limited));
     CO_TRY(const std::vector<Charge> all, charges(write));
     if (all.empty()) co_return base::Status();
-    CO_TRY_VOID(co_await check_name_is_free(write));
     // Most rejections need no refund if all quotas are checked before the first is charged.
-    if (write.context.dry_run || all.size() > 1) CO_TRY_VOID(co_await charge_all(write, all, true));
-    if (write.context.dry_run) co_return base::Status();
-    co_return co_await charge_all(write, all, false);
+    const bool seems_full = std::ranges::any_of(all.begin() + 1, all.end(), [](const Charge& one) {
+        return !refusal(*one.quota, one.amounts).empty();
+    });
+    base::Status done;
+    if (write.context.dry_run || seems_full) done = co_await charge_all(write, all, true);
+    if (done && !write.context.dry_run) done = co_await charge_all(write, all, false);
+    if (done || api::http_status(done.error()) >= 500) co_return done;
+    CO_TRY_VOID(co_await check_name_is_free(write));
+    if (!api::is_already_exists(done.error())) co_return done;
+    co_return name_is_taken(*write.write.asked, api::meta_of(write.subject()), nullptr);
 }
 
 }  // namespace apiserver

@@ -49,8 +49,7 @@ base::Task<std::int32_t> take_any(Registry& registry, const core::Service* servi
     for (auto i = order.next(); i && attempts < kAttempts; i = order.next()) {
         const auto port = range.first + static_cast<std::int32_t>(*i);
         // One that the service has for something else is not free.
-        if (port == 0 || allocation->before.contains(port_key(port)) ||
-            allocation->taken.contains(port_key(port)) ||
+        if (port == 0 || allocation->has(port_key(port)) ||
             registry.admission().services().users().contains(port_key(port)))
             continue;
         ++attempts;

@@ -139,9 +139,10 @@ const std::vector<std::shared_ptr<const Webhook>>& Webhooks::current(List* list)
     return list->webhooks;
 }
 
-bool Webhooks::are_there() {
-    return !current<MutatingWebhookConfiguration>(&mutating_).empty() ||
-           !current<ValidatingWebhookConfiguration>(&validating_).empty();
+bool Webhooks::may_see(const AdmittedWrite& write) {
+    const auto matches = [&](const auto& one) { return one->filter.wanted_as(write) != nullptr; };
+    return std::ranges::any_of(current<MutatingWebhookConfiguration>(&mutating_), matches) ||
+           std::ranges::any_of(current<ValidatingWebhookConfiguration>(&validating_), matches);
 }
 
 base::Result<const api::ResourceInfo*> Webhooks::wanted_as(const Webhook& webhook,

@@ -22,7 +22,8 @@ class Webhooks {
     explicit Webhooks(Registry& registry)
         : registry_(registry), calls_(registry.caches(), "kube-apiserver-admission") {}
 
-    bool are_there();
+    // Whether the rules of any webhook match. `write` needs no objects.
+    bool may_see(const AdmittedWrite& write);
 
     // Which of the mutating ones have been asked about a write.
     struct Round {

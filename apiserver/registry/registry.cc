@@ -2,6 +2,7 @@
 
 #include "api/status.h"
 #include "apiserver/admission/admission.h"
+#include "apiserver/admission/allocation.h"
 #include "apiserver/admission/node_ports.h"
 #include "apiserver/auth/authorizer.h"
 #include "apiserver/cache/stored_object.h"
@@ -187,9 +188,19 @@ base::Task<bool> Registry::erase(const api::ResourceInfo& resource, std::string 
     while (!held.empty() && txn.success_size() < kAtOnce)
         txn.add_success()->mutable_request_delete_range()->set_key(
             *freed.insert(held.extract(held.begin())).position);
-    CO_TRY(const auto erased, co_await commit(resource, std::move(key), std::move(txn), at_revision,
-                                              std::move(term), found));
-    if (erased && !freed.empty()) (void)co_await release_in_bitmap(store_, std::move(freed));
+    const bool has_ports = std::ranges::any_of(
+        freed, [](const std::string& one) { return one.starts_with(kNodePortPrefix); });
+    const bool expects_no_bitmap = has_ports && !has_port_bitmap_;
+    if (expects_no_bitmap) kvstore::require_revision(kBitmapKey, 0, &txn);
+    CO_TRY(const auto erased,
+           co_await commit(resource, key, std::move(txn), at_revision, term, found));
+    if (!erased && expects_no_bitmap && *found && (*found)->revision() == at_revision) {
+        has_port_bitmap_ = true;
+        held.merge(freed);
+        co_return co_await erase(resource, key, at_revision, std::move(held), term, found);
+    }
+    if (erased && has_ports && !expects_no_bitmap)
+        (void)co_await release_in_bitmap(store_, std::move(freed));
     if (erased) co_await admission_->release(std::move(held), nullptr);
     co_return erased.has_value();
 }

@@ -63,6 +63,8 @@ struct WriteContext {
     bool is_patch = false;
     // Of a create: the result of kinds::owned_empty_lists().
     std::string empty_lists;
+    // Of an update of a built-in kind: it fails with AlreadyExists if this storage key exists.
+    std::string absent_key;
 
     // Of what the API server writes by itself.
     static WriteContext own();
@@ -100,6 +102,9 @@ class Registry {
     // get().
     base::Result<CachedPtr> get_cached(const api::ResourceInfo& resource,
                                        std::string_view namespace_name, std::string_view name);
+
+    // The datastore's value at this storage key. Null if there is none.
+    base::Task<CachedPtr> read_store(const api::ResourceInfo& resource, std::string key);
 
     // Stores a new object. `object` is completed: name, uid, defaults, what admission adds.
     base::Task<api::ObjectPtr> create(const api::ResourceInfo& resource, std::string namespace_name,
@@ -140,8 +145,10 @@ class Registry {
                                       const api::ResourceInfo& asked, std::string namespace_name,
                                       std::string name, RemoveOptions options,
                                       WriteContext context);
+    struct Removal;
+    // Nullopt if the object has changed.
+    base::Task<std::optional<Removed>> try_remove(Removal* removal);
     base::Awaitable<api::ObjectPtr> last_seen(CachedPtr current, const api::ResourceInfo& asked);
-    base::Task<CachedPtr> read_store(const api::ResourceInfo& resource, std::string key);
     // Carries `txn` out if the key is at `at_revision` (0: not there). Answers its own revision, or
     // nullopt when something else is there; `found` is then what.
     base::Task<std::optional<std::int64_t>> commit(const api::ResourceInfo& resource,
@@ -172,6 +179,9 @@ class Registry {
     std::unique_ptr<Authorizer> authorizer_;
     std::unique_ptr<Converter> converter_;
     std::unique_ptr<Admission> admission_;
+    std::optional<bool> has_atomic_txns_;  // unlike kine
+    // kube-apiserver's. Until it is seen, transactions on node ports require that there is none.
+    bool has_port_bitmap_ = false;
     // Consecutive Events share a lease, because each lease costs a grant and a revocation.
     std::int64_t lease_id_ = 0;
     std::size_t events_written_ = 0;

@@ -58,60 +58,96 @@ base::Awaitable<api::ObjectPtr> Registry::last_seen(CachedPtr current,
     co_return nullptr;
 }
 
+struct Registry::Removal {
+    const api::ResourceInfo& resource;
+    const RemoveOptions& options;
+    const WriteContext& context;
+    const AdmittedWrite request;
+    const std::string key;
+    const std::int64_t schema = schema_revision(resource);
+    CachedPtr current;
+    bool is_fresh = false;  // the datastore has returned `current`, or was sent a condition on it
+};
+
+base::Task<std::optional<Removed>> Registry::try_remove(Removal* removal) {
+    const auto& resource = removal->resource;
+    const auto& asked = *removal->request.asked;
+    const auto& options = removal->options.options;
+    const auto& context = removal->context;
+    const CachedPtr current = removal->current;
+    // It stays in the version that it is stored in: nobody has to convert it for that.
+    const api::ResourceInfo& form = current->stored_in(resource);
+    const Draft draft = Draft::of_copy(Cached::in_version(current, form));
+    const api::ObjectPtr& old = draft.old();
+    api::ObjectPtr seen = co_await last_seen(current, asked);
+    const auto& before = api::meta_of(*old);
+    CO_TRY_VOID(check_preconditions(asked, before, options.uid, options.resource_version));
+    AdmittedWrite told = removal->request;
+    told.namespace_name = before.namespace_();
+    told.old = seen;
+    if (seen == nullptr) {
+        // Admission gets the whole object, in its stored version. The client gets its metadata.
+        told.asked = &form;
+        told.old = old;
+        const std::shared_ptr<api::Message> bare(asked.prototype().New());
+        *api::mutable_meta(bare.get()) = before;
+        seen = bare;
+    }
+    CO_TRY_VOID(co_await admission_->admit(resource, told, context));
+    CO_TRY_VOID(co_await admission_->confirm(resource, told, context));
+
+    const auto& object = draft.object();
+    const bool has_grace = mark_deleted(resource, *old, options, api::wall_now(), object.get());
+    if (is_due(resource, *object)) {
+        if (removal->options.dry_run) co_return std::optional(Removed{seen, true});
+        removal->is_fresh = true;
+        CO_TRY(const bool erased,
+               co_await erase(resource, removal->key, current->revision(), reserved_by(*old),
+                              context.term, &removal->current));
+        // The response says that a grace period is over.
+        co_return erased ? std::optional(Removed{has_grace ? object : seen, true}) : std::nullopt;
+    }
+    auto* m = api::mutable_meta(object.get());
+    m->clear_resourceversion();
+    std::string value = encode_in(form, draft);
+    std::optional<std::int64_t> written = current->revision();
+    if (!removal->options.dry_run && value != current->bytes()) {
+        removal->is_fresh = true;
+        CO_TRY(written,
+               co_await write(resource, removal->key, std::move(value), current->revision(),
+                              removal->schema, context.term, &removal->current));
+    }
+    if (!written) co_return std::optional<Removed>();
+    m->set_resourceversion(std::to_string(*written));
+    co_return std::optional(Removed{with_metadata(old, seen, object), false});
+}
+
 base::Task<Removed> Registry::remove_stored(const api::ResourceInfo& resource,
                                             const api::ResourceInfo& asked,
                                             std::string namespace_name, std::string name,
-                                            RemoveOptions remove_options, WriteContext context) {
-    const auto& options = remove_options.options;
-    const std::string key = resource.storage_key(namespace_name, name);
-    const std::int64_t schema = schema_revision(resource);
-    CO_TRY(CachedPtr current, co_await read_store(resource, key));
-    if (current) warn_of_deletion(resource, options, context);
+                                            RemoveOptions options, WriteContext context) {
+    const AdmittedWrite request{
+        .asked = &asked, .operation = "DELETE", .name = name, .deletion = &options.options};
+    Removal removal{resource, options, context, request,
+                    resource.storage_key(namespace_name, name)};
+    CachedPtr& current = removal.current;
+    if (!admission_->asks_others(request)) current = caches_.of(resource).find(removal.key);
+    if (!current) {
+        CO_TRY(current, co_await read_store(resource, removal.key));
+        removal.is_fresh = true;
+    }
     for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
         if (!current) co_return api::not_found(asked.qualified(), name);
-        // It stays in the version that it is stored in: nobody has to convert it for that.
-        const api::ResourceInfo& form = current->stored_in(resource);
-        const Draft draft = Draft::of_copy(Cached::in_version(current, form));
-        const api::ObjectPtr& old = draft.old();
-        api::ObjectPtr seen = co_await last_seen(current, asked);
-        const auto& before = api::meta_of(*old);
-        CO_TRY_VOID(check_preconditions(asked, before, options.uid, options.resource_version));
-        AdmittedWrite told{&asked, "", "DELETE", name, before.namespace_(), nullptr, seen, &options};
-        if (seen == nullptr) {
-            // Admission gets the whole object, in its stored version. The client gets its metadata.
-            told.asked = &form;
-            told.old = old;
-            const std::shared_ptr<api::Message> bare(asked.prototype().New());
-            *api::mutable_meta(bare.get()) = before;
-            seen = bare;
+        warn_of_deletion(resource, options.options, context);
+        const std::int64_t revision = current->revision();
+        auto result = co_await try_remove(&removal);
+        // The cache may be behind. Only a transaction would notice that by itself.
+        if (!std::exchange(removal.is_fresh, true)) {
+            CO_TRY(current, co_await read_store(resource, removal.key));
+            if (!current || current->revision() != revision) continue;
         }
-        CO_TRY_VOID(co_await admission_->admit(resource, told, context));
-        CO_TRY_VOID(co_await admission_->confirm(resource, told, context));
-
-        const auto& object = draft.object();
-        const bool has_grace = mark_deleted(resource, *old, options, api::wall_now(), object.get());
-        CachedPtr found;
-        if (is_due(resource, *object)) {
-            if (remove_options.dry_run) co_return Removed{seen, true};
-            CO_TRY(const bool erased, co_await erase(resource, key, current->revision(),
-                                                     reserved_by(*old), context.term, &found));
-            // The response says that a grace period is over.
-            if (erased) co_return Removed{has_grace ? object : seen, true};
-        } else {
-            auto* m = api::mutable_meta(object.get());
-            m->clear_resourceversion();
-            std::string value = encode_in(form, draft);
-            std::optional<std::int64_t> written = current->revision();
-            if (!remove_options.dry_run && value != current->bytes()) {
-                CO_TRY(written, co_await write(resource, key, std::move(value), current->revision(),
-                                               schema, context.term, &found));
-            }
-            if (written) {
-                m->set_resourceversion(std::to_string(*written));
-                co_return Removed{with_metadata(old, seen, object), false};
-            }
-        }
-        current = std::move(found);
+        CO_TRY(auto removed, std::move(result));
+        if (removed) co_return std::move(*removed);
     }
     co_return api::conflict(asked.qualified(), name);
 }

@@ -9,6 +9,7 @@
 #include "api/status.h"
 #include "api/util.h"
 #include "apiserver/admission/admission.h"
+#include "apiserver/admission/node_ports.h"
 #include "apiserver/cache/stored_object.h"
 #include "apiserver/custom/converter.h"
 #include "apiserver/encryption/encrypting_store.h"
@@ -25,6 +26,8 @@
 #include "kinds/gated.h"
 #include "kinds/kind.h"
 #include "kinds/status_metadata.h"
+#include "kvstore/compare.h"
+#include "kvstore/kine.h"
 
 namespace apiserver {
 namespace {
@@ -130,13 +133,17 @@ class Registry::Write {
     // Runs an attempt, and releases what it has reserved but not stored.
     Attempt run(Attempt attempt);
     Attempt try_create();
+    // Stores the object and its reservations in one transaction. After nullopt, the draft is as it
+    // was, and try_create() finds out what is taken.
+    Attempt try_create_with_claims();
     Attempt try_update(const Transform* transform);
     base::Task<void> draft_update(const Transform* transform);
     // The steps after the draft's last change, up to its bytes.
-    base::Task<void> validate();
+    base::Task<void> validate(DeferredClaims* deferred = nullptr);
     base::Task<void> encode();
     bool is_unchanged();
-    Attempt put();
+    // `txn` has further conditions and writes, for built-in kinds only.
+    Attempt put(etcdserverpb::TxnRequest txn = {});
     base::Task<api::ObjectPtr> result_at(std::int64_t revision);
     base::Task<void> read_current();
     bool returns_envelope() const {
@@ -185,11 +192,11 @@ base::Task<void> Registry::Write::encode() {
     co_return base::Status();
 }
 
-base::Task<void> Registry::Write::validate() {
+base::Task<void> Registry::Write::validate(DeferredClaims* deferred) {
     const api::Message& object = *draft_.object();
     const api::Message* const old = draft_.old().get();
     const std::string& subresource = request_.subresource;
-    CO_TRY(reserved_, co_await registry_.admission().reserve(request_, context_));
+    CO_TRY(reserved_, co_await registry_.admission().reserve(request_, context_, deferred));
     auto errors = old == nullptr
                       ? kinds::validate_create(resource_, object, asked_)
                       : kinds::validate_update(resource_, object, *old, subresource, asked_);
@@ -208,12 +215,20 @@ base::Task<void> Registry::Write::validate() {
     co_return co_await encode();
 }
 
-Registry::Write::Attempt Registry::Write::put() {
+Registry::Write::Attempt Registry::Write::put(etcdserverpb::TxnRequest txn) {
     CO_TRY_VOID(flow::admit_growth(current_ ? current_->size() : 0, draft_.value().size()));
     const std::int64_t revision = current_ ? current_->revision() : 0;
-    auto written = co_await registry_.write(resource_, key_, draft_.value(), revision, schema_,
-                                            context_.term, &current_);
+    if (!context_.absent_key.empty()) kvstore::require_revision(context_.absent_key, 0, &txn);
+    auto writing = txn.compare().empty()
+                       ? registry_.write(resource_, key_, draft_.value(), revision, schema_,
+                                         context_.term, &current_)
+                       : registry_.put(resource_, key_, draft_.value(), std::move(txn), revision,
+                                       context_.term, &current_);
+    auto written = co_await std::move(writing);
     is_fresh_ = true;
+    if (!context_.absent_key.empty() && written && !*written && current_ &&
+        current_->revision() == revision)
+        co_return api::already_exists("key", context_.absent_key);
     // The object may fit without its managedFields, but server-side apply needs them.
     if (!written && api::http_status(written.error()) == 413 && !context_.applied &&
         !std::exchange(drops_managed_fields_, true))
@@ -274,10 +289,41 @@ base::Task<api::ObjectPtr> Registry::Write::create(std::string namespace_name,
     *m->mutable_creationtimestamp() = api::to_time(api::wall_now());
     warn(kinds::drop_gated(request_.object.get(), nullptr), context_);
     kinds::prepare_create(resource_, request_.object.get());
-    CO_TRY(const auto revision, co_await run(try_create()));
-    if (!revision) co_return name_is_taken(asked_, *m, current_ ? current_->object() : nullptr);
+    std::optional<std::int64_t> revision;
+    if (!context_.dry_run && registry_.admission().may_defer_claims(request_)) {
+        CO_TRY(revision, co_await run(try_create_with_claims()));
+    }
+    if (!revision) {
+        current_ = nullptr;
+        CO_TRY(revision, co_await run(try_create()));
+    }
+    if (!revision)
+        co_return name_is_taken(asked_, *draft_.meta(), current_ ? current_->object() : nullptr);
     if (context_.dry_run && !asked_.converted_by_webhook) co_return draft_.object();
     co_return co_await result_at(*revision);
+}
+
+Registry::Write::Attempt Registry::Write::try_create_with_claims() {
+    if (!registry_.has_atomic_txns_)
+        if (const auto status = co_await registry_.store().status())
+            registry_.has_atomic_txns_ = !kvstore::is_from_kine(*status);
+    if (registry_.has_atomic_txns_ != true) co_return std::optional<std::int64_t>();
+    auto unallocated = api::clone(*draft_.object());
+    DeferredClaims claims{.takes_ports = !registry_.has_port_bitmap_};
+    CO_TRY_VOID(co_await validate(&claims));
+    key_ = resource_.storage_key(request_.namespace_name, request_.name);
+    CO_TRY(const auto written, co_await put(std::move(claims.txn)));
+    if (written) co_return written;
+    draft_ = Draft(std::move(unallocated));
+    request_.object = draft_.object();
+    drops_managed_fields_ = false;
+    if (claims.has_ports) {
+        etcdserverpb::RangeRequest bitmap;
+        bitmap.set_key(kBitmapKey);
+        CO_TRY(const auto found, co_await registry_.store().range(std::move(bitmap)));
+        registry_.has_port_bitmap_ = !found.kvs().empty();
+    }
+    co_return written;
 }
 
 Registry::Write::Attempt Registry::Write::try_create() {
@@ -303,7 +349,7 @@ base::Task<api::ObjectPtr> Registry::Write::update(std::string namespace_name, s
     key_ = resource_.storage_key(namespace_name, name);
     request_.operation = "UPDATE";
     request_.subresource = std::move(subresource);
-    if (!registry_.admission().asks_others())
+    if (!registry_.admission().asks_others(request_))
         current_ = registry_.caches().of(resource_).find(key_);
     if (!current_) CO_TRY_VOID(co_await read_current());
     for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {

@@ -16,6 +16,8 @@ class MemoryStore : public kvstore::Client {
     const std::map<std::string, mvccpb::KeyValue>& keys() const { return keys_; }
     bool full = false;  // takes no puts
     std::string failing_key;  // a transaction that begins with a put of it fails
+    int calls = 0;  // ranges and transactions
+    std::uint64_t member_id = 1;
     std::function<void()> after_next_range;
     std::int64_t revision() const { return revision_; }
     // For the test itself: each is a revision.
@@ -29,6 +31,7 @@ class MemoryStore : public kvstore::Client {
     }
 
     base::Task<etcdserverpb::RangeResponse> range(etcdserverpb::RangeRequest request) override {
+        ++calls;
         etcdserverpb::RangeResponse out;
         out.mutable_header()->set_revision(revision_);
         for (auto it = keys_.lower_bound(request.key());
@@ -39,6 +42,7 @@ class MemoryStore : public kvstore::Client {
         co_return out;
     }
     base::Task<etcdserverpb::TxnResponse> txn(etcdserverpb::TxnRequest request) override {
+        ++calls;
         etcdserverpb::TxnResponse out;
         out.set_succeeded(true);
         for (const auto& c : request.compare()) {
@@ -66,6 +70,7 @@ class MemoryStore : public kvstore::Client {
                 if (keys_.erase(key) > 0) on_change(key, nullptr);
             }
             if (!operation.has_request_range()) continue;
+            --calls;
             CO_TRY(*response->mutable_response_range(), co_await range(operation.request_range()));
         }
         out.mutable_header()->set_revision(revision_);
@@ -94,7 +99,9 @@ class MemoryStore : public kvstore::Client {
         co_return base::unimplemented("lease_keep_alive");
     }
     base::Task<etcdserverpb::StatusResponse> status() override {
-        co_return etcdserverpb::StatusResponse();
+        etcdserverpb::StatusResponse out;
+        out.mutable_header()->set_member_id(member_id);
+        co_return out;
     }
     base::Task<std::shared_ptr<kvstore::Watcher>> watch(kvstore::WatchOptions) override {
         co_return base::unimplemented("watch");
