@@ -11,6 +11,7 @@
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/registry/identity_lease.h"
 #include "apiserver/tracing/tracer.h"
+#include "base/beat.h"
 #include "base/log.h"
 
 namespace apiserver {
@@ -148,7 +149,8 @@ base::Awaitable<void> ApiServer::stop_workers(base::Millis drain) {
 
 base::Awaitable<void> ApiServer::keep_endpoints() {
     while (!sequencer_.tasks().stopping()) {
-        if (auto slept = co_await base::sleep_for(MasterEndpoints::kRenewEvery); !slept) co_return;
+        if (auto slept = co_await base::sleep_until_beat(MasterEndpoints::kRenewEvery); !slept)
+            co_return;
         if (!is_bootstrapped_ || !caches().ready()) continue;
         if (auto published = co_await endpoints_->publish(); !published)
             LOG_DEBUG("apiserver", "cannot update the endpoints of the kubernetes Service: {}",
@@ -159,7 +161,7 @@ base::Awaitable<void> ApiServer::keep_endpoints() {
 base::Awaitable<void> ApiServer::keep_flow_conditions() {
     constexpr base::Millis kCheckEvery{1'000};
     for (std::uint64_t seen = 0; !sequencer_.tasks().stopping();) {
-        if (auto slept = co_await base::sleep_for(kCheckEvery); !slept) co_return;
+        if (auto slept = co_await base::sleep_until_beat(kCheckEvery); !slept) co_return;
         if (!is_bootstrapped_ || !caches().ready()) continue;
         // After a failure, bootstrap() tries again and logs it.
         if (const auto now = sequencer_.flow().priorities().changes(); std::exchange(seen, now) != now)

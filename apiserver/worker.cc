@@ -10,6 +10,7 @@
 #include "apiserver/operations/watch.h"
 #include "apiserver/proxy/api_services.h"
 #include "apiserver/server.h"
+#include "base/beat.h"
 #include "base/file.h"
 #include "base/log.h"
 
@@ -32,7 +33,7 @@ base::Task<void> wait_for_new_cas(base::Millis pause, const net::ServerTls* tls,
                                   ApiServices* services, std::string published) {
     constexpr base::Millis kCheckEvery{1000};
     for (; tls != nullptr && pause > kCheckEvery; pause -= kCheckEvery) {
-        CO_TRY_VOID(co_await base::sleep_for(kCheckEvery));
+        CO_TRY_VOID(co_await base::sleep_until_beat(kCheckEvery));
         if (published_cas(*tls, *services) != published) co_return base::Status();
     }
     co_return co_await base::sleep_for(pause);

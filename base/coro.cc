@@ -5,6 +5,7 @@
 #include <boost/asio/redirect_error.hpp>
 #include <vector>
 
+#include "base/beat.h"
 #include "base/later.h"
 #include "base/log.h"
 #include "base/virtual_time.h"
@@ -46,9 +47,10 @@ Task<void> sleep_in_virtual_time(VirtualTime* time, Millis duration) {
     co_return outcome;
 }
 
-Task<void> sleep_in_real_time(Millis duration) {
+template <class DurationOrTime>
+Task<void> sleep_in_real_time(DurationOrTime end) {
     AccountPtr account = current_account();
-    asio::steady_timer timer(co_await asio::this_coro::executor, duration);
+    asio::steady_timer timer(co_await asio::this_coro::executor, end);
     boost::system::error_code ec;
     co_await timer.async_wait(asio::redirect_error(asio::use_awaitable, ec));
     charge_to(std::move(account));
@@ -61,6 +63,10 @@ Task<void> sleep_in_real_time(Millis duration) {
 Task<void> sleep_for(Millis duration) {
     if (auto* time = VirtualTime::current()) return sleep_in_virtual_time(time, duration);
     return sleep_in_real_time(duration);
+}
+
+Task<void> sleep_until_beat(Millis period) {
+    return in_virtual_time() ? sleep_for(period) : sleep_in_real_time(next_beat(period));
 }
 
 struct TaskGroup::Impl {

@@ -42,12 +42,13 @@ void collapse_heap_and_code() {
     constexpr double kOwnShare = 0.02;
     init_thread("huge-pages");
     std::size_t heap_then = 0;
-    for (double before = 0;;) {
-        std::this_thread::sleep_for(std::chrono::seconds(1));
+    for (double before = 0, seconds = 1;;) {
+        std::this_thread::sleep_for(std::chrono::duration<double>(seconds));
         const double used = static_cast<double>(std::clock()) / CLOCKS_PER_SEC;
         const double own = std::chrono::duration<double>(thread_cpu_time()).count();
         // Starting up takes less than a CPU-second, and does not count as load.
-        const bool may_run = used - before >= kBusyCores && own < (used - 1) * kOwnShare;
+        const bool may_run = used - before >= kBusyCores * seconds && own < (used - 1) * kOwnShare;
+        seconds = used - before >= kBusyCores ? 1 : 5;
         before = used;
         // A pass reads the whole page map, and finds little unless the heap has grown.
         const std::size_t heap = may_run ? anonymous_memory_bytes() : heap_then;

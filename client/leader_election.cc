@@ -2,6 +2,7 @@
 
 #include "api/status.h"
 #include "api/util.h"
+#include "base/beat.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metrics.h"
@@ -107,21 +108,24 @@ base::Awaitable<void> LeaderElector::run() {
 
 base::Awaitable<void> LeaderElector::pause(base::Millis most) {
     gone_.clear();
+    if (leading_ && most > most.zero()) {
+        // The leaders on one host renew together, and so share an fsync.
+        (void)co_await base::sleep_until_beat(most);
+        co_return;
+    }
     if (leading_ || !options_.is_gone || holder() == options_.identity || !is_present(observed_)) {
         (void)co_await base::sleep_for(most);
         co_return;
     }
-    const auto until = base::steady_now() + most;
-    int missed = 0;
-    while (!tasks_.stopping() && base::steady_now() < until) {
-        if (auto slept = co_await base::sleep_for(std::min(kLook, most)); !slept) co_return;
+    const auto until = base::steady_now() + std::min(most, options_.retry);
+    for (int missed = 0; !tasks_.stopping();) {
         const std::string who = holder();
         const auto gone = co_await options_.is_gone(who);
         missed = gone && *gone ? missed + 1 : 0;
         // Who was only held up for a moment is back by the second look.
-        if (missed < 2) continue;
-        gone_ = who;
-        co_return;
+        if (missed == 2) gone_ = who;
+        if (missed == 2 || (missed == 0 && base::steady_now() >= until)) co_return;
+        if (auto slept = co_await base::sleep_for(std::min(kLook, most)); !slept) co_return;
     }
 }
 

@@ -15,7 +15,7 @@
 namespace api {
 
 // Whether a holder is known to have ended, though its lease goes on. May be wrong: what it then
-// still writes is refused (LeaseTerm).
+// still writes is refused (LeaseTerm). It may wait for one retry period before it returns false.
 using IsGone = std::function<base::Task<bool>(std::string identity)>;
 
 struct LeaderElectionOptions {

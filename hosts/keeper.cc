@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "hosts/join.h"
+#include "hosts/key_changes.h"
 #include "hosts/key_handover.h"
 #include "hosts/put_at.h"
 #include "hosts/stored_keyring.h"
@@ -112,19 +113,18 @@ base::Awaitable<void> Keeper::run() {
 }
 
 base::Task<void> Keeper::wait_for_change(base::Millis pause) {
-    constexpr base::Millis kStep{1000};
-    for (base::Millis waited{0}; waited < pause; waited += kStep) {
-        CO_TRY_VOID(co_await base::sleep_for(std::min(kStep, pause - waited)));
-        pb::RangeRequest request;
-        request.set_key(std::string(kKeyringKey));
-        request.set_serializable(true);
-        request.set_keys_only(true);
-        const auto found = co_await store_->range(std::move(request));
-        // API servers cannot write Secrets while it is missing.
-        if (found && (found->kvs().empty() || found->kvs(0).mod_revision() != seen_revision_))
-            break;
-    }
-    co_return base::Status();
+    constexpr base::Millis kLeast{1000};
+    CO_TRY_VOID(co_await base::sleep_for(kLeast));
+    pb::RangeRequest request;
+    request.set_key(std::string(kKeyringKey));
+    request.set_serializable(true);
+    request.set_keys_only(true);
+    const auto found = co_await store_->range(request);
+    // API servers cannot write Secrets while it is missing.
+    if (!found || found->kvs().empty() || found->kvs(0).mod_revision() != seen_revision_)
+        co_return base::Status();
+    co_return co_await wait_for_keys(store_.get(), request, found->header().revision(),
+                                     pause - kLeast);
 }
 
 base::Task<Keyring> Keeper::follow() {

@@ -1,7 +1,7 @@
 # hosts: what masters on hosts of their own have in common, and how a host becomes one. May use net/, base/ and the store's client.
 subdir('upstream_flags')
 sources = files(
-  'key_handover.cc',
+  'key_changes.cc', 'key_handover.cc',
   'api_names.cc', 'host_files.cc', 'join.cc', 'join_service.cc', 'keeper.cc', 'keyring.cc', 'kubeconfig.cc', 'presence.cc', 'secret_keys.cc')
 hosts_lib = static_library('hosts', joined ? run_command(join, sources, check: true).stdout().strip().split('\n') : sources,
   dependencies: [net_dep, base_dep, dep_json, kv_proto_dep])

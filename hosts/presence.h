@@ -1,6 +1,9 @@
 #pragma once
 // Presence: says in the store that this master lives, by a key whose lease ends soon after it does,
 // and tells whether another one does. Renewing a lease writes nothing. On its loop.
+//
+// The TTL is 1 s. It doubles whenever the lease of a running member expires, and shrinks again once
+// renewals are fast. While no other member is present, none could take over, and the TTL is 15 s.
 
 #include <functional>
 #include <memory>
@@ -24,20 +27,32 @@ class Presence {
     base::Awaitable<void> stop();
     // Ends the calls that wait for an answer.
     void give_up() { store_->give_up(); }
-    // Whether a master that had a presence has ended. False while the store cannot tell.
-    base::Task<bool> is_gone(std::string name) { return is_gone(store_, std::move(name)); }
-    static base::Task<bool> is_gone(std::shared_ptr<kvstore::Client> store, std::string name);
+    // Whether a member that had a presence has ended. Waits up to `wait` for that to happen, and
+    // then for as long as a running member needs to return. An error if `store` cannot write.
+    static base::Task<bool> is_gone(std::shared_ptr<kvstore::Client> store, std::string name,
+                                    base::Millis wait);
 
   private:
     base::Awaitable<void> run();
-    base::Task<void> appear();
+    // Puts the key on a lease with the right TTL, or else waits for any presence to change.
+    base::Task<void> reconcile();
+    base::Task<void> appear(std::chrono::seconds ttl);
+    void lengthen();
+    void renew_every(base::Millis period);
+    base::Awaitable<void> renew(std::int64_t lease);
 
     base::Loop& loop_;
     std::shared_ptr<kvstore::Client> store_;
     std::string name_;
     std::function<void()> present_;
     base::TaskGroup tasks_;
+    base::Timer renewals_;
     std::int64_t lease_ = 0;
+    std::int64_t next_lease_ = 0;  // while the key moves to it
+    std::chrono::seconds lease_ttl_{0};
+    std::chrono::seconds ttl_{1};  // while other members are present
+    base::SteadyTime calm_since_;
+    std::chrono::nanoseconds slowest_renewal_{0};
 };
 
 }  // namespace hosts

@@ -1,15 +1,20 @@
 #include "hosts/lifecycle/role_supervisor.h"
 
 #include <fmt/format.h>
+#include <sys/syscall.h>
 
+#include <boost/asio/posix/stream_descriptor.hpp>
+#include <boost/asio/redirect_error.hpp>
 #include <csignal>
 
 #include "api/proto/coordination_v1.pb.h"
+#include "base/beat.h"
 #include "base/blocking.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/metrics.h"
 #include "client/events.h"
+#include "hosts/key_changes.h"
 #include "hosts/lifecycle/child_process.h"
 #include "hosts/lifecycle/quarantine.h"
 #include "hosts/presence.h"
@@ -19,14 +24,15 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr base::Millis kPollPeriod = 200ms;
+constexpr base::Millis kPollPeriod = 200ms;  // while the children's memory grows
+constexpr base::Millis kIdlePollPeriod = 1s;
 constexpr base::Millis kFirstBackoff = 1s;
 constexpr base::Millis kMaxBackoff = 30s;
 // A role that ran for this long starts over with the first back-off.
 constexpr base::Millis kStableRun = 2min;
 constexpr base::Millis kMinHangTimeout = 10s;
 constexpr base::Millis kExitTimeout = 3s;
-constexpr base::Millis kQuarantinePoll = 1s;
+constexpr base::Millis kQuarantinePoll = 1s;  // of members that run an earlier release
 
 struct Supervised {
     ElectedRole role;
@@ -46,6 +52,20 @@ base::Task<void> release_lease(std::shared_ptr<api::Client> client, std::string 
     released->mutable_spec()->set_holderidentity("");
     CO_TRY_VOID(co_await client->update<Lease>(std::move(released)));
     co_return base::Status();
+}
+
+// Returns when the process has ended, or at the next beat of `period`.
+base::Task<void> wait_for_exit(int pid, base::Millis period) {
+    namespace asio = boost::asio;
+    const auto executor = co_await asio::this_coro::executor;
+    const int fd = static_cast<int>(::syscall(SYS_pidfd_open, pid, 0));
+    if (fd < 0) co_return co_await base::sleep_until_beat(period);  // before Linux 5.3
+    const auto process = std::make_shared<asio::posix::stream_descriptor>(executor, fd);
+    asio::steady_timer timer(executor, base::next_beat(period));
+    timer.async_wait([process](const boost::system::error_code&) { process->close(); });
+    boost::system::error_code ec;
+    co_await process->async_wait(process->wait_read, asio::redirect_error(asio::use_awaitable, ec));
+    co_return ec && process->is_open() ? base::cancelled("the supervisor stops") : base::Status();
 }
 
 }  // namespace
@@ -68,10 +88,11 @@ struct RoleSupervisor::Impl {
         return {};
     }
 
-    void measure_memory() const {
+    void measure_memory() {
         std::size_t bytes = 0;
         for (const auto& s : roles)
             if (s.process) bytes += base::anonymous_memory_bytes(s.process->pid());
+        if (bytes > base::g_child_memory_bytes + (1 << 20)) grew_at = base::steady_now();
         base::g_child_memory_bytes = bytes;
     }
 
@@ -81,12 +102,21 @@ struct RoleSupervisor::Impl {
             "coxswain_quarantined_objects",
             "Number of objects that the controllers or the scheduler skip after repeated crashes.",
             {{"role", s->role.name}});
+        etcdserverpb::RangeRequest keys;
+        keys.set_key(kQuarantinePrefix);
+        keys.set_range_end(kQuarantinePrefix);
+        ++keys.mutable_range_end()->back();
         while (!tasks.stopping()) {
-            if (auto read = co_await read_quarantine(store.get(), s->role.name))
-                s->quarantined = std::move(*read);
+            const auto status = co_await store->status();
+            auto read = co_await read_quarantine(store.get(), s->role.name);
+            if (read) s->quarantined = std::move(*read);
             count.set(std::ssize(s->quarantined));
             if (tasks.stopping()) co_return;
-            if (const auto slept = co_await base::sleep_for(kQuarantinePoll); !slept) co_return;
+            if (status && read)
+                (void)co_await hosts::wait_for_keys(store.get(), keys, status->header().revision(),
+                                                    1min);
+            else
+                (void)co_await base::sleep_for(kIdlePollPeriod);
         }
     }
 
@@ -120,10 +150,11 @@ struct RoleSupervisor::Impl {
         bool hung = false, is_outdated = false;
         const std::vector<std::string> skipped = s->quarantined;
         while (!s->process->poll()) {
-            CO_TRY_VOID(co_await base::sleep_for(kPollPeriod));
+            const auto pause = base::steady_now() < grew_at + 5s ? kPollPeriod : kIdlePollPeriod;
+            CO_TRY_VOID(co_await wait_for_exit(s->process->pid(), pause));
             measure_memory();
             const std::uint64_t before = std::exchange(heartbeats, s->channel->heartbeats().load());
-            silence = heartbeats == before ? silence + kPollPeriod : 0ms;
+            silence = heartbeats == before ? silence + pause : 0ms;
             if (heartbeats != before)
                 if (auto text = s->channel->published_metrics(); text && !text->empty())
                     base::metrics().set_appendix(std::move(*text));
@@ -206,6 +237,7 @@ struct RoleSupervisor::Impl {
     std::shared_ptr<kvstore::Client> store;
     std::unique_ptr<hosts::Presence> presence;
     bool is_present = false;  // the roles stand for election once the store knows of this member
+    base::SteadyTime grew_at;
     bool started = false;
 };
 

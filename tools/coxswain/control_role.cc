@@ -30,8 +30,10 @@ constexpr base::Millis kRemoteCallTimeout{10'000};
 // A webhook may take 30 s.
 constexpr base::Millis kMemberCallTimeout{60'000};
 
-base::Task<bool> ask_whether_gone(std::shared_ptr<api::Client> client, std::string member) {
-    std::string path = std::string(kMemberGonePath) + net::percent_encode(member);
+base::Task<bool> ask_whether_gone(std::shared_ptr<api::Client> client, base::Millis wait,
+                                  std::string member) {
+    std::string path =
+        fmt::format("{}{}/{}", kMemberGonePath, wait.count(), net::percent_encode(member));
     CO_TRY(const auto gone, co_await client->get_json(std::move(path)));
     co_return gone == true;
 }
@@ -227,12 +229,14 @@ struct ControlRole::Impl {
         options->retry = std::chrono::seconds(config.election.retry_seconds);
         if (member.store != nullptr) {
             store = member.store->client(loop);
-            options->is_gone = [this](std::string who) {
-                return hosts::Presence::is_gone(store, std::move(who));
+            options->is_gone = [this, wait = options->retry](std::string who) {
+                return hosts::Presence::is_gone(store, std::move(who), wait);
             };
         }
-        if (member.supervisor != nullptr)
-            options->is_gone = std::bind_front(ask_whether_gone, client(role));
+        if (member.supervisor != nullptr) {
+            presence_client = connect(role, {});
+            options->is_gone = std::bind_front(ask_whether_gone, presence_client, options->retry);
+        }
     }
 
     base::Status open_controllers() {
@@ -309,6 +313,7 @@ struct ControlRole::Impl {
 
     base::Awaitable<void> close() {
         closing = true;
+        if (presence_client) presence_client->give_up();
         authority_timer.cancel();
         member_timer.cancel();
         // Before the presence ends, and nothing else on this loop has to go on meanwhile.
@@ -333,6 +338,7 @@ struct ControlRole::Impl {
         scheduler.reset();
         manager.reset();
         clients.clear();
+        presence_client.reset();
     }
 
     Config config;
@@ -345,6 +351,7 @@ struct ControlRole::Impl {
     base::Timer authority_timer;
     base::Timer member_timer;  // waits for the member's API server, or beats for its supervisor
     std::map<std::string, std::shared_ptr<api::Client>> clients;
+    std::shared_ptr<api::Client> presence_client;  // its long polls must not delay close()
     std::shared_ptr<kvstore::Client> store;
     std::unique_ptr<hosts::Presence> presence;
     std::unique_ptr<ControlRole> scheduler_role;  // beside the controllers, on its own thread

@@ -66,9 +66,10 @@ base::Awaitable<void> RoleListener::serve(std::shared_ptr<net::Exchange> exchang
     if (!user) co_return exchange->respond(net::Response::of(401, "Unauthorized"));
     if (!exchange->target().starts_with(kMemberGonePath))
         co_return co_await server_.serve(std::move(exchange), std::move(*user));
-    std::string member =
-        net::percent_decode(exchange->target().substr(kMemberGonePath.size())).value_or("");
-    const auto gone = co_await hosts::Presence::is_gone(store_, std::move(member));
+    const std::string rest(exchange->target().substr(kMemberGonePath.size()));
+    const base::Millis wait(std::clamp(std::strtol(rest.c_str(), nullptr, 10), 0L, 30'000L));
+    std::string member = net::percent_decode(rest.substr(rest.find('/') + 1)).value_or("");
+    const auto gone = co_await hosts::Presence::is_gone(store_, std::move(member), wait);
     exchange->respond(net::Response::of(200, gone && *gone ? "true" : "false", "application/json"));
 }
 

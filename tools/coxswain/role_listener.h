@@ -12,7 +12,7 @@
 
 namespace tools {
 
-// GET of this and a member's name returns true when that member has ended (hosts/presence.h).
+// GET of this and MILLISECONDS/MEMBER returns the result of hosts::Presence::is_gone().
 inline constexpr std::string_view kMemberGonePath = "/coxswain/v1/gone/";
 
 // The bearer token of a role, or with `account` that of a service account in kube-system, which
