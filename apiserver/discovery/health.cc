@@ -56,9 +56,8 @@ void respond_page(RequestContext& context, api::DiagnosticPage page) {
 // the only one that will do, in hexadecimal, or "": after a restore a load balancer may still know
 // masters of the cluster that was.
 base::Awaitable<std::string> store_trouble(Worker& server, std::string cluster) {
-    constexpr base::Millis kElection{1'500};
     constexpr base::Millis kPause{50};
-    const auto until = base::steady_now() + kElection;
+    const auto until = base::steady_now() + server.store_probe().patience();
     for (;;) {
         const auto status = co_await server.registry().store().status();
         if (status && !cluster.empty() &&
@@ -132,6 +131,10 @@ void respond_to_balancer(Worker& server, RequestContext& context) {
         status = 503;
         trouble = "not ready yet";
     }
+    // HAProxy closes no connections for the sake of such a server (hosts/lifecycle/haproxy.cc).
+    if (server.store_probe().is_waiting())
+        context.exchange->on_start(
+            [](int, net::Headers* headers) { headers->set("coxswain-datastore", "waiting"); });
     respond_json(context, status, trouble.empty() ? "ok" : trouble + "\n",
                  "text/plain; charset=utf-8");
 }

@@ -15,8 +15,10 @@ namespace apiserver {
 
 class StoreProbe {
   public:
-    // Until then it may be about to have a new leader.
+    // The patience with a fast datastore, which may be about to have a new leader.
     static constexpr base::Millis kElection{1'500};
+    // Between probes, while the datastore has a leader and no client sends a request.
+    static constexpr base::Millis kIdlePeriod{1'000};
 
     // Health checks rotate over the API workers, so a worker's probe shares the state of its
     // `sequencer`, which outlives it.
@@ -25,12 +27,19 @@ class StoreProbe {
         : store_(store),
           caches_(caches),
           tasks_(tasks),
-          waits_since_((sequencer != nullptr ? sequencer : this)->own_waits_since_),
-          is_drained_((sequencer != nullptr ? sequencer : this)->own_is_drained_) {}
+          state_((sequencer != nullptr ? sequencer : this)->own_state_) {}
 
     // What is wrong, "" nothing, as far as it is known; and asks the store anew. `cluster`: the
     // only one that will do, in hexadecimal, or "". A change of leader is no trouble yet.
     std::string trouble(const std::string& cluster);
+    // Whether trouble() may be about to report a silent datastore.
+    bool is_waiting() const;
+    // How long the datastore may be silent: kElection plus three typical reads, at most 6 s.
+    base::Millis patience() const;
+    // A client depends on the datastore, so the next trouble() probes it.
+    void note_request() {
+        if (!state_.has_clients) state_.has_clients = true;
+    }
     // The cluster's ID in hexadecimal. Empty until the datastore has responded.
     const std::string& cluster() const { return cluster_; }
 
@@ -41,12 +50,17 @@ class StoreProbe {
     CacheSet& caches_;
     base::TaskGroup& tasks_;
     std::string cluster_;  // "": it has not answered yet
-    // When it was asked what it has not answered since; kNever if nothing.
     static constexpr base::SteadyTime kNever = base::SteadyTime::max();
-    std::atomic<base::SteadyTime> own_waits_since_ = kNever;
-    std::atomic<base::SteadyTime>& waits_since_;
-    std::atomic<bool> own_is_drained_ = false;
-    std::atomic<bool>& is_drained_;
+    struct State {
+        // When it was asked what it has not answered since; kNever if nothing.
+        std::atomic<base::SteadyTime> waits_since = kNever;
+        std::atomic<base::Millis> typical_read = base::Millis(0);
+        std::atomic<bool> is_drained = false;
+        std::atomic<bool> has_clients = false;
+    };
+    State own_state_;
+    State& state_;
+    base::SteadyTime asked_at_;
     bool asking_ = false;
 };
 

@@ -61,11 +61,10 @@ void ClientConnection::enqueue(base::UniqueFunction<void()> work) {
 }
 
 void ClientConnection::identify(std::string_view user) {
-    if (std::exchange(is_identified_, true) && *payer_.user == user) return;
+    // HAProxy keeps the connection of its checks open, and each of them has priority.
+    if ((std::exchange(is_identified_, true) || is_health_check_) && *payer_.user == user) return;
     payer_ = control_.connection_payer(user);
     payer_.node = payer_.node->child(user == kNobody ? source() : "");
-    if (user == kNobody && is_health_check_)
-        payer_.usage = control_.connection_payer(kHealthChecks).usage;
     if (user != kNobody) control_.note_address(source(), *payer_.usage);
 }
 

@@ -208,7 +208,9 @@ std::shared_ptr<Ticket> FlowControl::add_request(RequestContext& context) {
         *this, context,
         std::static_pointer_cast<ClientConnection>(net::account_of(*context.exchange)));
     requests_.push_back(*ticket);
-    if (!std::exchange(is_checking_requests_, true))
+    // tick() covers the load balancer's checks, so that each wakes an idle loop only once.
+    if (!context.exchange->target().starts_with("/readyz?balancer") &&
+        !std::exchange(is_checking_requests_, true))
         request_timer_.after(kCheckRequestsEvery, [this] { check_requests(); });
     base::charge_to(ticket);
     return ticket;
@@ -244,6 +246,7 @@ void FlowControl::tick() {
     const auto cpu_time = base::thread_cpu_time();
     cores_ = in_seconds(cpu_time - std::exchange(cpu_time_, cpu_time));
     memory_.check(now);
+    if (!is_checking_requests_) check_requests();
     request_log_.tick();
     if (!applies(Action::kFavorHandshakes, pressure())) handshakes_->set_weight(kHandshakeWeight);
     for (const auto& [name, level] : priorities_.levels())

@@ -8,6 +8,7 @@
 #include "apiserver/audit/log.h"
 #include "apiserver/audit/trail.h"
 #include "apiserver/auth/impersonation.h"
+#include "apiserver/discovery/store_probe.h"
 #include "apiserver/flow/debug_handlers.h"
 #include "apiserver/flow/flow_control.h"
 #include "apiserver/flow/ticket.h"
@@ -179,6 +180,7 @@ base::Task<void> Worker::Request::dispatch() {
     base::check_failpoint();
     // It costs less than a rejection, and must not wait behind a flood of other probes.
     if (!is_balancer_check(context_->info)) {
+        worker_.store_probe().note_request();
         const api::ResourceInfo* const resource = resource_named(context_->info);
         std::string qualified = resource ? resource->qualified() : "";
         CO_TRY_VOID(co_await context_->ticket->admit(std::move(qualified)));

@@ -5,10 +5,13 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <set>
 #include <sstream>
 #include <utility>
 
+#include "base/bytes.h"
 #include "base/file.h"
+#include "base/sha256.h"
 
 namespace tools {
 
@@ -37,7 +40,6 @@ global
     timeout connect 500ms
     timeout client 300s
     timeout server 300s
-    timeout check {check}ms
     option redispatch 1
     retries 3
 frontend kubernetes
@@ -46,21 +48,70 @@ frontend kubernetes
     default_backend masters
 )";
 
-// A master that is about to stop answers 404, and keeps the connections that it has.
+// HAProxy's own checks open a connection each time, and judge each server by itself. So they go
+// through a frontend of the same HAProxy, which keeps its connections and compares the servers.
+// It learns the server from `send-state`, so `coxctl haproxy-sync` changes only these backends.
+// After a 404, a server gets no new connections and keeps those that it has.
 constexpr const char* kBackend = R"(backend {name}
     balance roundrobin
-    option httpchk GET /readyz?balancer{cluster}
+    option httpchk
+    http-check connect addr {relay} port 1
+    http-check send meth GET uri /readyz?balancer{cluster} ver HTTP/1.1 hdr host coxswain
+    http-check send-state
     http-check expect status 200
     http-check disable-on-404
-    default-server check {tls}{times} on-marked-down shutdown-sessions
+    timeout check {timeout}ms
+    default-server check {times} fall 2 on-marked-down shutdown-sessions
 )";
 
-// A master that hangs or is cut off is out after three checks, each of which waits for `inter`:
-// within 0.8 s by default. Where processors are short, all of them may seem to hang: then whoever
-// answers within 2 s serves.
-constexpr int kChecks = 3;
-constexpr const char* kQuick = "inter {}ms fastinter 20ms fall {} rise 5";
-constexpr const char* kPatient = "inter 2s fastinter 500ms downinter 500ms fall 2 rise 1";
+// A failure counts only if another server has responded in time during the last `window`, and has
+// been doing so for a while: servers that recover together do not all respond first.
+constexpr const char* kRelay = R"(frontend {name}_checks
+    mode http
+    bind {relay}
+    http-request deny unless {{ path /readyz }}
+    http-request set-var(txn.state) req.fhdr(x-haproxy-server-state)
+    http-request set-var(txn.server) var(txn.state),field(4,;),field(2,/)
+    http-request set-dst var(txn.state),field(2,;),field(2,=)
+    http-request set-dst-port var(txn.state),field(3,;),field(2,=)
+    http-request del-header x-haproxy-server-state
+    acl failed status ge 500
+    acl waiting res.hdr(coxswain-datastore) -m found
+    acl has_better date(0,ms),sub(proc.{name}_ok) 0:{window}
+    acl in_outage date(0,ms),sub(proc.{name}_outage) 0:{hold}
+    acl is_dead var(txn.server),strcmp(proc.dead) eq 0
+    http-after-response set-var(proc.{name}_ok) date(0,ms) if {{ status 200 }} !waiting
+    http-after-response set-var(proc.{name}_outage) date(0,ms) if failed !has_better
+)";
+
+// The second attempt uses a new connection, and so another API worker.
+constexpr const char* kQuickRules =
+    R"(    http-after-response set-status 404 if failed in_outage !is_dead
+    use_backend second_check if { var(txn.state) -m beg "UP 1/" "NOLB 1/" }
+    default_backend first_check
+)";
+
+// If all servers are slow, a slow one is still better than a dead one.
+constexpr const char* kPatientRules =
+    R"(    http-after-response set-status 404 if failed in_outage
+    http-after-response set-var(proc.dead) var(txn.server) if failed { var(txn.state) -m beg DOWN }
+    http-after-response unset-var(proc.dead) if !failed is_dead
+    default_backend slow_check
+)";
+
+constexpr const char* kCheckPath = R"(backend {name}
+    mode http
+    retries 0
+    http-reuse {reuse}
+    timeout connect {connect}ms
+    timeout server {response}ms
+    default-server {tls}pool-purge-delay 1h
+    use-server proxied unless {{ dst_port {ports} }}
+    server direct 0.0.0.0
+    server proxied 0.0.0.0 weight 0 send-proxy-v2{source}
+)";
+
+constexpr int kChecks = 3;  // in the time of HaproxyOptions::patience
 
 constexpr int kAlivePort = 6444, kPeersPort = 6445;
 
@@ -152,16 +203,62 @@ std::vector<HaproxyLine> haproxy_lines(const std::string& text) {
     return out;
 }
 
-std::string backend(const HaproxyOptions& options, const char* name, const char* times) {
+// In milliseconds.
+struct CheckTimes {
+    std::int64_t interval, retry_interval, while_down;
+    std::int64_t window;
+    int rise;
+};
+
+std::string backend(const HaproxyOptions& options, const char* name, const CheckTimes& times) {
     using fmt::arg;
     const bool checks_id = !options.cluster.empty() && options.rejects_other_clusters;
-    std::string tls = "check-ssl verify none ";
-    // By this name, a busy API server knows the handshake of a health check, and serves it first.
-    if (!options.cluster.empty()) tls += fmt::format("check-sni {}.invalid ", options.cluster);
-    std::string text = fmt::format(kBackend, arg("name", name), arg("times", times),
-                                   arg("cluster", checks_id ? "&cluster=" + options.cluster : ""),
-                                   arg("tls", options.insecure ? "" : tls));
-    return text + server_lines(options, name);
+    // Several HAProxies may share a host.
+    const std::string relay = fmt::format(
+        "abns@coxswain-{}-{}", base::hex_encode(base::sha256(options.bind)).substr(0, 8), name);
+    // The timeouts of check_path() end a check before this one does.
+    return fmt::format(kBackend, arg("name", name), arg("relay", relay),
+                       arg("timeout", 10 * times.window),
+                       arg("times", fmt::format("inter {}ms fastinter {}ms downinter {}ms rise {}",
+                                                times.interval, times.retry_interval,
+                                                times.while_down, times.rise)),
+                       arg("cluster", checks_id ? "&cluster=" + options.cluster : "")) +
+           server_lines(options, name) +
+           fmt::format(kRelay, arg("name", name), arg("relay", relay), arg("window", times.window),
+                       arg("hold", 2 * times.window));
+}
+
+struct CheckPath {
+    const char* name;
+    std::int64_t connect_ms, response_ms;
+    const char* reuse = "always";
+};
+
+std::string check_path(const HaproxyOptions& options, const CheckPath& path) {
+    using fmt::arg;
+    std::string tls = "ssl verify none ";
+    // By this name, a busy API server knows the connection of a health check, and serves it first.
+    if (!options.cluster.empty()) tls += fmt::format("sni str({}.invalid) ", options.cluster);
+    std::set<std::string> ports;
+    for (const auto& [name, address] : options.masters)
+        ports.insert(address.substr(address.rfind(':') + 1));
+    return fmt::format(
+        kCheckPath, arg("name", path.name), arg("reuse", path.reuse),
+        arg("connect", path.connect_ms), arg("response", path.response_ms),
+        arg("tls", options.insecure ? "" : tls), arg("ports", fmt::to_string(fmt::join(ports, " "))),
+        arg("source", options.source.empty() ? "" : " source " + options.source + ":"));
+}
+
+// A server that hangs or is cut off is out after the interval and two attempts: within 0.76 s by
+// default. Where processors are short, all may seem to hang: then those that respond in 2 s serve.
+std::string checked_backends(const HaproxyOptions& options) {
+    const std::int64_t patience = options.patience.count(), interval = patience / kChecks;
+    const std::int64_t slow = std::max<std::int64_t>(2000, patience);
+    return backend(options, "masters", {interval, 20, interval, patience * 3 / 4, 5}) + kQuickRules +
+           backend(options, "slow_masters", {1000, 1500, 500, 1600, 1}) + kPatientRules +
+           check_path(options, {"first_check", 2 * patience, patience * 7 / 10}) +
+           check_path(options, {"second_check", interval, interval, "never"}) +
+           check_path(options, {"slow_check", slow, slow});
 }
 
 }  // namespace
@@ -176,18 +273,14 @@ std::string haproxy_config(const HaproxyOptions& options) {
     using fmt::arg;
     const bool shares = !options.balancers.empty();
     std::string text = fmt::format(
-        kHaproxy, arg("check", std::max<std::int64_t>(500, options.patience.count() / kChecks)),
-        arg("connections", most_connections()), arg("bind", options.bind),
+        kHaproxy, arg("connections", most_connections()), arg("bind", options.bind),
         arg("socket", shares ? fmt::format("    stats socket {} mode 600\n", kHaproxySocket) : ""),
         arg("user", options.user.empty()
                         ? ""
                         : fmt::format("    user {0}\n    group {0}\n    chroot /var/lib/haproxy\n",
                                       options.user)),
         arg("track", shares ? kTrack : ""));
-    text += backend(options, "masters",
-                    fmt::format(kQuick, options.patience.count() / kChecks, kChecks).c_str());
-    text += backend(options, "slow_masters", kPatient) +
-            "    timeout connect 2s\n    timeout check 2s\n";
+    text += checked_backends(options);
     if (shares) text += kPeers;
     for (const auto& balancer : options.balancers)
         text += fmt::format("    peer {} {}:{}\n", balancer.name, balancer.address, kPeersPort);
@@ -240,8 +333,10 @@ std::string with_backends(const std::string& text, const HaproxyOptions& options
     std::string out, filled;
     for (HaproxyLine& line : haproxy_lines(text)) {
         const bool is_ours = line.section == "masters" || line.section == "slow_masters";
-        for (const std::string_view mark : {"&cluster=", "check-sni "})
-            if (auto at = line.text.find(mark); is_ours && at != std::string::npos) {
+        const bool has_id = is_ours || line.section == "first_check" ||
+                            line.section == "second_check" || line.section == "slow_check";
+        for (const std::string_view mark : {"&cluster=", "check-sni ", " sni str("})
+            if (auto at = line.text.find(mark); has_id && at != std::string::npos) {
                 at += mark.size();
                 line.text.replace(at, line.text.find_first_of(" .&", at) - at, options.cluster);
             }

@@ -31,6 +31,7 @@ TEST(StoreProbe, AChangeOfLeaderIsNoTroubleAndALongerSilenceIs) {
 
     StoreProbe probe(store, caches, tasks);
     const auto ask = [&](const std::string& cluster = "") {
+        probe.note_request();
         const std::string said = probe.trouble(cluster);
         context.poll();
         return said;
@@ -42,11 +43,14 @@ TEST(StoreProbe, AChangeOfLeaderIsNoTroubleAndALongerSilenceIs) {
     store.revision = 0;
     EXPECT_EQ(ask(), "");
     EXPECT_EQ(ask(), "");
-    std::this_thread::sleep_for(StoreProbe::kElection + base::Millis(10));
+    std::this_thread::sleep_for(probe.patience() + base::Millis(10));
+    EXPECT_TRUE(probe.is_waiting());
     EXPECT_EQ(ask(), "the datastore is not responding");
     store.revision = 7;
     ask();
     EXPECT_EQ(ask(), "");
+
+    EXPECT_FALSE(probe.is_waiting());
 
     StoreProbe of_worker(store, caches, tasks, &probe);
     of_worker.trouble("");

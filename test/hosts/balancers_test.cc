@@ -20,14 +20,14 @@ TEST(Haproxy, NamesWhatItIsGiven) {
     const std::string alone = haproxy_config(o);
     EXPECT_THAT(alone, HasSubstr("bind 10.0.0.9:6443 transparent\n    use_backend slow_masters if "
                                  "{ nbsrv(masters) eq 0 }\n"));
-    EXPECT_THAT(alone, HasSubstr("GET /readyz?balancer\n"));
+    EXPECT_THAT(alone, HasSubstr(" /readyz?balancer "));
     EXPECT_THAT(alone, HasSubstr("server b 10.0.0.2:6443\n"));
     EXPECT_THAT(alone, Not(HasSubstr("peers")));
     o.cluster = "abc";
     o.balancers = {{"l1", "10.0.0.7"}, {"l2", "10.0.0.8"}};
     const std::string pair = haproxy_config(o);
-    EXPECT_THAT(pair, HasSubstr("GET /readyz?balancer&cluster=abc\n"));
-    EXPECT_THAT(pair, HasSubstr(" check-sni abc.invalid "));
+    EXPECT_THAT(pair, HasSubstr(" /readyz?balancer&cluster=abc "));
+    EXPECT_THAT(pair, HasSubstr(" sni str(abc.invalid) "));
     EXPECT_THAT(pair, HasSubstr("peer l2 10.0.0.8:6445\n"));
     EXPECT_THAT(pair, HasSubstr(std::string("stats socket ") + kHaproxySocket));
 }

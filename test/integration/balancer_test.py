@@ -48,7 +48,7 @@ def source_becomes(address: str) -> None:
 def sync() -> list[str]:
     contains(a.coxctl(*SYNC, "--reload=echo reloaded"), "reloaded")
     restart_haproxy()
-    return re.findall(r"^ +server (\w)", FILE.read_text(), re.M)
+    return re.findall(r"^ +server (\w) ", FILE.read_text(), re.M)
 
 
 def the_audit_log_names_the_client() -> None:

@@ -30,7 +30,7 @@ def read_through_vip() -> str:
 
 def served_by(*members: Master) -> None:
     def backends(node: Master) -> set[str]:
-        return set(re.findall(r"^ +server (\w+)", (node.dir / "state/vip/haproxy/config").read_text(), re.M))
+        return set(re.findall(r"^ +server (\w+) \S+:", (node.dir / "state/vip/haproxy/config").read_text(), re.M))
 
     eventually("all have the backends", lambda: all(backends(m) == {n.name for n in members} for m in members))
     eventually("one node has the VIP", lambda: sum(node.has_address() for node in nodes) == 1)
