@@ -504,7 +504,11 @@ std::string MasterHost::last_words() const {
 }
 
 base::Status MasterHost::wait_ready(base::Millis timeout) const {
-    const auto until = std::chrono::steady_clock::now() + timeout;
+    // A first start creates about 250 objects, one after the other.
+    constexpr int kFsyncs = 400;
+    const auto began = std::chrono::steady_clock::now();
+    (void)base::sync_directory(state());
+    const auto until = began + timeout + kFsyncs * (std::chrono::steady_clock::now() - began);
     // A standby has no API, and its store is never ready for clients.
     const std::string health = is_standby() ? client_url() + "/livez" : api_url() + "/readyz";
     for (;;) {

@@ -171,7 +171,9 @@ void add_operation_commands(CLI::App& app, int* exit_code) {
         "Check the whole cluster, and print each fault with its cure. The exit code is 1 for "
         "errors, 2 if there are only warnings, and 3 if a check did not finish.",
         [exit_code] { return run_doctor(given, exit_code); }, &given.directory);
-    add_timeout_option(doctor, &given.doctor.timeout, "Time for all checks together.");
+    given.doctor.allows_for_latency = true;
+    add_timeout_option(doctor, &given.doctor.timeout, "Time for all checks together.")
+        ->each([](const std::string&) { given.doctor.allows_for_latency = false; });
     doctor->add_option("--bundle", given.bundle,
                        "Also write a support archive (.tar.gz) without secrets to this path.");
     add_config_commands(app, exit_code, given);

@@ -82,7 +82,7 @@ base::Result<json::value> call_node(const MasterHost& host, const ClusterNode& n
 
 base::Result<json::value> report_after_restart(const MasterHost& host, const ClusterNode& node,
                                                const json::value& before) {
-    constexpr base::Millis kTimeout{2000};
+    constexpr base::Millis kTimeout{5000};  // for a handshake and a linearizable read
     TRY(json::value report, call_node(host, node, "report", nullptr, kTimeout));
     if (string_at(report, "/process") == string_at(before, "/process"))
         return base::unavailable(node.name + " has not restarted");

@@ -16,6 +16,7 @@ struct DoctorOptions {
     base::Millis timeout{5000};
     // Only what each member knows about itself. That scans no data, and writes nothing.
     bool is_quick = false;
+    bool allows_for_latency = false;  // extends `timeout` by 20 linearizable reads
 };
 
 // Needs no quorum. Blocks for about `options.timeout` at most.

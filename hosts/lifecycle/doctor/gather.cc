@@ -74,6 +74,7 @@ class Gatherer {
                                  {"peer", node.peer_url},
                                  {"learner", node.is_learner},
                                  {"started", !node.client_url.empty()}}});
+        if (options_.allows_for_latency) allow_for_latency();
         facts_["kubernetes"] = setting_of(host_.settings().value_or(Spec()), kReleaseKey);
         look_at_members();
         std::set<std::string> silent;
@@ -149,6 +150,15 @@ class Gatherer {
         if (has_fact(member.facts, "report")) return string_at(member.facts.at("report"), "/api");
         const std::string &url = member.node.client_url, own = host_.api_url();
         return url.substr(0, url.rfind(':')) + own.substr(own.rfind(':'));
+    }
+
+    // A cluster that is down gets no more time for the checks.
+    void allow_for_latency() {
+        const auto began = std::chrono::steady_clock::now();
+        const auto read = http_get(host_.client_url() + "/readyz/linearizable_read",
+                                   host_.tls().client(), base::Millis(1500));
+        const auto took = std::chrono::steady_clock::now() - began;
+        prober_.deadline += read ? 20 * took : took;
     }
 
     void look_at_members() {

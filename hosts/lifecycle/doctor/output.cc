@@ -77,7 +77,7 @@ void print_checkup(const std::string& directory, std::string_view when) {
             return node.name == host->name() && node.client_url.empty();
         });
     });
-    auto findings = diagnose(gather_facts(*host, {base::Millis(3000), true}));
+    auto findings = diagnose(gather_facts(*host, {base::Millis(3000), true, true}));
     // That is the usual reason for a restart.
     std::erase_if(findings, [&](const Finding& f) {
         return f.check == "edited" && f.subject == host->name();
