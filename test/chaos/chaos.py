@@ -31,6 +31,7 @@ def parse():
         "--out", type=pathlib.Path, default=SOURCE / "build/chaos", help="what the clients saw, logs, timeline.svg"
     )
     flags.add_argument("--vip", action="store_true", help="use coxctl init --vip instead of separate load balancers")
+    flags.add_argument("--ignore-waits", action="store_true", help="do not fail on long waits, as on a busy machine")
     flags.add_argument("--list", action="store_true", help="what can happen to whom")
     options = flags.parse_args()
     options.clients = options.clients or (2 if options.minutes else 8)
@@ -55,9 +56,7 @@ def chosen(words):
 def plan(options):
     """Faults in an order, each with its seconds, all from the seed."""
     import faults
-    chance, begin, done, cannot = random.Random(options.seed), time.monotonic(), 0, faults.cannot()
-    for name, why in cannot.items():
-        print(f"# left out: {name}, since {why}", flush=True)
+    chance, begin, done = random.Random(options.seed), time.monotonic(), 0
     while time.monotonic() < begin + options.minutes * 60 if options.minutes else done < options.rounds:
         done += 1
         turn = chosen(options.faults)
@@ -66,8 +65,7 @@ def plan(options):
             seconds = chance.uniform(*faults.ALL[name].seconds)
             if options.minutes and time.monotonic() > begin + options.minutes * 60:
                 return
-            if name not in cannot:
-                yield role, name, seconds
+            yield role, name, seconds
 
 
 class Load:
@@ -103,7 +101,7 @@ def suffer(cluster, options, soak):
     row("-", "none", "", lambda: time.sleep(3))
     try:
         for role, name, seconds in plan(options):
-            host = None if role == "masters" else getattr(cluster, role)()
+            host = None if role in ("masters", "members") else getattr(cluster, role)()
             if soak and soak.spares(host, name):
                 time.sleep(SETTLE)
                 continue
@@ -149,12 +147,14 @@ def main():
 
 
 def measure(options):
+    from bounds import long_waits
     from cluster import Cluster
+    from faults import NEED_SLOW_DISKS
     from judgement import Judgement
     from report import table, timeline
     from soak import Soak
     began = time.monotonic()
-    cluster = Cluster(vip=options.vip)
+    cluster = Cluster(vip=options.vip, slow_disks=any(name in NEED_SLOW_DISKS for _, name in chosen(options.faults)))
     print(
         f"# a cluster on {len(hosts.Host.all)} hosts after {time.monotonic() - began:.1f} s; seed {options.seed}",
         flush=True,
@@ -173,7 +173,8 @@ def measure(options):
     for error, count in collections.Counter(e for row in rows for e in row.errors).most_common(10):
         print(f"# {count} times: {error[:160]}")
     (options.out / "timeline.svg").write_text(timeline(rows, judgement))
-    for what, found in {"contents of the masters": wrong, "floating address": stayed, **judgement.all(), **memory}.items():
+    waits = {} if options.ignore_waits else {"waits within their bounds": long_waits(rows, options.vip)}
+    for what, found in {"contents of the masters": wrong, "floating address": stayed, **judgement.all(), **memory, **waits}.items():
         print(f"{'WRONG' if found else 'good '}  {what}" + "".join(f"\n       {line}" for line in found[:10]))
         wrong = wrong or found
     return 1 if wrong else 0

@@ -6,8 +6,9 @@ import shutil
 import subprocess
 
 from api import FAILED, Api, Credentials
-from harness import COXCTL, COXSWAIN, eventually
+from harness import COXCTL, COXSWAIN, eventually, run
 from hosts import DISKS, NETWORK, Host
+from slowness import SlowDisk
 
 FLOATING = f"{NETWORK}.9"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
@@ -22,12 +23,14 @@ class VipHost(Host):
 
 
 class Master(VipHost):
-    def __init__(self, name, number):
+    def __init__(self, name, number, fsyncs=None):
         super().__init__(name, number, DISK_MB)
-        self.dir, self.api = self.disk / "coxswain", None
+        self.dir, self.api, self.fsyncs = self.disk / "coxswain", None, fsyncs
 
     def coxctl(self, *args, **kw):
-        return self.run(PROGRAMS / "coxctl", *args, env={"COXSWAIN_HOST_DIR": str(self.dir)}, **kw)
+        def call():
+            return self.run(PROGRAMS / "coxctl", *args, env={"COXSWAIN_HOST_DIR": str(self.dir)}, **kw)
+        return self.fsyncs.launch(call) if self.fsyncs else call()
 
     def begin(self, *words):
         out = self.coxctl(*words, timeout=90)
@@ -39,6 +42,18 @@ class Master(VipHost):
 
     def stop(self):
         self.coxctl("stop")
+
+    def save_disk(self):
+        """As a snapshot of a virtual machine does."""
+        self.send("STOP", "coxswain")
+        run("cp", "-a", "--sparse=always", self.dir / "state/data", self.disk / "saved")
+        self.send("CONT", "coxswain")
+
+    def revert_disk(self):
+        eventually(f"{self.name} has ended", lambda: not self.send("KILL", "coxswain"))
+        shutil.rmtree(self.dir / "state/data")
+        (self.disk / "saved").rename(self.dir / "state/data")
+        self.start_again()
 
     def store(self):
         """Of this member alone: the others may be cut off."""
@@ -78,14 +93,14 @@ class Balancer(VipHost):
 
 
 class Cluster:
-    def __init__(self, nodes=4, settings=(), haproxy=(), vip=False):
+    def __init__(self, nodes=4, settings=(), haproxy=(), vip=False, slow_disks=False):
         """`nodes`: hollow ones; `settings`: "flag: value" for the masters; `haproxy`: flags of coxctl haproxy-config.
-        With `vip`, the control-plane nodes are the load balancers."""
+        With `vip`, the control-plane nodes are the load balancers. With `slow_disks`, each has a SlowDisk as `fsyncs`."""
         # What is built meanwhile changes nothing, and keepalived runs only what nobody else may write.
         PROGRAMS.mkdir()
         for program in (COXCTL, COXSWAIN):
             shutil.copy(program, PROGRAMS)
-        self.masters = [Master(f"m{i}", 10 + i) for i in (1, 2, 3)]
+        self.masters = [Master(f"m{i}", 10 + i, SlowDisk() if slow_disks else None) for i in (1, 2, 3)]
         self.balancers = self.masters if vip else [Balancer(name, number) for name, number in BALANCERS.items()]
         self.nodes, self.clients = Host("nodes", 31), Host("clients", 41)
         first, *rest = self.masters

@@ -1,13 +1,17 @@
 """What can happen to a host. Each fault begins at once, lasts the seconds that it is given, and is mended when it returns; who it meets is a role, not a name."""
 import dataclasses
+import itertools
 import os
 import subprocess
 import time
 import typing
+from concurrent.futures import ThreadPoolExecutor
 
 import hosts
+import slowness
+from api import Api, Credentials
 from cluster import Balancer
-from harness import run
+from harness import equal, run
 
 ON_MASTERS = ("leader", "follower", "controllers", "scheduler")
 ON_BALANCERS = ("balancer", "standby")
@@ -103,38 +107,74 @@ def flap(cluster, host, seconds):
         time.sleep(2)
 
 
+def links_of(host):
+    return [(host, other) for other in hosts.others(host)]
+
+
+def between_members(cluster):
+    return itertools.combinations(cluster.masters, 2)
+
+
 @fault("50 ms later each way", (8, 10), ("leader", "follower"))
 def slow(cluster, host, seconds):
-    shape(host, seconds, *SHAPES["slow"])
+    with slowness.slow_links(links_of(host), round_trip=0.1):
+        time.sleep(seconds)
 
 
 @fault("2 Mbit/s each way", (8, 10), ("leader",))
 def narrow(cluster, host, seconds):
-    shape(host, seconds, *SHAPES["narrow"])
+    with slowness.slow_links(links_of(host), mbit=2):
+        time.sleep(seconds)
 
 
-# What `tc` makes of a line. Not every kernel has all of it.
-SHAPES = {"slow": ("netem", "delay", "50ms"), "narrow": ("tbf", "rate", "2mbit", "burst", "16kb", "latency", "500ms")}
+@fault("500 ms per fsync", (10, 12), ("leader", "follower", "members"))
+def slow_disk(cluster, host, seconds):
+    with slowness.slow_disks([m.fsyncs for m in ([host] if host else cluster.masters)], 0.5):
+        time.sleep(seconds)
 
 
-def shape(host, seconds, *how):
-    run("tc", "qdisc", "add", "dev", host.name, "root", *how)
-    host.run("tc", "qdisc", "add", "dev", "eth0", "root", *how)
+@fault("round trips of 300 ms between the members", (10, 12), ("members",))
+def long_links(cluster, host, seconds):
+    with slowness.slow_links(between_members(cluster), round_trip=0.3):
+        time.sleep(seconds)
+
+
+@fault("10 Mbit/s between the members, and a write of 1 MB every 3 s", (10, 12), ("members",))
+def thin_links(cluster, host, seconds):
+    api, path = Api(Credentials(cluster.kubeconfig)), "/api/v1/namespaces/default/configmaps"
+    with slowness.slow_links(between_members(cluster), mbit=10):
+        until = time.monotonic() + seconds
+        while time.monotonic() < until:
+            large = {"metadata": {"name": "large"}, "data": {"v": os.urandom(500_000).hex()}}
+            equal(api.ask("POST", path, large)[0], 201, "a large write on a thin link")
+            api.ask("DELETE", f"{path}/large")
+            time.sleep(2)
+
+
+@fault("kill -9, while all members have 500 ms per fsync, 300 ms round trips and 10 Mbit/s", (15, 17), ("leader",))
+def slow_kill(cluster, host, seconds):
+    disks = slowness.slow_disks([m.fsyncs for m in cluster.masters], 0.5)
+    with disks, slowness.slow_links(between_members(cluster), round_trip=0.3, mbit=10):
+        time.sleep(5)
+        host.send("KILL", "coxswain")
+        time.sleep(seconds)
+    host.start_again()
+
+
+@fault("SIGSTOP for all members at once", (1, 1.5), ("members",))
+def pause(cluster, host, seconds):
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda master: hang(cluster, master, seconds), cluster.masters))
+
+
+@fault("kill -9, and it returns with an earlier copy of its disk", (4, 6), ("leader", "follower"))
+def old_disk(cluster, host, seconds):
+    host.save_disk()
     time.sleep(seconds)
-    run("tc", "qdisc", "del", "dev", host.name, "root")
-    host.run("tc", "qdisc", "del", "dev", "eth0", "root")
+    host.revert_disk()
 
 
-def cannot():
-    """Faults that this kernel cannot bring about, and why."""
-    out = {}
-    for name, how in SHAPES.items():
-        code, said = run("tc", "qdisc", "add", "dev", "lo", "root", *how, check=False)
-        if code == 0:
-            run("tc", "qdisc", "del", "dev", "lo", "root")
-        else:
-            out[name] = f"tc qdisc {how[0]}: {said.strip().splitlines()[0]}"
-    return out
+NEED_SLOW_DISKS = {"slow-disk", "slow-kill"}
 
 
 @fault("its disk is full", (8, 10), ("leader", "follower"))

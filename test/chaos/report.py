@@ -18,6 +18,7 @@ class Row:
     def silences(self, times):
         """Seconds from one answer to the next. The last one before a fault lies before it, and between two faults there is a pause."""
         begin, end = ((moment - 1) * 1e6 for moment in (self.began, self.ended))
+        times = [*times, end] if times else [begin, end]  # a client may never get another response
         return [(b - a) / 1e6 for a, b in itertools.pairwise(times) if begin <= a < end]
 
     def measure(self, judgement, lost):

@@ -10,7 +10,7 @@ from api import Api, Credentials
 from harness import Failure, eventually
 from load import prepare
 
-ENDS_PROCESS = ("kill", "power", "restart", "rolling-restart")
+ENDS_PROCESS = ("kill", "power", "restart", "rolling-restart", "slow-kill", "old-disk")
 HISTORY_EVENTS = 4096  # that the watch cache keeps of each resource
 SAMPLE_SECONDS = 5
 WINDOWS = 4

@@ -3,13 +3,15 @@
 acknowledged may be lost, no invariant broken, and the floating address has to move. How long clients waited is printed only."""
 import subprocess
 import sys
+import types
 
-from harness import SOURCE, Failure, Skip, main
+from harness import SOURCE, Failure, Skip, equal, main
 
 
 def nothing_is_lost_and_the_address_moves():
     out = SOURCE / "build/chaos-test"
-    command = [sys.executable, SOURCE / "test/chaos/chaos.py", "--seed", 1, "--clients", 4, "--out", out, "--faults", "balancer:power,leader:kill,controllers:restart"]
+    command = [sys.executable, SOURCE / "test/chaos/chaos.py", "--seed", 1, "--clients", 4, "--out", out, "--ignore-waits",
+               "--faults", "balancer:power,leader:kill,controllers:restart"]
     done = subprocess.run([str(c) for c in command], capture_output=True, text=True)
     if done.returncode == 77:
         raise Skip(done.stderr.strip())
@@ -19,4 +21,17 @@ def nothing_is_lost_and_the_address_moves():
         raise Failure(f"{done.stdout}\n{done.stderr}\nlogs: {out}")
 
 
-main([nothing_is_lost_and_the_address_moves])
+def each_fault_has_a_bound_that_a_starved_client_exceeds():
+    sys.path.insert(0, str(SOURCE / "test/chaos"))
+    import bounds
+    import faults
+    rows = [bounds.Row(role, name, "m1", 10, 20, 60, 0) for name, fault in faults.ALL.items() for role in fault.roles]
+    for last_response, too_long in (60, 0), (12, len(rows)):
+        responses = [{"returned_us": tenth * 100_000} for tenth in range(last_response * 10)]
+        seen = types.SimpleNamespace(operations=[], clients={"client-0": responses}, watches={"configmaps": []}, terms=lambda _: [])
+        for row in rows:
+            row.measure(seen, [])
+        equal(len(bounds.long_waits(rows)), too_long)
+
+
+main([each_fault_has_a_bound_that_a_starved_client_exceeds, nothing_is_lost_and_the_address_moves])
