@@ -187,6 +187,8 @@ class Cluster:
 
 def main(tests):
     """Runs the functions in order; later ones go on where earlier ones left the cluster."""
+    if last := os.environ.get("COXSWAIN_LAST_TEST"):
+        tests = tests[: [test.__name__ for test in tests].index(last) + 1]
     print(f"1..{len(tests)}")
     bad = False
     for i, test in enumerate(tests, 1):
