@@ -14,7 +14,7 @@ namespace pb = etcdserverpb;
 namespace {
 
 constexpr const char* kLockKey = "/coxswain/lock";
-constexpr std::chrono::seconds kLockTtl{6};
+constexpr std::chrono::seconds kLockTtl{6};  // on a fast datastore
 
 pb::TxnRequest if_held_by(const std::string& holder) {
     pb::TxnRequest txn;
@@ -33,10 +33,17 @@ base::Result<std::unique_ptr<ClusterLock>> ClusterLock::acquire(
     for (const auto& node : nodes)
         if (!node.is_learner && !node.client_url.empty()) urls.push_back(node.client_url);
     TRY(Target store, host_target(host, urls));
-    store.timeout = kLockTtl / 3;
+    // The TTL is three call timeouts, and those follow the time of one write.
+    pb::LeaseGrantRequest sample;
+    sample.set_ttl(1);
+    const auto began = std::chrono::steady_clock::now();
+    const auto wrote =
+        call_at<pb::LeaseGrantResponse>(store, "/etcdserverpb.Lease/LeaseGrant", sample);
+    const auto took = std::chrono::ceil<base::Millis>(std::chrono::steady_clock::now() - began);
+    store.timeout = std::max<base::Millis>(kLockTtl / 3, wrote ? 4 * took : base::Millis(0));
     std::unique_ptr<ClusterLock> lock(
         new ClusterLock(store, fmt::format("{} (pid {} on {})", command, ::getpid(), host.name())));
-    TRY_VOID(retry_for(2 * kLockTtl, [&] { return lock->renew(); }));
+    TRY_VOID(retry_for(6 * store.timeout, [&] { return lock->renew(); }));
     lock->renewer_ = std::jthread([self = lock.get()](const std::stop_token& stop) {
         while (sleep_unless_stopped(kLockTtl / 6, stop))
             (void)self->renew();
@@ -54,7 +61,7 @@ ClusterLock::~ClusterLock() {
 // Moves the key to a new lease, if it is ours or free.
 base::Status ClusterLock::renew() const {
     pb::LeaseGrantRequest grant;
-    grant.set_ttl(kLockTtl.count());
+    grant.set_ttl(std::chrono::ceil<std::chrono::seconds>(3 * store_.timeout).count());
     TRY(const auto lease,
         call_at<pb::LeaseGrantResponse>(store_, "/etcdserverpb.Lease/LeaseGrant", grant));
     pb::TxnRequest take = hosts::put_at(0, kLockKey, holder_), keep = if_held_by(holder_);
