@@ -252,10 +252,10 @@ struct Timer::Impl : std::enable_shared_from_this<Timer::Impl> {
         const auto now = steady_now();
         auto next = later(due, period);
         if (next < now) next = later(now, period);
-        // Timers share their wake-ups (base/beat.h). No interval is more than 0.1 s short.
-        constexpr std::chrono::nanoseconds kSecond = std::chrono::seconds(1);
-        if (virtual_time == nullptr && period.count() % 1000 == 0)
-            next -= std::min(next.time_since_epoch() % kSecond, kSecond / 10);
+        // Timers share their wake-ups (base/beat.h). No interval is more than a tenth short.
+        const std::chrono::nanoseconds beat = Millis(period.count() % 1000 == 0 ? 1000 : 500);
+        if (virtual_time == nullptr && period.count() % 500 == 0)
+            next -= std::min(next.time_since_epoch() % beat, beat / 10);
         wait_until(next);
         // The callback may replace or cancel itself: it runs from a local and goes back only if it
         // was not touched.

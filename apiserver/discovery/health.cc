@@ -11,6 +11,7 @@
 #include "apiserver/discovery/metrics_page.h"
 #include "apiserver/discovery/store_probe.h"
 #include "apiserver/encryption/encrypting_store.h"
+#include "apiserver/flow/client_connection.h"
 #include "apiserver/worker.h"
 #include "base/clock.h"
 #include "client/diagnostics/pages.h"
@@ -122,6 +123,7 @@ void respond_to_balancer(Worker& server, RequestContext& context) {
     std::string cluster;
     for (const auto& [key, value] : context.info.query)
         if (key == "cluster") cluster = value;
+    const bool knew_cluster = !server.store_probe().cluster().empty();
     std::string trouble = server.store_probe().trouble(cluster);
     int status = trouble.empty() ? 200 : 503;
     if (server.leaving()) {
@@ -131,12 +133,16 @@ void respond_to_balancer(Worker& server, RequestContext& context) {
         status = 503;
         trouble = "not ready yet";
     }
+    // A connection gets its priority at the handshake, and only if the cluster ID is known by then.
+    if (const auto connection = net::account_of(*context.exchange); connection && !knew_cluster)
+        static_cast<flow::ClientConnection&>(*connection).retire();
+    // These responses are much of an idle cluster's traffic, so they have no optional headers.
+    net::Response response;
+    response.status = status;
+    response.body = net::share(trouble.empty() ? "ok" : trouble + "\n");
     // HAProxy closes no connections for the sake of such a server (hosts/lifecycle/haproxy.cc).
-    if (server.store_probe().is_waiting())
-        context.exchange->on_start(
-            [](int, net::Headers* headers) { headers->set("coxswain-datastore", "waiting"); });
-    respond_json(context, status, trouble.empty() ? "ok" : trouble + "\n",
-                 "text/plain; charset=utf-8");
+    if (server.store_probe().is_waiting()) response.headers.set("coxswain-datastore", "waiting");
+    if (!context.exchange->started()) context.exchange->respond(std::move(response));
 }
 
 }  // namespace

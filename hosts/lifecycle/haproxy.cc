@@ -99,13 +99,14 @@ constexpr const char* kPatientRules =
     default_backend slow_check
 )";
 
+// Without `pool-low-conn`, HAProxy keeps only as many connections as it has used concurrently.
 constexpr const char* kCheckPath = R"(backend {name}
     mode http
     retries 0
     http-reuse {reuse}
     timeout connect {connect}ms
     timeout server {response}ms
-    default-server {tls}pool-purge-delay 1h
+    default-server {tls}pool-purge-delay 1h pool-low-conn 1000
     use-server proxied unless {{ dst_port {ports} }}
     server direct 0.0.0.0
     server proxied 0.0.0.0 weight 0 send-proxy-v2{source}

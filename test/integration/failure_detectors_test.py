@@ -72,13 +72,17 @@ def closed(clients: list[Api]) -> int:
 
 
 def health_checks_reuse_their_connections() -> None:
+    """Also those that HAProxy opens while a server starts must end up with priority."""
+    cluster.masters[0].stop()
+    cluster.masters[0].start_again()
     connect_to_each()
     api, name = cluster.masters[0].api, "coxswain_prioritized_health_checks_total"
 
     def is_steady() -> bool:
         before = metric(api, name)
         time.sleep(2)
-        return metric(api, name) == before > 0
+        equal(metric(api, name), before, "handshakes")
+        return before > 0
 
     eventually("no handshake in 2 s", is_steady)
 
