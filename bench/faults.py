@@ -33,7 +33,7 @@ NUMBERS = 11, 12, 13
 GIVE_UP_SECONDS = 15
 
 
-class Member(hosts.Host):
+class Member(hosts.Host):  # type: ignore[misc]
     """A datastore member on its own host, with TLS and default settings."""
 
     def __init__(self, number: int, tls: ssl.SSLContext) -> None:

@@ -100,6 +100,8 @@ def ruff(files, _build):
 def mypy(files, _build):
     sources = [file for file in files if not file.is_relative_to(ROOT / "test")]
     options = ["--strict", "--allow-untyped-calls", "--follow-imports=silent", "--ignore-missing-imports"]
+    # Otherwise the C++ folders api/ and hosts/ would pass for the Python modules of test/chaos.
+    options.append("--no-namespace-packages")
     # One run for each directory, because scripts in different ones may have the same module name.
     groups = collections.defaultdict(list)
     for file in sources:
