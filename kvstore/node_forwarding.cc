@@ -1,11 +1,17 @@
-// Node: requests that a follower forwards to the leader. Between members, a request is its gRPC
-// path, a space, and its message. The follower has authorized the caller.
+// Node: requests that a follower forwards to the leader. Between members, a request is kChecked
+// or kUnchecked, its gRPC path, a space, and its message.
 
 #include "kvstore/node_calls.h"
 #include "kvstore/proto/members.pb.h"
+#include "raft/core/core.h"
 
 namespace kvstore {
 namespace {
+
+// Whether the follower has authorized the caller. It has not if authentication is disabled in its
+// database, which may be outdated or empty.
+constexpr char kChecked = '+';
+constexpr char kUnchecked = '-';
 
 // Decodes `message` for `method`, and encodes its response.
 template <class Request, class Reply, class... Rest>
@@ -24,15 +30,21 @@ void run_forwarded(Node& node, void (Node::*method)(Request, Done<Reply>, Rest..
 }  // namespace
 
 void Node::forward(const std::string& path, std::string message, Done<std::string> done) {
+    const char checked = machine_.auth().enabled() ? kChecked : kUnchecked;
     if (replica_.leader_takes_calls())
-        return replica_.call_leader(path + ' ' + message, path.starts_with("/etcdserverpb.Lease/"),
-                                    std::move(done));
+        return replica_.call_leader(checked + path + ' ' + message,
+                                    path.starts_with("/etcdserverpb.Lease/"), std::move(done));
     const auto leader = leader_member();
     if (!leader || !options_.ask_leader) return done(errors::no_leader());
     options_.ask_leader(*leader, path, std::move(message), {}, std::move(done));
 }
 
 void Node::serve_forwarded(std::string_view request, Done<std::string> respond) {
+    if (request.empty() || (request.front() != kChecked && machine_.auth().enabled()))
+        return respond(errors::permission_denied());
+    // Nor does a leader without its database know who may call.
+    if (replica_.core().lacks_state()) return respond(errors::no_leader());
+    request.remove_prefix(1);
     const std::string_view path = request.substr(0, request.find(' '));
     request.remove_prefix(std::min(request.size(), path.size() + 1));
     const auto run = [&](auto method) {

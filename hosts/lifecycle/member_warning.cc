@@ -26,9 +26,19 @@ std::string member_version(std::string_view metrics) {
     return std::string(metrics.substr(0, metrics.find('"')));
 }
 
+std::string_view member_repair(std::string_view metrics) {
+    if (metrics.find("\ncoxswain_raft_repairing{part=\"log\"} 1\n") != metrics.npos)
+        return "has lost Raft log entries, and does not vote until a quorum of the others has "
+               "repaired it";
+    if (metrics.find("\ncoxswain_raft_repairing{part=\"database\"} 1\n") != metrics.npos)
+        return "has lost its database, and waits for a copy from the leader";
+    return {};
+}
+
 std::string member_warning(std::string_view metrics, const etcdserverpb::StatusResponse& status) {
     std::vector<std::string_view> warnings;
     if (kvstore::is_drained(status)) warnings.emplace_back(kvstore::kDrained);
+    if (const auto repair = member_repair(metrics); !repair.empty()) warnings.push_back(repair);
     const std::string diverged =
         fmt::format("memberID:{} alarm:DIVERGED ", status.header().member_id());
     if (std::ranges::count(status.errors(), diverged) > 0)

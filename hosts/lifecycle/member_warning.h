@@ -18,4 +18,7 @@ std::string member_version(std::string_view metrics);
 // "" if there is nothing to warn of.
 std::string member_warning(std::string_view metrics, const etcdserverpb::StatusResponse& status);
 
+// What the member lacks, as a predicate for its name. Empty unless it is repairing itself.
+std::string_view member_repair(std::string_view metrics);
+
 }  // namespace tools

@@ -48,19 +48,22 @@ void SelfRepair::update_files() {
     // A member takes part only once its log is durable.
     if (replica.leader() == raft::kNobody || has_diverged_ || is_writing_) return;
     // A member that catches up passes through the memberships of the past.
-    if (replica.core().repairing()) return update_soon();
+    const bool is_repairing = replica.core().repairing();
+    if (is_repairing && written_peers_) return update_soon();
     KnownPeers peers{replica.cluster_id(), {}};
     for (const kvstore::Member& member : replica.members())
         if (member.id != replica.id() && !member.learner)
             peers.client_urls.insert(peers.client_urls.end(), member.client_urls.begin(),
                                      member.client_urls.end());
     if (written_peers_ == peers) return;
+    if (is_repairing) peers = {};
     // On a slow disk, these syncs would stop the heartbeats for longer than an election timeout.
     is_writing_ = true;
     auto done = std::make_shared<base::Status>();
     node_.machine().in_background(
         kvstore::Lane::kApply,
-        [directory = options_.data_dir, file = options_.peers_file, peers, done] {
+        [directory = options_.data_dir, file = is_repairing ? "" : options_.peers_file, peers,
+         done] {
             *done = confirm_data_directory(directory);
             if (*done && !file.empty()) *done = write_known_peers(file, peers);
         },

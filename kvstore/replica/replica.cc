@@ -88,7 +88,8 @@ void Replica::Impl::carry_out(raft::Effects effects) {
     if (effects.diverged && !std::exchange(diverged, true)) {
         LOG_ERROR("replica",
                   "this member's history differs from the leader's, probably because it once "
-                  "started without its data and founded the cluster again");
+                  "started without its data and founded the cluster again, or because the disk of "
+                  "another member was rolled back");
         for (const auto& f : divergence_observers)
             f();
     }
@@ -177,7 +178,10 @@ void Replica::Impl::status_changed() {
         reads.ask_again();
         schedule_flush();
     } else {
-        LOG_INFO("replica", "no leader at term {}", term);
+        LOG_INFO("replica", "no leader at term {}{}", term,
+                 core->lacks_commits(core->log().last())
+                     ? "; this member lacks committed entries, and votes only for one that has them"
+                     : "");
     }
     fail_calls(errors::leader_changed(), [](const PendingCall& c) { return c.is_repeatable; });
     std::vector<DoneCallback> moved;

@@ -45,8 +45,10 @@ void MembershipWatch::check() {
 
 void MembershipWatch::publish(Member own) {
     if (is_published_ || *publishing_ || replica_.leader() == raft::kNobody) return;
-    // A restored membership has the URLs already. An update that is not committed may be undone.
     const raft::Log& log = replica_.core().log();
+    // Before that, a member that has run looks like one whose disk was emptied.
+    if (std::min(log.commit(), log.stable()) <= raft::Index(1)) return;
+    // A restored membership has the URLs already. An update that is not committed may be undone.
     const bool is_current = own.client_urls == std::vector{options_.client_url} &&
                             (log.config().find(own.id)->started ||
                              base::planted(base::PlantedBug::kRestoredNeverStarts));

@@ -54,6 +54,8 @@ Message Core::make(MessageType type, NodeId to) const {
     const Peer* peer = config().find(to);
     m.has_run = peer != nullptr && peer->started;
     m.origin = origin_;
+    if (is_from_leader(type) || type == MessageType::kPreVote)
+        m.committed = {log_.commit(), *log_.term(log_.commit())};
     return m;
 }
 
@@ -112,6 +114,7 @@ void Core::step(Message m) {
     if (m.has_run && lacks_history && !repairing() &&
         !base::planted(base::PlantedBug::kEmptiedVotes))
         begin_repair(m.term);
+    if (!has_other_origin(m) && !lacks_commits(m.committed)) committed_elsewhere_ = m.committed;
     if (proves_loss(m)) begin_repair(m.term);
     if (!handle_terms(m)) return;
     step_current_term(m);
@@ -183,6 +186,8 @@ void Core::storage_done(std::uint64_t ticket) {
         for (Message& m : write.messages)
             messages_.push_back(std::move(m));
         if (write.has_entries) entries_written(write);
+        if (write.hard == hard_ && leader_ == kNobody && hard_.vote != kNobody && !votes_)
+            awaits_leader_until_ = now_ + timeouts_.silence() / 2;
         const bool own_vote = write.hard && write.hard->vote == options_.id &&
                               write.hard->term == hard_.term && votes_;
         if (own_vote) {

@@ -224,6 +224,9 @@ class Core {
     // has seen it acknowledge runs on a disk that was rolled back.
     // After Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018).
     bool repairing() const { return damaged_in_.has_value(); }
+    // A log that ends at `last` lacks an entry that some member has called committed since this
+    // one started. It gets no vote here. It could win only with the help of a rolled-back disk.
+    bool lacks_commits(Position last) const;
     // The state machine ends before the log begins. The log is intact, so the member votes and
     // acknowledges entries, but it applies none until it has a snapshot (raft/core/state.cc).
     bool lacks_state() const { return applied_ < log_.base().index; }
@@ -424,6 +427,8 @@ class Core {
     bool damaged_ = false;      // just now
     bool repaired_ = false;     // likewise
     bool leader_lost_ = false;  // its connection broke: its lease no longer counts
+    Position committed_elsewhere_;
+    std::uint64_t awaits_leader_until_ = 0;  // a tick, soon after its vote for another was durable
     std::map<NodeId, bool> pre_votes_;
     // For this member in this term. They count until the term has a leader, however late they come.
     std::optional<std::map<NodeId, bool>> votes_;

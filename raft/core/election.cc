@@ -40,16 +40,25 @@ void Core::tick_follower() {
         return;
     if (++election_elapsed_ < election_timeout_ || promised()) return;
     if (!may_campaign()) {
+        role_ = Role::kFollower;
         leader_ = kNobody;
         return reset_election_timer(timeouts_.silence(), 2 * timeouts_.silence());
     }
     campaign(true, false);
 }
 
+bool Core::lacks_commits(Position last) const {
+    if (base::planted(base::PlantedBug::kRolledBackVotes) ||
+        base::planted(base::PlantedBug::kVoteForOldLog))
+        return false;
+    return std::pair(last.term, last.index) <
+           std::pair(committed_elsewhere_.term, committed_elsewhere_.index);
+}
+
 // A voter whose removal is not known to be committed still campaigns: it may be the only one that
 // has the entry, and then nobody else can win (thesis §4.2.2). Its own vote does not count.
 bool Core::may_campaign() const {
-    if (repairing()) return false;
+    if (repairing() || lacks_commits(log_.last())) return false;
     if (config().is_voter(options_.id)) return true;
     for (Index i = log_.commit(); i < log_.config_index(); i = *log_.next_config_after(i))
         if (log_.config_at(i).is_voter(options_.id)) return true;
@@ -66,7 +75,10 @@ bool Core::heard_from_leader() const {
 void Core::become_follower(Term term, NodeId leader) {
     CHECK(term >= hard_.term);
     if (term > hard_.term || leader != kNobody) votes_.reset();
-    if (leader != kNobody) timeouts_.note_leader();
+    if (leader != kNobody) {
+        timeouts_.note_leader();
+        awaits_leader_until_ = 0;
+    }
     if (term > hard_.term) hard_ = {term, kNobody};
     lead_ = {};
     role_ = Role::kFollower;
@@ -95,8 +107,10 @@ void Core::request_votes(MessageType type, Term term, bool force) {
         m.force = force;
         // The voters write while the candidate does, which leads only once its own vote is durable.
         // If it crashes before that and stands in the same term again, it may get these votes, so
-        // the log that they are granted for must be durable.
-        if (type == MessageType::kVote && (!writes_.empty() || !entries_.empty() || install_)) {
+        // the log that they are granted for must be durable. A transferee first proves that its disk
+        // works, because its request deposes a healthy leader.
+        const bool waits = force || !writes_.empty() || !entries_.empty() || install_;
+        if (type == MessageType::kVote && waits) {
             send_after_write(std::move(m));
         } else {
             send(std::move(m));
@@ -191,7 +205,7 @@ bool Core::handle_terms(Message& m) {
             // A deposed leader that does not know it yet, and may hold us stuck with its pre-vote
             // protection: tell it the term.
             Message answer = make(MessageType::kHeartbeatResponse, m.from);
-            answer.reject = repairing();
+            answer.reject = repairing() && leader_ == kNobody;
             send(std::move(answer));
             break;
         }
@@ -222,10 +236,12 @@ void Core::handle_vote_request(const Message& m) {
     const bool free_vote = hard_.vote == m.from || (hard_.vote == kNobody && leader_ == kNobody) ||
                            (pre && m.term > hard_.term);
     bool grant = free_vote && !repairing() && (m.force || !promised()) &&
+                 !lacks_commits({m.index, m.log_term}) &&
                  (log_.is_up_to_date({m.index, m.log_term}) ||
                   base::planted(base::PlantedBug::kVoteForOldLog));
     // The election that this vote is for is still open.
-    if (pre && hard_.vote != kNobody && is_writing_vote()) grant = false;
+    if (pre && hard_.vote != kNobody && (is_writing_vote() || now_ < awaits_leader_until_))
+        grant = false;
     if (pre && grant && role_ == Role::kPreCandidate) grant = yields_to(m);
     Message answer = make(pre ? MessageType::kPreVoteResponse : MessageType::kVoteResponse, m.from);
     answer.reject = !grant;

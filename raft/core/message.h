@@ -78,6 +78,7 @@ struct Message {
     Payload payload;
     Origin origin;  // of the sender's log
     bool lacks_state = false;
+    Position committed;  // in the sender's log; of leaders and candidates
 
     // About what it takes in memory and on the wire, in bytes.
     std::size_t cost() const;

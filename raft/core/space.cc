@@ -17,7 +17,7 @@ bool Core::quorum_has_space() const {
     return config().majority([this](NodeId id) {
         if (id == options_.id) return !low_space_;
         const Progress& p = lead_.progress.at(id);
-        return p.alive() && !p.low_space.value_or(true);
+        return p.alive() && !p.lacks_state && !p.low_space.value_or(true);
     });
 }
 

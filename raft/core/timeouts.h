@@ -18,8 +18,11 @@ class Timeouts {
 
     // The longest round trip to another voter.
     void note_round_trip(std::uint64_t ticks) { round_trip_ = bounded(ticks); }
-    // How long the latest write took to become durable.
-    void note_write(std::uint64_t ticks) { write_ = bounded(ticks); }
+    // How long the latest write took to become durable. One slow write is a stall, not a slow disk.
+    void note_write(std::uint64_t ticks) {
+        write_ = std::min(latest_write_, bounded(ticks));
+        latest_write_ = bounded(ticks);
+    }
     // This member stands for election in another term.
     void note_candidacy() { candidacies_ = std::min(candidacies_ + 1, kMaxCandidacies); }
     void note_leader() { candidacies_ = 0; }
@@ -49,6 +52,7 @@ class Timeouts {
     std::uint32_t election_;
     std::uint32_t round_trip_ = 0;
     std::uint32_t write_ = 0;
+    std::uint32_t latest_write_ = 0;
     std::uint32_t candidacies_ = 0;
 };
 

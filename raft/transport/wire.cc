@@ -110,7 +110,7 @@ bool set_field(const Field& f, Message* m) {
     const bool fixed =
         f.number == 2 || f.number == 3 || f.number == 9 || f.number == 10 || f.number == 20;
     const bool bytes = f.number == 14 || f.number == 15;
-    if (f.number > 21) return true;  // a newer member's
+    if (f.number > 23) return true;  // a newer member's
     if (f.wire != (fixed ? kFixed64 : bytes ? kBytes : kVarint)) return false;
     const std::uint64_t v = f.number_value;
     switch (f.number) {
@@ -179,6 +179,12 @@ bool set_field(const Field& f, Message* m) {
         case 21:
             m->lacks_state = v != 0;
             break;
+        case 22:
+            m->committed.index = Index(v);
+            break;
+        case 23:
+            m->committed.term = Term(v);
+            break;
         default:
             break;
     }
@@ -219,6 +225,8 @@ void append_message(std::string* out, const Message& m) {
     put_varint(out, 19, m.low_space ? 1 : 0);
     put_fixed(out, 20, m.origin.value());
     put_varint(out, 21, m.lacks_state ? 1 : 0);
+    put_varint(out, 22, m.committed.index.value());
+    put_varint(out, 23, m.committed.term.value());
 }
 
 std::string encode_message(const Message& message) {

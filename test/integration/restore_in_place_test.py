@@ -3,6 +3,7 @@
 
 import json
 import re
+import shutil
 import signal
 import sys
 import time
@@ -62,6 +63,28 @@ def it_restores_objects_but_not_keys_and_can_be_undone() -> None:
     secrets_are("after")
 
 
+def a_restored_member_with_an_empty_disk_is_repaired() -> None:
+    c.coxctl("stop")
+    shutil.rmtree(c.state / "data")
+    c.coxctl("start")
+    eventually("the repair", lambda: "repair complete" in (c.state / "log").read_text())
+    secrets_are("after")
+
+
+def doctor_names_a_member_that_waits_for_a_database() -> None:
+    for node in (standby, *nodes):
+        node.coxctl("stop")
+    for node in a, b:
+        shutil.rmtree(node.state / "data/db")
+    starts = [node.in_background("start") for node in (a, b)]
+    eventually("the finding", lambda: "has lost its database" in str(a.findings("--timeout=3s")), seconds=60)
+    for node in c, standby:
+        node.coxctl("start")
+    for process in starts:
+        equal(process.wait(120), 0)
+    secrets_are("after")
+
+
 def a_member_that_misses_the_commit_serves_nothing_until_a_second_run() -> None:
     command = b.run_until(*RESTORE, BACKUP, line="preparing the data on c")
     a.send(signal.SIGKILL)
@@ -110,6 +133,8 @@ main(
     [
         bad_snapshots_change_nothing,
         it_restores_objects_but_not_keys_and_can_be_undone,
+        a_restored_member_with_an_empty_disk_is_repaired,
+        doctor_names_a_member_that_waits_for_a_database,
         *(LONG if "--long" in sys.argv else []),
     ]
 )

@@ -143,5 +143,31 @@ TEST(Origin, ALeaderThatContradictsCommittedEntriesProvesDivergence) {
     EXPECT_TRUE(member.hear(append).diverged);
 }
 
+// The other would hand the leadership straight back.
+TEST(LostState, ALeaderThatIsLowOnSpaceDoesNotHandOverToMembersWithoutState) {
+    OriginMember member(3, {Index(5), Term(2)});
+    Core& core = member.core;
+    const auto all_say = [&](Message m) {
+        for (const std::uint64_t from : {2, 3}) {
+            m.from = NodeId(from);
+            m.to = NodeId(1);
+            m.term = Term(3);
+            core.step(m);
+            member.settle();
+        }
+    };
+    while (core.role() != Role::kPreCandidate)
+        core.tick();
+    all_say({.type = MessageType::kPreVoteResponse});
+    all_say({.type = MessageType::kVoteResponse});
+    core.set_low_space(true);
+    for (const bool lacks_state : {true, false}) {
+        all_say({.type = MessageType::kHeartbeatResponse, .lacks_state = lacks_state});
+        for (int i = 0; i < 10; ++i)
+            core.tick();
+        EXPECT_EQ(core.transferee() == kNobody, lacks_state);
+    }
+}
+
 }  // namespace
 }  // namespace raft

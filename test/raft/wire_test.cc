@@ -29,6 +29,8 @@ Message random_message(base::Random& random) {
     m.lease = random.chance(1, 2);
     m.low_space = random.chance(1, 2);
     m.origin = Origin(random.next());
+    m.lacks_state = random.chance(1, 2);
+    m.committed = {Index(random.next()), Term(random.next())};
     m.has_run = random.chance(1, 2);
     m.priority = static_cast<std::uint32_t>(sometimes(random.next() >> 32U));
     m.reason = static_cast<Reject>(random.below(static_cast<std::uint64_t>(kLastReject) + 1));
@@ -60,6 +62,9 @@ TEST(Wire, MessagesAreProtobuf) {
         EXPECT_EQ(generated.lease(), m.lease);
         EXPECT_EQ(generated.low_space(), m.low_space);
         EXPECT_EQ(generated.origin(), m.origin.value());
+        EXPECT_EQ(generated.lacks_state(), m.lacks_state);
+        EXPECT_EQ(generated.committed_index(), m.committed.index.value());
+        EXPECT_EQ(generated.committed_term(), m.committed.term.value());
         EXPECT_EQ(generated.has_run(), m.has_run);
         EXPECT_EQ(generated.priority(), m.priority);
         EXPECT_EQ(generated.reason(), static_cast<std::uint32_t>(m.reason));

@@ -145,8 +145,11 @@ class Diagnosis {
 
     void check_datastore(const std::string& name, const json::value& member) {
         const json::value& status = value_at(member, "/status");
-        if (has_quorum_ &&
-            (!string_at(member, "/quorum/error").empty() || string_at(status, "/leader") == "0"))
+        if (const auto repair = member_repair(string_at(member, "/metrics")); !repair.empty())
+            add(kError, "repair", name, fmt::format("{} {}", name, repair),
+                "Run coxctl start on any stopped node, and wait. " + read_log(name, "replica"));
+        else if (has_quorum_ && (!string_at(member, "/quorum/error").empty() ||
+                                 string_at(status, "/leader") == "0"))
             add(kError, "isolated", name, name + " runs, but is not in contact with the leader",
                 "Check the network to " + string_at(member, "/peer") + ". " +
                     read_log(name, "peer"));

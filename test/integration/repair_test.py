@@ -1,0 +1,147 @@
+#!/usr/bin/env python3
+"""A repair costs no more than the damage, and needs only the peer port: docs/fault-model.md."""
+
+import pathlib
+import shutil
+
+from harness import contains, equal, eventually, free_port, main
+from stores import Store, coxctl, endpoints, hashes, initial_cluster, root
+
+
+def snapshot_with(value):
+    file = pathlib.Path(root, value + ".db")
+    if not file.exists():
+        source = Store("source-" + value).start()
+        source.ready()
+        source.etcdctl("put", "key", value)
+        coxctl("snapshot", "save", file, "--endpoints", source.client)
+        source.stop()
+    return file
+
+
+def restored(name, *values):
+    """Members of one cluster, whose databases hold these values. Their logs cannot rebuild them."""
+    members = [Store(f"{name}{i}") for i in range(len(values))]
+    for member, value in zip(members, values, strict=True):
+        flags = ("--name", member.name, "--initial-cluster", initial_cluster(members), "--data-dir")
+        coxctl("snapshot", "restore", snapshot_with("right"), *flags, member.directory)
+        coxctl("snapshot", "restore", snapshot_with(value), *flags, member.directory + ".other")
+        lose_database(member)
+        shutil.move(member.directory + ".other/db", member.directory)
+    return members
+
+
+def lose_database(member):
+    shutil.rmtree(member.directory + "/db")
+
+
+def start(*members):
+    for member in members:
+        member.start()
+    for member in members:
+        member.ready()
+
+
+def kill(*members):
+    for member in members:
+        member.kill()
+
+
+def value_of(member):
+    return member.etcdctl("get", "key", "--print-value-only").strip()
+
+
+def has_metric(member, line):
+    return f"\n{line}\n" in member.http("/metrics")[1]
+
+
+def leader_first(members):
+    return sorted(members, key=lambda member: not has_metric(member, "etcd_server_is_leader 1"))
+
+
+def a_member_with_an_old_disk_catches_up():
+    members = restored("old", "right", "right", "right")
+    start(*members)
+    leader, old, _ = leader_first(members)
+    old.stop()
+    shutil.copytree(old.directory, f"{root}/copy")
+    start(old)
+    old.etcdctl("put", "key", "acknowledged")
+    old.kill()
+    shutil.rmtree(old.directory)
+    shutil.move(f"{root}/copy", old.directory)
+    start(old)
+    equal([value_of(old), value_of(leader)], ["acknowledged"] * 2)
+    kill(*members)
+
+
+def two_lost_databases_are_fetched_from_a_member_whose_log_is_behind():
+    a, b, behind = members = restored("two", "right", "right", "right")
+    start(a, b)
+    a.etcdctl("put", "key", "acknowledged")
+    kill(a, b)
+    for member in a, b:
+        lose_database(member)
+        member.start()
+    status = ("status", "--endpoints", a.client)
+    eventually("the warning", lambda: "has lost its database" in coxctl(*status, check=False)[1])
+    start(behind)
+    eventually("the repair", lambda: [value_of(member) for member in members] == ["acknowledged"] * 3)
+    eventually("equal hashes", lambda: len(hashes(members)) == 1)
+    kill(*members)
+
+
+def a_copy_of_wrong_data_does_not_outvote_the_good_member():
+    bad, copy, good = members = restored("copy", "wrong", "right", "right")
+    lose_database(copy)
+    start(bad, copy)
+    kill(bad, copy)
+    start(*members)
+    eventually("the dispute", lambda: has_metric(good, 'coxswain_hash_checks_total{result="disputed"} 1'), seconds=120)
+    equal([value_of(member) for member in members], ["wrong", "wrong", "right"])
+    # As docs/troubleshooting.md says.
+    kill(bad, copy)
+    for member in bad, copy:
+        lose_database(member)
+    start(bad, copy)
+    equal([value_of(member) for member in members], ["right"] * 3)
+    kill(*members)
+
+
+def nothing_is_replaced_until_the_alarm_is_disarmed():
+    odd, alarmed, _ = members = restored("held", "wrong", "right", "right")
+    pathlib.Path(alarmed.directory, "diverged-20200101T000000Z.db").touch()
+    start(*members)
+    eventually("the log line", lambda: "run coxctl alarm disarm" in odd.said(), seconds=90)
+    equal(value_of(odd), "wrong")
+    coxctl("alarm", "disarm", "--endpoints", endpoints(members))
+    odd.stop()  # A start brings the next check forward.
+    odd.start()
+    eventually("the repair", lambda: value_of(odd) == "right", seconds=90)
+    kill(*members)
+
+
+def followers_forward_over_the_peer_port():
+    members = restored("closed", "right", "right", "right")
+    for member in members:
+        member.flags = ("--advertise-client", f"http://127.0.0.1:{free_port()}")
+    start(*members)
+    follower = leader_first(members)[-1]
+    lease = follower.etcdctl("lease", "grant", "60").split()[1]
+    contains(follower.etcdctl("lease", "keep-alive", "--once", lease), "TTL(60)")
+    contains(follower.etcdctl("lease", "timetolive", lease), "granted with TTL(60s)")
+    added = follower.etcdctl("member", "add", "new", "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
+    follower.refused("in sync with leader", "member", "promote", added.split()[1])
+    follower.etcdctl("member", "remove", added.split()[1])
+    kill(*members)
+
+
+main(
+    [
+        a_member_with_an_old_disk_catches_up,
+        two_lost_databases_are_fetched_from_a_member_whose_log_is_behind,
+        a_copy_of_wrong_data_does_not_outvote_the_good_member,
+        nothing_is_replaced_until_the_alarm_is_disarmed,
+        followers_forward_over_the_peer_port,
+    ]
+)
