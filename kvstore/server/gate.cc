@@ -8,6 +8,7 @@
 #include "kvstore/auth/calls.h"
 #include "kvstore/node.h"
 #include "kvstore/server/jwt.h"
+#include "raft/core/core.h"
 
 namespace kvstore {
 
@@ -64,6 +65,14 @@ bool Gate::is_learner() const {
 
 bool Gate::knows_leader() const {
     return node_.replica().leader() != raft::kNobody;
+}
+
+// An empty database would report that no key exists, and that authentication is disabled.
+base::Status Gate::has_data_for(std::string_view path) const {
+    if (!node_.replica().core().lacks_state() || path == "/etcdserverpb.Maintenance/Status" ||
+        path == "/etcdserverpb.Cluster/MemberList")
+        return {};
+    return base::unavailable("this member has lost its database, and waits for a copy");
 }
 
 bool Gate::learner_serves(std::string_view path) {

@@ -44,7 +44,7 @@ class Gate {
         if (is_learner() && !learner_serves(call.path()))
             return errors::not_supported_for_learner();
         if (!knows_leader() && call.metadata("hasleader") == "true") return errors::no_leader();
-        return {};
+        return has_data_for(call.path());
     }
 
     // At once as a rule; after a read index when a simple token was made by another member in an
@@ -74,6 +74,7 @@ class Gate {
     bool is_learner() const;
     bool knows_leader() const;
     static bool learner_serves(std::string_view path);
+    base::Status has_data_for(std::string_view path) const;
     void resolve_enabled(std::string_view path, std::string_view token,
                          const net::PeerIdentity* peer, Resolved resolved);
     void identify(std::string_view token, const net::PeerIdentity* peer, Resolved resolved);

@@ -110,7 +110,6 @@ Reject Core::may_change(const std::vector<ConfigChange>& changes, const Config& 
 
 Reject Core::change_config(const ChangeRequest& request) {
     if (lead_.transferee != kNobody) return Reject::kTransferring;
-    if (lacks_state()) return Reject::kUnhealthy;
     // One at a time, and not before an entry of this term is committed: with less, two majorities
     // that do not intersect could exist (the thesis' published correction).
     if (log_.config_index() > log_.commit() || log_.commit() < lead_.term_start)

@@ -142,6 +142,7 @@ Message Core::commit_message(MessageType type, NodeId to, Progress& p) {
     Message m = make(type, to);
     m.index = p.match;
     m.log_term = log_.term(p.match).value_or(Term(0));
+    if (p.match >= log_.commit()) m.committed = {};  // its own log says as much
     const Index known = std::min(p.match, log_.commit());
     if (m.log_term != Term(0)) m.commit = known;
     p.sent_commit = std::max(p.sent_commit, known);

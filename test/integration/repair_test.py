@@ -85,6 +85,8 @@ def two_lost_databases_are_fetched_from_a_member_whose_log_is_behind():
         member.start()
     status = ("status", "--endpoints", a.client)
     eventually("the warning", lambda: "has lost its database" in coxctl(*status, check=False)[1])
+    a.refused("has lost its database", "get", "key", "--consistency=s", "--command-timeout=2s")
+    a.refused("has lost its database", "member", "add", "new", "--learner", "--peer-urls=http://127.0.0.1:1")
     start(behind)
     eventually("the repair", lambda: [value_of(member) for member in members] == ["acknowledged"] * 3)
     eventually("equal hashes", lambda: len(hashes(members)) == 1)
