@@ -49,7 +49,38 @@ Gate::Gate(base::Loop& loop, Node& node, std::shared_ptr<const Jwt> jwt, int bcr
       jwt_(std::move(jwt)),
       bcrypt_cost_(bcrypt_cost),
       alive_(std::make_shared<bool>(true)),
-      pool_("store-auth", 1) {}
+      pool_("store-auth", 1) {
+    await_replay();
+}
+
+void Gate::await_replay() {
+    const Replica& replica = node_.replica();
+    const auto until = node_.machine().now_ms() + replica.request_timeout().count();
+    replay_check_.every(base::Millis(5), [this, until, logged = replica.committed_index()] {
+        const raft::Core& core = node_.replica().core();
+        const raft::Position applied = node_.machine().applied();
+        // A new member's log comes from the leader.
+        const bool is_done = logged > raft::Index(0)
+                                 ? applied.index >= logged || core.lacks_state()
+                                 : applied.index > logged && !core.lacks_commits(applied);
+        if (!is_done && node_.machine().now_ms() < until) return;
+        is_replaying_ = false;
+        replay_check_.cancel();
+        for (auto& call : std::exchange(held_, {}))
+            call();
+    });
+}
+
+void Gate::hold(std::string path, std::string token, std::shared_ptr<const net::PeerIdentity> peer,
+                Resolved resolved) {
+    constexpr std::size_t kMaxHeld = 10'000;
+    if (held_.size() == kMaxHeld) return resolved(errors::too_many_requests());
+    held_.push_back([this, p = std::move(path), t = std::move(token), from = std::move(peer),
+                     done = std::move(resolved)]() mutable {
+        if (!enabled()) return done(Caller::nobody());
+        resolve_enabled(p, t, from.get(), std::move(done));
+    });
+}
 
 Gate::~Gate() {
     *alive_ = false;

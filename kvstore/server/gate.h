@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/coro.h"
 #include "base/function.h"
@@ -49,10 +50,14 @@ class Gate {
 
     // At once as a rule; after a read index when a simple token was made by another member in an
     // entry that is not applied here yet. Unauthenticated for a token that is not good; else as
-    // auth::may_call for the call's path.
+    // auth::may_call for the call's path. After a start, calls wait for the replay of the log, so
+    // that they see neither an old revision nor old users, but no longer than a request may take.
     using Resolved = base::UniqueFunction<void(base::Result<Caller>)>;
     template <class Call>
     void resolve(const Call& call, Resolved resolved) {
+        if (is_replaying_)
+            return hold(std::string(call.path()), std::string(token_of(call)), call.peer(),
+                        std::move(resolved));
         if (!enabled()) return resolved(Caller::nobody());
         resolve_enabled(call.path(), token_of(call), call.peer().get(), std::move(resolved));
     }
@@ -75,6 +80,9 @@ class Gate {
     bool knows_leader() const;
     static bool learner_serves(std::string_view path);
     base::Status has_data_for(std::string_view path) const;
+    void hold(std::string path, std::string token, std::shared_ptr<const net::PeerIdentity> peer,
+              Resolved resolved);
+    void await_replay();
     void resolve_enabled(std::string_view path, std::string_view token,
                          const net::PeerIdentity* peer, Resolved resolved);
     void identify(std::string_view token, const net::PeerIdentity* peer, Resolved resolved);
@@ -95,6 +103,9 @@ class Gate {
     std::size_t waiting_ = 0;
     std::shared_ptr<bool> alive_;
     base::WorkerPool pool_;
+    bool is_replaying_ = true;
+    std::vector<base::UniqueFunction<void()>> held_;
+    base::Timer replay_check_{loop_};
 };
 
 }  // namespace kvstore

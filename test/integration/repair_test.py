@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
 """A repair costs no more than the damage, and needs only the peer port: docs/fault-model.md."""
 
+import contextlib
+import json
 import pathlib
 import shutil
+import urllib.request
 
 from harness import contains, equal, eventually, free_port, main
 from stores import Store, coxctl, endpoints, hashes, initial_cluster, root
@@ -123,6 +126,27 @@ def nothing_is_replaced_until_the_alarm_is_disarmed():
     kill(*members)
 
 
+def a_restarted_member_replays_its_log_before_it_responds():
+    member = Store("replay")
+    start(member)
+
+    def revision(path, **request):
+        with urllib.request.urlopen(f"http://{member.client}/v3/{path}", json.dumps(request).encode(), 20) as response:
+            return int(json.load(response)["header"]["revision"])
+
+    for _ in range(300):
+        last = revision("kv/put", key="aw==")
+    member.kill()
+    member.start()
+    first = 0
+    while not first and member.process.poll() is None:
+        with contextlib.suppress(OSError):
+            first = revision("maintenance/status")
+    # The log does not record the commit of its last entry.
+    equal(first >= last - 1, True, first)
+    member.kill()
+
+
 def followers_forward_over_the_peer_port():
     members = restored("closed", "right", "right", "right")
     for member in members:
@@ -144,6 +168,7 @@ main(
         two_lost_databases_are_fetched_from_a_member_whose_log_is_behind,
         a_copy_of_wrong_data_does_not_outvote_the_good_member,
         nothing_is_replaced_until_the_alarm_is_disarmed,
+        a_restarted_member_replays_its_log_before_it_responds,
         followers_forward_over_the_peer_port,
     ]
 )
