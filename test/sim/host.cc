@@ -281,6 +281,8 @@ base::Status Host::start() {
         if (replica_->core().repairing() && !was_damaged)
             journal_.fail(
                 fmt::format("member {} begins without a vote although nothing was damaged", id()));
+        if (replica_->core().lacks_state() && !was_damaged)
+            journal_.fail(fmt::format("member {} has lost its database without a cause", id()));
         kvstore::Node::Options options;
         options.min_lease_ttl_seconds = 1;
         options.lease_checkpoint_seconds = 1;

@@ -53,11 +53,11 @@ void plant([[maybe_unused]] const std::string& name) {
 // simulator changes, an outdated entry only makes the search longer.
 std::uint64_t promising_seed(std::string_view bug) {
     static const std::map<std::string_view, std::uint64_t> kSeeds{
-        {"acknowledge-before-durable", 3152}, {"commit-old-term", 3115},
-        {"emptied-votes", 3043},              {"learner-counts", 3053},
-        {"snapshot-not-atomic", 3110},        {"stale-read-index", 3027},
-        {"stalled-leader-revokes", 3296},     {"tail-cut-too-far", 3070},
-        {"vote-not-synced", 3044}};
+        {"acknowledge-before-durable", 3267}, {"commit-old-term", 3131},
+        {"emptied-votes", 3133},              {"learner-counts", 3141},
+        {"snapshot-not-atomic", 3378},        {"stale-read-index", 3045},
+        {"stalled-leader-revokes", 3378},     {"tail-cut-too-far", 3188},
+        {"vote-not-synced", 3055},            {"state-takes-log", 3449}};
     const auto found = kSeeds.find(bug);
     return found != kSeeds.end() ? found->second : 3001;
 }
