@@ -20,6 +20,21 @@ using namespace snapshot_format;
 
 namespace {
 
+// An install cannot be undone once the log has committed to it, so it waits as other writes do.
+template <class Step>
+auto when_there_is_space(const Database::Options& options, Step step) {
+    constexpr int kRetryMicros = 200'000;
+    for (bool is_first = true;; is_first = false) {
+        auto result = step();
+        if (result || result.error().code != base::Code::kResourceExhausted) return result;
+        if (is_first)
+            LOG_ERROR("kvstore", "the snapshot install waits for free disk space: {}",
+                      result.error().message);
+        if (options.make_room && options.make_room()) continue;
+        (options.env ? options.env : leveldb::Env::Default())->SleepForMicroseconds(kRetryMicros);
+    }
+}
+
 constexpr std::size_t kCommitBytes = 1 << 20;
 
 constexpr std::string_view kCurrentFile = "/CURRENT-GENERATION";
@@ -102,7 +117,7 @@ base::Result<std::unique_ptr<Database>> DatabaseDirectory::reopen(const Database
     if (options_.directory != replaced)
         // What cannot be removed now is removed at the next start.
         old.when_closed([&files = files_, replaced] { (void)files.remove_all(replaced); });
-    return Database::open(options_);
+    return when_there_is_space(options_, [this] { return Database::open(options_); });
 }
 
 base::Status DatabaseDirectory::sync_names() {
@@ -174,8 +189,10 @@ base::Status DatabaseDirectory::Installer::seal() {
 
 base::Status DatabaseDirectory::Installer::finish() {
     CHECK(db_ == nullptr, "seal() comes first");
-    TRY_VOID(owner_.files_.write_atomic(owner_.directory_ + std::string(kCurrentFile),
-                                        std::to_string(generation_) + "\n"));
+    TRY_VOID(when_there_is_space(owner_.options_, [this] {
+        return owner_.files_.write_atomic(owner_.directory_ + std::string(kCurrentFile),
+                                          std::to_string(generation_) + "\n");
+    }));
     finished_ = true;
     return {};
 }
