@@ -16,7 +16,7 @@ namespace pb = etcdserverpb;
 
 namespace {
 constexpr base::Millis kLeaseTick{100};
-constexpr base::Millis kIdleTick{500};
+constexpr base::Millis kIdleTick{1000};  // no lease is shorter
 // A slice of compaction: small enough that no request waits for it noticeably.
 constexpr int kScrubBudget = 256;
 constexpr base::Millis kScrubPause{2};

@@ -10,7 +10,7 @@ namespace kvstore {
 namespace {
 
 // The precision of deadlines on an idle member.
-constexpr base::Millis kMaxSleep{500};
+constexpr base::Millis kMaxSleep{1000};
 constexpr base::Millis kMeasurement{100};
 constexpr base::Millis kHousekeeping{1000};
 

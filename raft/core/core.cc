@@ -84,7 +84,7 @@ void Core::tick() {
 }
 
 std::uint32_t Core::idle_ticks() const {
-    if (is_leader() && lead_.progress.size() == 1) return options_.election_ticks;
+    if (is_leader() && lead_.progress.size() == 1) return UINT32_MAX;
     if (is_leader()) return options_.heartbeat_ticks - lead_.heartbeat_elapsed;
     // Half, so that a process that was paused reads its messages before it gives up on the leader.
     return std::max(1U, (election_timeout_ - std::min(election_elapsed_, election_timeout_)) / 2);
