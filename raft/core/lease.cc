@@ -50,8 +50,10 @@ void Core::renew_lease() {
     const std::uint64_t promised = config().quorum_value([&](NodeId id) {
         return id == options_.id ? lead_.read_sequence : lead_.progress.at(id).lease_ack;
     });
+    // The newest round stays: needs_new_round() must see that its number is used.
     while (!lead_.rounds.empty() && lead_.rounds.front().first <= promised) {
         lead_.lease_until_ms = lead_.rounds.front().second + options_.lease_ms;
+        if (lead_.rounds.size() == 1) break;
         lead_.rounds.pop_front();
     }
 }
