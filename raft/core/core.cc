@@ -154,7 +154,9 @@ void Core::step_current_term(Message& m) {
         case MessageType::kReadIndex:
             return handle_read_index(m);
         case MessageType::kReadIndexResponse:
-            if (m.from == leader_) ready_reads_.push_back({m.context, m.index});
+            // A leader that has lost its disk may lead a second cluster in the same term.
+            if (m.from == leader_ && !has_other_origin(m))
+                ready_reads_.push_back({m.context, m.index});
             return;
         case MessageType::kTransfer:
             return handle_transfer(m);

@@ -143,6 +143,19 @@ TEST(Origin, ALeaderThatContradictsCommittedEntriesProvesDivergence) {
     EXPECT_TRUE(member.hear(append).diverged);
 }
 
+TEST(Origin, AReadIsConfirmedOnlyByALeaderOfTheSameOrigin) {
+    OriginMember member(3, {Index(5), Term(2)}, kOurs);
+    member.hear({.origin = kOurs});
+    for (const Origin origin : {kTheirs, kOurs}) {
+        member.core.step({.type = MessageType::kReadIndexResponse,
+                          .from = NodeId(2),
+                          .to = NodeId(1),
+                          .term = Term(5),
+                          .origin = origin});
+        EXPECT_EQ(member.core.take().reads.empty(), origin == kTheirs);
+    }
+}
+
 // The other would hand the leadership straight back.
 TEST(LostState, ALeaderThatIsLowOnSpaceDoesNotHandOverToMembersWithoutState) {
     OriginMember member(3, {Index(5), Term(2)});
